@@ -10,6 +10,7 @@ import { QueueDuty } from './server/queue-duty.ts'
 import { QueueMover } from './server/queue-mover.ts'
 import { queueReserve } from './queue-reserve.ts'
 
+/** Declares what the queues block adds to Althing: its service, adapters, permissions, operations and metrics. */
 export const queues = {
   services: {
     /** Durable job queues. */

@@ -1,4 +1,5 @@
-// Engines keep a cancelled job's id taken, so that a repeated delivery cannot bring the job back. A user's `add` may.
+// Lets a user's `add` reuse the id of a cancelled job. Engines keep that id taken, so that a job which Althing itself
+// adds again after a crash cannot come back.
 import { ownedBy } from '../../core/block/owned-work.ts'
 import { ifError } from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
@@ -6,9 +7,9 @@ import type { JobOptions } from './job-options.ts'
 import type { QueueLink } from './queue-link.ts'
 
 const isRelayed = Symbol('althing.isRelayed')
-const idsAtOnce = 100
+const idsPerRead = 100
 
-/** Marks a job that Althing itself may add again after a crash. */
+/** Marks a job that Althing itself may add again after a crash, such as one from a bridge. */
 export function relayed<Options extends JobOptions>(options: Options): Options {
   return { ...options, [isRelayed]: true }
 }
@@ -21,7 +22,7 @@ export function replacesCancelled(options: JobOptions): boolean {
   return options.id !== undefined && isFromUser(options)
 }
 
-/** Removes the cancelled jobs among these. Returns the ids that may be free now. */
+/** Removes those of these jobs that are cancelled. Returns the ids that may be free now. */
 export async function freeCancelledIds(
   link: QueueLink,
   ids: readonly string[],
@@ -29,9 +30,9 @@ export async function freeCancelledIds(
 ): Promise<ReadonlySet<string>> {
   const { jobs, queue } = link
   const free = new Set<string>()
-  for (const left = [...new Set(ids)]; left.length > 0; ) {
-    const some = left.splice(0, idsAtOnce)
-    const found = await jobs.get(queue, some, { signal, timeoutMs }).catch(ifError('permission-denied', []))
+  for (const remaining = [...new Set(ids)]; remaining.length > 0; ) {
+    const batch = remaining.splice(0, idsPerRead)
+    const found = await jobs.get(queue, batch, { signal, timeoutMs }).catch(ifError('permission-denied', []))
     const changes = found.flatMap((job) =>
       job?.state === 'cancelled' ? [{ id: job.id, ifState: [job.state], state: 'removed' } as const] : [],
     )
@@ -40,7 +41,7 @@ export async function freeCancelledIds(
         .run({ commands: [{ queue, type: 'change', changes }] }, { signal, timeoutMs })
         .catch(ifError('permission-denied'))
     for (const [i, job] of found.entries())
-      if (job === undefined || job.state === 'cancelled') free.add(some[i] as string)
+      if (job === undefined || job.state === 'cancelled') free.add(batch[i] as string)
   }
   return free
 }

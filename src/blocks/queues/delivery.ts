@@ -102,24 +102,26 @@ export interface ActiveJob<Payload = unknown> extends Delivery<Payload> {
   complete(this: void, transaction: SqlTransaction, result?: unknown): Promise<void>
 }
 
-const twoEnds = 'a job cannot use both complete and atEnd: make those writes in the SQL transaction'
+const bothEndsMessage = 'a job cannot use both complete and atEnd: make those writes in the SQL transaction'
 
+/** Returns how a job may wait for a budget, or `undefined` if its worker does not support that. */
 export type WaitOf = (claim: Claim, delivery: ActiveDelivery<unknown>) => WorkWait | undefined
 
-/** One delivery on its way through the handler. Its functions are bound, since handlers take them out: `({ data, progress }) => ...`. */
+/** The `job` that a handler receives. Its methods are bound, since handlers destructure it: `({ progress }) => ...`. */
 export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   readonly id: string
   data: Payload
   readonly attempt: number
   readonly header: JobHeader
   readonly fence: Fence
+  /** The writes and conditions from `atEnd`, which commit with the job's completion. */
   readonly operations: Operation[] = []
   readonly compare: Compare[] = []
   /** The attempt fails if one of these rejects. */
   readonly checks: Promise<void>[] = []
-  /** By the monotonic clock: when the handler has taken too long. */
+  /** When the handler times out, on the monotonic clock. */
   endMs = Infinity
-  /** Of the last call of {@link complete}. */
+  /** The completion that the last call of {@link complete} has staged in the user's SQL transaction. */
   staged: Promise<StagedEnd> | undefined
   /** The result of that call, as JSON. */
   stagedResult = ''
@@ -127,11 +129,11 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   readonly #link: QueueLink
   readonly #claim: Claim
   readonly #waitOf: WaitOf | undefined
-  /** Made on demand: most handlers do not ask. */
-  #end: Deferred<void> | undefined
+  /** Backs `settled`. It is created on demand, because most handlers do not read that. */
+  #settlement: Deferred<void> | undefined
   #isStored = false
-  /** A report that waits for its turn. Later ones replace its value. */
-  #report: { value: unknown; stored?: Promise<unknown> } | undefined
+  /** A progress report that waits for an earlier write. Later reports replace its value. */
+  #pendingReport: { value: unknown; stored?: Promise<unknown> } | undefined
 
   constructor(link: QueueLink, claim: Claim, settings: QueueSettings, waitOf?: WaitOf) {
     const { id, body, fence } = claim.job
@@ -150,7 +152,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
     return this.#waitOf?.(this.#claim, this)
   }
 
-  /** For blocks that end a delivery themselves. */
+  /** For blocks that store a job's outcome themselves. */
   static claimOf(delivery: ActiveDelivery<string>): Claim {
     return delivery.#claim
   }
@@ -165,7 +167,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   }
 
   get settled(): Promise<void> {
-    return this.#isStored ? Promise.resolve() : this.#deferredEnd().promise
+    return this.#isStored ? Promise.resolve() : this.#ensureSettlement().promise
   }
 
   get signal(): AbortSignal {
@@ -174,36 +176,34 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
 
   stored(): void {
     this.#isStored = true
-    this.#end?.resolve()
+    this.#settlement?.resolve()
   }
 
   refused(error: unknown): void {
-    this.#deferredEnd().reject(error)
+    this.#ensureSettlement().reject(error)
   }
 
-  #deferredEnd(): Deferred<void> {
-    this.#end ??= createDeferred()
-    this.#end.promise.catch(() => {})
-    return this.#end
+  #ensureSettlement(): Deferred<void> {
+    this.#settlement ??= createDeferred()
+    this.#settlement.promise.catch(() => {})
+    return this.#settlement
   }
 
   readonly progress = async (value: unknown): Promise<void> => {
-    const report = this.#report ?? { value }
+    const report = this.#pendingReport ?? { value }
     report.value = value
-    this.#report = report
+    this.#pendingReport = report
     report.stored ??= this.#claim.change((job) => {
-      if (this.#report === report) this.#report = undefined
+      if (this.#pendingReport === report) this.#pendingReport = undefined
       return { change: { ...unchanged(job), note: noteText({ ...noteOf(job), progress: report.value }) } }
     })
     await report.stored
   }
 
   readonly update: Delivery<Payload>['update'] = async (data) => {
-    // The handler gives what its schema returns, which must not be converted again.
-    const body = jobBody(
-      { ...this.header, isInput: undefined },
-      dataText(checkLoss('data', data), 'data', valueDialects.internal),
-    )
+    // The handler passes data in its schema's output form, which must not be converted again.
+    const text = dataText(checkLoss('data', data), 'data', valueDialects.internal)
+    const body = jobBody({ ...this.header, isInput: undefined }, text)
     assertFits('data', Buffer.byteLength(body), limitsOf(this.#link.store.capabilities))
     // On PostgreSQL, a changed job needs a note to complete in an older snapshot: see `noted-deliveries.ts`.
     await this.#claim.change((job) => ({ change: { ...unchanged(job), body, note: job.note || '{}' } }))
@@ -225,7 +225,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   }
 
   readonly complete = async (transaction: SqlTransaction, result?: unknown): Promise<void> => {
-    if (this.compare.length + this.operations.length > 0) throw refusal('invalid-argument', twoEnds)
+    if (this.compare.length + this.operations.length > 0) throw refusal('invalid-argument', bothEndsMessage)
     const link = this.#link
     const { job } = this.#claim
     this.stagedResult = resultText(result, link)
@@ -235,7 +235,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   }
 
   readonly atEnd = (writes: EndWrites, compare: readonly Compare[] = []): void => {
-    if (this.staged !== undefined) throw refusal('invalid-argument', twoEnds)
+    if (this.staged !== undefined) throw refusal('invalid-argument', bothEndsMessage)
     const request = endTxn(writes)
     this.compare.push(...request.compare, ...endTxn({ compare }).compare)
     this.operations.push(...request.then)

@@ -1,10 +1,11 @@
-// The endings of owned work travel through the queue `<the work's queue>/endings/<hook>`:
+// Delivers the end of a job or workflow run ("work") to the `onEnd` hook that it names, its owner. Each hook has its
+// own queue, `<the work's queue>/endings/<hook>`, with two kinds of keys:
 //
-//     owned/ID/START    a mark, written with the start of the work
-//     inbox/KEY         a notice, which replaces the mark in the commit that ends the work
+// - `owned/ID/START`: a mark, which is written with the start of the work;
+// - `inbox/KEY`: a notice, which replaces the mark in the commit that ends the work.
 //
-// A workflow that ends in a host of its actor type skips that queue: see `Shortcut`.
-// A SQL transaction ends work without a notice. The hook finds such work by its mark.
+// A workflow that ends on a host of its owner's actor type skips that queue: see `Shortcut`. A user's SQL transaction
+// ends work without a notice, so the hook also sweeps the marks for work that has ended.
 import { detached } from '../../core/base/async-context.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import {
@@ -58,17 +59,18 @@ interface WorkSource extends WorkPlace {
   readonly store: Store
   readonly world: World
   readonly openQueue: OpenNotices
-  /** Open work has no `outcome`. */
+  /** Looks the work up. Unfinished work has no `outcome`. */
   find(id: string): Promise<(Ownership & { readonly outcome: Outcome | undefined }) | undefined>
   erase(id: string): Promise<unknown>
-  /** Runs before an owner hears of this work. */
+  /** Runs before an owner is told that this work has ended. */
   endOutput?(id: string): Promise<void>
-  /** Those of the running hooks, by {@link noticeQueueOf}. */
+  /** The shortcuts of this process's hooks, by {@link noticeQueueOf}. */
   readonly shortcuts?: Map<string, Shortcut> | undefined
   isBusy(): boolean
 }
 
 const noticeQueue = { perKey: { concurrency: 1 }, attempts: 20, backoff: { max: '5m' }, results: { max: 0 } }
+const noticeWorker = { concurrency: 100 }
 const maxResultChars = 64 * 1024
 const sweep = { everyMs: 10_000, marks: 50 }
 const forgotten: Outcome = { state: 'unknown', error: 'its outcome is no longer stored' }
@@ -85,7 +87,7 @@ function markOf(work: Work): string {
   return `${keysOf(work, work.owner?.hook).prefix}owned/${keySegment('id', work.id)}/${work.owner?.start}`
 }
 
-/** For the commit that starts the work, or runs it again. */
+/** Returns the write of the mark, for the commit that starts the work or runs it again. */
 export function markWrites(work: Work): Operation[] {
   return work.owner?.hook === undefined ? [] : [putJson(markOf(work), work)]
 }
@@ -107,7 +109,7 @@ function noticeOf(world: World, work: Work, { state, error, result }: Outcome): 
   }
 }
 
-/** Like {@link noticeWrites}, for the first notice of a start. `undefined` unless its hook has a shortcut here. */
+/** Like {@link noticeWrites}, for a start's first notice. `undefined` unless its hook has a local shortcut. */
 export function shortcutWrites(
   world: World,
   shortcuts: ReadonlyMap<string, Shortcut> | undefined,
@@ -121,7 +123,7 @@ export function shortcutWrites(
   return writes && { compare: writes.compare, then: [deleteKey(notice.mark), ...writes.then] }
 }
 
-/** For the commit that ends or parks the work. */
+/** Returns the writes of the notice, for the commit that ends or parks the work. */
 export function noticeWrites(world: World, work: Work, outcome: Outcome): Operation[] {
   if (work.owner?.hook === undefined) return []
   const notice = noticeOf(world, work, outcome)
@@ -131,7 +133,7 @@ export function noticeWrites(world: World, work: Work, outcome: Outcome): Operat
   return outcome.state === 'parked' ? [put] : [deleteKey(notice.mark), put]
 }
 
-/** For work whose last commit could not write the notice. */
+/** Writes the notice for work whose last commit could not. */
 export async function sendNotice(
   { store, world }: Pick<WorkSource, 'store' | 'world'>,
   work: Work,
@@ -140,7 +142,7 @@ export async function sendNotice(
   await store.txn({ compare: [isPresent(markOf(work))], then: noticeWrites(world, work, outcome) })
 }
 
-/** The owners' side of one workflow or queue. */
+/** Runs the hooks of one workflow or queue, and lets owners look up and erase its work. */
 export class Endings implements WorkPort {
   readonly kind: Ending['kind']
   readonly name: string
@@ -162,13 +164,17 @@ export class Endings implements WorkPort {
     )
   }
 
-  listen(hook: string, hear: (notice: Notice, token: number) => unknown, shortcut?: Shortcut): EndingHook {
+  listen(
+    hook: string,
+    onNotice: (notice: Notice, token: number) => unknown,
+    shortcut?: Shortcut,
+  ): EndingHook {
     const keys = keysOf(this.#source, hook)
-    const worker = this.#source
-      .openQueue(keys.name, noticeQueue)
-      .process(async ({ data, fence }) => void (await hear(data as Notice, fence.token)), {
-        concurrency: 100,
-      })
+    const notices = this.#source.openQueue(keys.name, noticeQueue)
+    const worker = notices.process(
+      async (job) => void (await onNotice(job.data as Notice, job.fence.token)),
+      noticeWorker,
+    )
     const closed = new AbortController()
     void worker.closed.then(() => closed.abort())
     detached(() => void this.#sweep(keys, closed.signal))
@@ -188,8 +194,8 @@ export class Endings implements WorkPort {
   async endingOf(notice: Notice): Promise<Ending> {
     const { kind, name, id, key, atMs, owner } = notice
     await this.#source.endOutput?.(id)
-    const isWhole = notice.state !== 'completed' || notice.result !== undefined
-    const outcome = isWhole ? notice : (await this.#findOwn(id, owner?.start))?.outcome
+    const hasWholeOutcome = notice.state !== 'completed' || notice.result !== undefined
+    const outcome = hasWholeOutcome ? notice : (await this.#findOwn(id, owner?.start))?.outcome
     const { state, error, result = '' } = outcome?.state === notice.state ? outcome : forgotten
     return { kind, name, id, key, atMs, state, result: valueIn(result), error }
   }
@@ -211,7 +217,7 @@ export class Endings implements WorkPort {
     if (found === undefined || found.owner?.start === start) await this.#source.erase(id)
   }
 
-  /** A completed job has lost its header, and a continued run may have lost its owner. */
+  /** Finds the work unless another start has its id. A completed job or a continued run may have lost its owner. */
   async #findOwn(id: string, start: string | undefined) {
     const found = await this.#source.find(id)
     return (found?.owner?.start ?? start) === start ? found : undefined
@@ -224,7 +230,7 @@ export class Endings implements WorkPort {
     const sweepPage = async (stopped: AbortSignal): Promise<void> => {
       const { kvs, more } = await store.range({ ...range, key }, { signal: stopped })
       key = more ? `${kvs.at(-1)?.key}\0` : range.key
-      await Promise.all(kvs.map((mark) => this.#settle(recordIn(mark), mark.modRevision)))
+      await Promise.all(kvs.map((mark) => this.#notifyIfEnded(recordIn(mark), mark.modRevision)))
     }
     if (world.shifts !== undefined)
       return signal.addEventListener('abort', world.shifts.add(upkeepDuty(world, sweep.everyMs, sweepPage)))
@@ -232,14 +238,14 @@ export class Endings implements WorkPort {
       try {
         await sweepPage(signal)
       } catch (error) {
-        await loopFailed(world, signal, 'could not look for endings that were not reported', error, {
-          queue: name,
-        })
+        const message = 'could not look for endings that were not reported'
+        await loopFailed(world, signal, message, error, { queue: name })
       }
     }
   }
 
-  async #settle(work: Work, markedAt: number): Promise<void> {
+  /** Writes the missing notice if the marked work has ended. */
+  async #notifyIfEnded(work: Work, markedAt: number): Promise<void> {
     const { outcome } = (await this.#findOwn(work.id, work.owner?.start)) ?? { outcome: forgotten }
     if (outcome === undefined) return
     const then = noticeWrites(this.#source.world, work, outcome)

@@ -1,3 +1,4 @@
+// Formats queues and jobs as text for the `althing queues` commands.
 import { formatDurationMs } from '../../core/base/duration.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { formatTable } from '../../core/base/format-table.ts'
@@ -34,7 +35,7 @@ export function formatJob(job: JobDetails, nowMs: number): string {
   const { id, addedAtMs, endedAtMs, notBeforeMs, failure, header = {} } = job
   const time = (atMs: number | undefined): string | undefined =>
     atMs === undefined ? undefined : `${formatTime(atMs)}, ${ageText(atMs, nowMs)}`
-  const facts = {
+  const fields = {
     id,
     state: job.state,
     added: time(addedAtMs),
@@ -50,10 +51,10 @@ export function formatJob(job: JobDetails, nowMs: number): string {
     data: jsonText(job.data),
     result: jsonText(job.result),
   }
-  const known = Object.entries(facts).filter(([, value]) => value !== undefined)
-  const width = Math.max(...known.map(([name]) => name.length))
+  const present = Object.entries(fields).filter(([, value]) => value !== undefined)
+  const width = Math.max(...present.map(([name]) => name.length))
   return textLines([
-    ...known.map(([name, value]) => `${name.padEnd(width)}  ${value}`),
+    ...present.map(([name, value]) => `${name.padEnd(width)}  ${value}`),
     ...(failure?.stack?.split('\n') ?? []),
   ])
 }

@@ -1,4 +1,5 @@
-// A user's transaction cannot run a queue command. It puts the job under `inbox/`, and any process moves it in.
+// A queue's inbox: the store keys under `inbox/`. A user's store transaction cannot run a queue command, so it writes
+// its job there. Any process then moves the job into the job store, in commit order.
 import { textFromBytes } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import { deleteKey, isAbsent, writtenAt } from '../../core/block/key-operations.ts'
@@ -37,7 +38,7 @@ const maxPage = 1_000
 const maxReads = 64
 export const maxStepBytes = 256 * 1024
 
-/** For a transaction of the store. With an id that the caller chose, it fails where `add` would add nothing. */
+/** Returns the writes that put a job into the inbox. With a custom id, they fail where `add` would add nothing. */
 export async function inboxWrites(link: QueueLink, { job }: Addition): Promise<Writes> {
   const key = link.keys.of('inbox', job.id)
   const compare = job.uniqueForMs === undefined ? [] : await isIdFree(link, job.id)
@@ -48,7 +49,8 @@ async function isIdFree(link: QueueLink, id: string): Promise<Compare[]> {
   return [isAbsent(link.keys.of('inbox', id)), await hasNoJob(link, id)]
 }
 
-/** No comparison says "this job has still ended". A key under `reuse/` stands in: whatever revives the id deletes it. */
+// Returns a condition that the id is free. None can say "this job is still finished", so a key under `reuse/` stands
+// in for that: every write that revives the id deletes the key.
 async function hasNoJob(link: QueueLink, id: string): Promise<Compare> {
   const isUnknown = isAbsent(link.keys.jobKey(id))
   if (!(await mayReplace(link, await link.get(id)))) return isUnknown
@@ -69,16 +71,14 @@ async function mayReplace(link: QueueLink, job: StoredJob | undefined): Promise<
   return job.state === 'dead' || isReplaceable(job, (await link.status()).nowMs)
 }
 
-/** Moves in, in commit order, all jobs that were committed before the call. */
+/** Moves all jobs that were committed before the call into the job store, in commit order. */
 export async function emptyInbox(link: QueueLink, call: CallOptions = {}): Promise<void> {
   const { store, keys } = link
   const range = keys.range('inbox')
+  const firstPage = { ...range, limit: maxPage, skipCount: true }
   const [first, restricted] = await readRanges(
     store,
-    [
-      { ...range, limit: maxPage, skipCount: true },
-      { ...keys.range('jobs'), countOnly: true },
-    ],
+    [firstPage, { ...keys.range('jobs'), countOnly: true }],
     call,
   )
   if (first?.more === false && restricted?.count === 0)
@@ -88,24 +88,21 @@ export async function emptyInbox(link: QueueLink, call: CallOptions = {}): Promi
   await moveListed(link, kvs, call)
 }
 
-/** Moves in the jobs that were committed before this revision. Resolves with the revision of the next. */
+/** Moves the jobs that were committed before this revision. Resolves with the revision of the next job. */
 export async function moveInboxBefore(link: QueueLink, revision: number): Promise<number> {
   const { kvs } = await readWholeRange(link.store, { ...link.keys.range('inbox'), keysOnly: true })
-  await moveListed(
-    link,
-    kvs.filter((kv) => kv.createRevision < revision),
-    {},
-  )
+  const earlier = kvs.filter((kv) => kv.createRevision < revision)
+  await moveListed(link, earlier, {})
   return byCreation(kvs).find((kv) => kv.createRevision >= revision)?.createRevision ?? Infinity
 }
 
 async function moveListed(link: QueueLink, kvs: readonly KeyValue[], call: CallOptions): Promise<void> {
   const commits = [...grouped(byCreation(kvs), (kv) => kv.createRevision).values()]
-  for (const some of inChunks(commits, ({ length }) => length, { bytesMax: maxReads }))
-    await moveAll(link, await readAgain(link, some.flat(), call), call)
+  for (const batch of inChunks(commits, ({ length }) => length, { bytesMax: maxReads }))
+    await moveAll(link, await readAgain(link, batch.flat(), call), call)
 }
 
-/** Those that are still there. */
+/** Reads the values of those keys that are still in the inbox. */
 async function readAgain(
   { store }: QueueLink,
   kvs: readonly KeyValue[],
@@ -116,39 +113,32 @@ async function readAgain(
 }
 
 async function moveAll(link: QueueLink, kvs: readonly KeyValue[], call: CallOptions): Promise<void> {
-  const entries = parentsFirst(
-    kvs.map((kv) => ({ id: lastSegment(kv.key), kv, header: headerOf<JobHeader>(kv.value) })),
-  )
-  const watchedFrom = entries.some(({ header }) => header.delayMs !== undefined)
-    ? await firstJoin(link, call)
-    : Infinity
-  for (const chunk of inChunks(entries, ({ kv }) => kv.value.length, {
-    maxCount: link.maxStepJobs,
-    bytesMax: maxStepBytes,
-  })) {
+  const entries = parentsFirst(kvs.map(entryOf))
+  const hasDelays = entries.some(({ header }) => header.delayMs !== undefined)
+  const watchedFrom = hasDelays ? await firstJoin(link, call) : Infinity
+  const stepLimits = { maxCount: link.maxStepJobs, bytesMax: maxStepBytes }
+  for (const chunk of inChunks(entries, ({ kv }) => kv.value.length, stepLimits)) {
     if (await move(link, chunk, watchedFrom, call)) continue
-    // Another process was faster, or one of the ids is taken.
-    for (const kv of await readAgain(
-      link,
-      chunk.map((entry) => entry.kv),
-      call,
-    )) {
-      const entry = { id: lastSegment(kv.key), kv, header: headerOf<JobHeader>(kv.value) }
-      if (!(await move(link, [entry], watchedFrom, call, true)))
-        await link.store.txn(
-          { compare: [writtenAt(kv.key, kv.modRevision)], then: [deleteKey(kv.key)] },
-          call,
-        )
+    // Another process was faster, or an id is taken. So move the jobs one by one, and drop the duplicates.
+    const unmoved = chunk.map(({ kv }) => kv)
+    for (const kv of await readAgain(link, unmoved, call)) {
+      if (await move(link, [entryOf(kv)], watchedFrom, call, true)) continue
+      await link.store.txn({ compare: [writtenAt(kv.key, kv.modRevision)], then: [deleteKey(kv.key)] }, call)
     }
   }
 }
 
-/** The revision since which a worker has moved jobs in as they came. */
+function entryOf(kv: KeyValue): Entry {
+  return { id: lastSegment(kv.key), kv, header: headerOf<JobHeader>(kv.value) }
+}
+
+/** The revision at which the oldest worker joined. Later jobs were moved promptly, so their delays run in full. */
 async function firstJoin({ store, keys }: QueueLink, call: CallOptions): Promise<number> {
   const { kvs } = await store.range({ ...keys.range('members'), keysOnly: true }, call)
   return byCreation(kvs)[0]?.createRevision ?? Infinity
 }
 
+/** Adds the jobs and deletes their keys in one atomic step. Resolves with false if the step was refused. */
 async function move(
   link: QueueLink,
   entries: readonly Entry[],
@@ -159,14 +149,8 @@ async function move(
   const { keys, queue, world } = link
   const then = entries.map(({ kv }) => deleteKey(kv.key))
   const added = entries.map(({ id, kv, header }) => {
-    const addition = additionOf(
-      keys,
-      id,
-      textFromBytes(kv.value),
-      world.clock.wallMs(),
-      kv.createRevision > watchedFrom,
-      header,
-    )
+    const isFresh = kv.createRevision > watchedFrom
+    const addition = additionOf(keys, id, textFromBytes(kv.value), world.clock.wallMs(), isFresh, header)
     then.push(...addition.then)
     if (header.uniqueUntilMs !== undefined) then.push(deleteKey(keys.of('reuse', id)))
     return addition.job
@@ -175,21 +159,18 @@ async function move(
     ? (await Promise.all(added.map((job) => replacing(link, job, { signal, timeoutMs })))).flat()
     : added
   const compare = entries.map(({ kv }) => writtenAt(kv.key, kv.modRevision))
-  const outcome = await link.run(
-    { commands: [{ queue, type: 'add', jobs }], txn: { compare, then } },
-    { signal, timeoutMs },
-  )
-  return outcome.refused === undefined
+  const step = { commands: [{ queue, type: 'add', jobs } as const], txn: { compare, then } }
+  return (await link.run(step, { signal, timeoutMs })).refused === undefined
 }
 
-/** Within one commit jobs go by id, but each behind those that it waits for. */
+/** Keeps the order of the entries, but puts each job behind its dependencies from the same commit. */
 function parentsFirst(entries: readonly Entry[]): Entry[] {
-  const left = new Map(entries.map((entry) => [entry.id, entry]))
+  const unplaced = new Map(entries.map((entry) => [entry.id, entry]))
   const sorted: Entry[] = []
   const place = (entry: Entry): void => {
-    if (!left.delete(entry.id)) return
+    if (!unplaced.delete(entry.id)) return
     for (const id of entry.header.after ?? []) {
-      const parent = left.get(id)
+      const parent = unplaced.get(id)
       if (parent?.kv.createRevision === entry.kv.createRevision) place(parent)
     }
     sorted.push(entry)
@@ -198,7 +179,7 @@ function parentsFirst(entries: readonly Entry[]): Entry[] {
   return sorted
 }
 
-/** Moves in the jobs of restricted roles, if the caller may and the store has room. Counts the jobs still outside. */
+/** Moves the jobs of restricted roles, if the caller may and the store has room. Returns how many jobs are unmoved. */
 export async function catchUp(link: QueueLink, call?: CallOptions): Promise<number> {
   const { store, keys, jobs, queue } = link
   const ranges = [keys.range('inbox'), keys.range('jobs')].map((range) => ({ ...range, countOnly: true }))
@@ -218,10 +199,8 @@ export async function readRanges(
   requests: readonly RangeRequest[],
   call?: CallOptions,
 ): Promise<Omit<RangeReply, 'revision'>[]> {
-  const { replies } = await store.txn(
-    { then: requests.map((request) => ({ op: 'range', ...request })) },
-    call,
-  )
+  const then = requests.map((request) => ({ op: 'range', ...request }) as const)
+  const { replies } = await store.txn({ then }, call)
   return replies.filter((reply) => reply.op === 'range')
 }
 
@@ -229,12 +208,12 @@ export function openJobsIn({ counts }: QueueStatus): number {
   return counts.waiting + counts.delayed + counts.blocked + counts.active
 }
 
-/** Jobs that have not ended. One that is being moved in may count twice. */
+/** Counts the unfinished jobs. A job that is being moved may count twice. */
 export async function queueLength(link: QueueLink, call?: CallOptions): Promise<number> {
   return (await catchUp(link, call)) + openJobsIn(await link.status(call))
 }
 
-/** Exact, also where the end of each job adds the next through the inbox. */
+/** Whether the queue has no unfinished job. This is exact even if each job's end adds the next through the inbox. */
 export async function isEmpty(link: QueueLink, call?: CallOptions): Promise<boolean> {
   const before = await link.status(call)
   if (openJobsIn(before) > 0 || (await catchUp(link, call)) > 0) return false

@@ -18,7 +18,7 @@ const atOnce: Start = { state: 'waiting' }
 const blocked: Start = { state: 'blocked' }
 const none: readonly Operation[] = []
 
-/** `isFresh`: the job was added just now, so its delay runs in full, whatever the clocks say. */
+/** Builds a job from its body. `isFresh`: it was added just now, so its delay runs in full, whatever the clocks say. */
 export function additionOf(
   keys: QueueKeys,
   id: string,
@@ -39,7 +39,7 @@ export function additionOf(
   }
 }
 
-/** Of an earlier delay only the wall clocks tell how much is left: at most all of it. */
+/** Returns a job's first state. For a job that is not fresh, the wall clock tells how much of its delay is left. */
 export function startOf({ notBeforeMs, delayMs }: JobHeader, nowMs: number, isFresh: boolean): Start {
   if (notBeforeMs === undefined) return atOnce
   if (delayMs === undefined) return notBeforeMs > nowMs ? { state: 'delayed', atMs: notBeforeMs } : atOnce

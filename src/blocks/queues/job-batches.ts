@@ -1,5 +1,5 @@
-// A worker of batches is an ordinary worker, whose handler for each job waits for that job's batch.
-// So each job keeps its own attempts, limits, fence and `atEnd`.
+// Implements `queue.processBatch`. Its worker is an ordinary one, whose handler for each job waits for that job's
+// batch. So each job keeps its own attempts, limits, fence and `atEnd`.
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -54,7 +54,7 @@ interface Member<Payload> {
 }
 
 interface Batch<Payload> {
-  /** The jobs that still take a slot of the worker. */
+  /** The jobs that still occupy a slot of the worker. */
   readonly held: Set<Member<Payload>>
   readonly over: AbortController
 }
@@ -73,7 +73,7 @@ export class JobBatches<Payload> {
   #concurrency: number
   #setSlots: ((jobs: number) => void) | undefined
   #timer: Timer | undefined
-  /** The gathered jobs wait no longer for others. */
+  /** True once the gathered jobs have waited long enough for others. */
   #isDue = false
   #isDraining = false
 
@@ -99,6 +99,7 @@ export class JobBatches<Payload> {
     return jobs
   }
 
+  /** Takes the function that tells the worker how many jobs it may hold. */
   control(setSlots: (jobs: number) => void): void {
     this.#setSlots = setSlots
   }
@@ -113,7 +114,7 @@ export class JobBatches<Payload> {
     this.#startBatches()
   }
 
-  /** The worker's handler. Settles as the job's batch decides. */
+  /** The worker's handler for one job. It settles with that job's outcome in its batch. */
   add(delivery: ActiveJob<Payload>): Promise<unknown> {
     const job = Object.assign(delivery as ActiveDelivery<Payload>, {
       fail: (error: unknown) => void (member.outcome ??= { error }),
@@ -121,7 +122,7 @@ export class JobBatches<Payload> {
     })
     const member: Member<Payload> = { job, end: createDeferred() }
     const { timers } = this.#world
-    const due = (): void => {
+    const markDue = (): void => {
       this.#isDue = true
       this.#startBatches()
     }
@@ -129,15 +130,15 @@ export class JobBatches<Payload> {
     if (this.#gathered.length % this.#size === 0) detached(() => timers.immediate(() => this.#startBatches()))
     if (this.#gathered.length === 1) {
       this.#timer?.cancel()
-      if (this.#waitMs === 0 || this.#isDraining) detached(() => timers.immediate(due))
-      else this.#timer = detached(() => timers.after(this.#waitMs, due))
+      if (this.#waitMs === 0 || this.#isDraining) detached(() => timers.immediate(markDue))
+      else this.#timer = detached(() => timers.after(this.#waitMs, markDue))
     }
-    if (job.signal.aborted) this.#lose(member)
-    else job.signal.addEventListener('abort', () => this.#lose(member), { once: true })
+    if (job.signal.aborted) this.#onJobLost(member)
+    else job.signal.addEventListener('abort', () => this.#onJobLost(member), { once: true })
     return member.end.promise
   }
 
-  #lose(member: Member<Payload>): void {
+  #onJobLost(member: Member<Payload>): void {
     const { batch, job, end } = member
     if (batch === undefined) {
       this.#gathered.splice(this.#gathered.indexOf(member), 1)
@@ -156,7 +157,7 @@ export class JobBatches<Payload> {
     // A paused worker finishes the jobs that it holds.
     while (this.#running.size < Math.max(1, this.#concurrency)) {
       if (gathered.length < (this.#isDue || this.#isDraining ? 1 : this.#size)) break
-      // Its signal is about to fire, which brings us back here.
+      // A lost job's signal is about to fire, which calls this method again.
       if (gathered.some(({ job }) => !ActiveDelivery.isHeld(job))) break
       const members = gathered.splice(0, this.#size)
       void detached(() => this.#run(members))
@@ -175,9 +176,9 @@ export class JobBatches<Payload> {
     const jobs = members.map(({ job }) => job)
     const outcome = await this.#outcomeOf(jobs, batch.over.signal)
     this.#running.delete(batch)
-    for (const { end, outcome: own = outcome } of members)
-      if ('error' in own) end.reject(own.error)
-      else end.resolve(own.result)
+    for (const { end, outcome: jobOutcome = outcome } of members)
+      if ('error' in jobOutcome) end.reject(jobOutcome.error)
+      else end.resolve(jobOutcome.result)
     this.#startBatches()
   }
 
@@ -185,7 +186,7 @@ export class JobBatches<Payload> {
     const { timeoutMs } = this
     if (timeoutMs !== undefined) for (const job of jobs) job.extend(timeoutMs)
     const scope = {
-      /** `extend` may have moved it. */
+      /** A getter, since `job.extend` may move the deadline. */
       get deadlineMs() {
         return Math.max(...jobs.map(({ endMs }) => endMs))
       },

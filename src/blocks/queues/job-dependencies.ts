@@ -1,9 +1,10 @@
-// A job with `after` is added as `blocked`. Any worker then moves it on, by atomic steps over these keys:
+// Implements the `after` option. A job with dependencies (parents) is added as `blocked`. Any worker then unblocks or
+// fails it, in atomic steps over these store keys:
 //
-//   after/due/new/JOB               its dependencies are still to be looked up
-//   after/awaited/PARENT/LIST       the parent's note names LIST, so its end leaves a notice
-//   after/edges/LIST/WAIT/JOB       the job waits for that parent; its note names WAIT, and counts such edges
-//   after/due/ended/LIST            the notice: whether the parent completed
+// - `after/due/new/JOB`: the job's parents are still to be looked up.
+// - `after/awaited/PARENT/LIST`: the parent's note names LIST, so its end leaves a notice.
+// - `after/edges/LIST/WAIT/JOB`: the job waits for that parent. Its note names WAIT, and counts such edges.
+// - `after/due/ended/LIST`: the notice, which says whether the parent completed.
 //
 // LIST and WAIT are random, since ids can be used again. Jobs without dependents pay nothing.
 import { grouped } from '../../core/base/grouped.ts'
@@ -26,10 +27,11 @@ interface Edge {
 }
 
 const maxPage = 32
-const maxMisses = 3
+const onePage = { limit: maxPage, skipCount: true }
+const maxConflicts = 3
 const maxSweep = 100
 
-/** Unblocks or fails each job with `after`, once. A dependency without a record counts as completed: see `known-dependencies.ts`. */
+/** Unblocks or fails each job once. A parent without a record counts as completed: see `known-dependencies.ts`. */
 export class JobDependencies {
   readonly #link: QueueLink
   readonly #wallAheadMs: number
@@ -40,21 +42,18 @@ export class JobDependencies {
     this.#wallAheadMs = link.world.clock.wallMs() - link.world.clock.monotonicMs()
   }
 
-  /** Does all that is due. Rejects with `conflict` while others keep changing the same jobs. */
+  /** Handles all keys under `after/due`. Rejects with `conflict` while others keep changing the same jobs. */
   async resolve(signal?: AbortSignal): Promise<void> {
     const { store, keys } = this.#link
     const isNew = ({ key }: KeyValue): boolean => key.startsWith(keys.of('after/due/new', ''))
-    for (let misses = 0; misses < maxMisses; ) {
-      const { kvs } = await store.range(
-        { ...keys.range('after/due'), limit: maxPage, skipCount: true },
-        { signal },
-      )
+    for (let conflicts = 0; conflicts < maxConflicts; ) {
+      const { kvs } = await store.range({ ...keys.range('after/due'), ...onePage }, { signal })
       if (kvs.length === 0) return
       const moved = await Promise.all([
-        this.#passOn(kvs.filter((kv) => !isNew(kv))),
-        ...kvs.filter(isNew).map((kv) => this.#lookUp(kv)),
+        this.#passNoticesOn(kvs.filter((kv) => !isNew(kv))),
+        ...kvs.filter(isNew).map((kv) => this.#linkToParents(kv)),
       ])
-      misses = moved.includes(true) ? 0 : misses + 1
+      conflicts = moved.includes(true) ? 0 : conflicts + 1
     }
     throw refusal(
       'conflict',
@@ -62,32 +61,27 @@ export class JobDependencies {
     )
   }
 
-  /** Leaves the notices that ends could not, such as those in an SQL transaction. Checks one job, or else the next page of awaited jobs. */
+  // Writes the notices of parents that ended without one, such as in an SQL transaction. It checks the given job, or
+  // else the next page of awaited jobs.
   async sweep(id?: string): Promise<void> {
     const { store, keys, jobs, queue } = this.#link
     const range = keys.range(id === undefined ? 'after/awaited' : `after/awaited/${id}`)
     const from = id === undefined ? this.#sweptTo : undefined
-    const { kvs, more } = await store.range({
-      ...range,
-      key: from ?? range.key,
-      limit: maxSweep,
-      skipCount: true,
-    })
+    const page = { ...range, key: from ?? range.key, limit: maxSweep, skipCount: true }
+    const { kvs, more } = await store.range(page)
     if (id === undefined) this.#sweptTo = more ? kvs.at(-1)?.key : undefined
     if (kvs.length === 0) return
     const ids = kvs.map(({ key }) => key.split('/').at(-2) as string)
     for (const [i, job] of (await jobs.get(queue, ids)).entries()) {
       const { key } = kvs[i] as KeyValue
       if (job !== undefined && !hasEnded(job) && noteOf(job).dependents === lastSegment(key)) continue
-      await store.txn({
-        compare: [isPresent(key)],
-        then: endNotice(keys, ids[i] as string, lastSegment(key), !hasFailed(job)),
-      })
+      const then = endNotice(keys, ids[i] as string, lastSegment(key), !hasFailed(job))
+      await store.txn({ compare: [isPresent(key)], then })
     }
   }
 
-  /** Links a new job to the next of its dependencies. False: something has changed meanwhile. */
-  async #lookUp(task: KeyValue): Promise<boolean> {
+  /** Links a new job to the next page of its parents. Resolves with false if something has changed meanwhile. */
+  async #linkToParents(task: KeyValue): Promise<boolean> {
     const link = this.#link
     const { keys, world } = link
     const job = await link.get(lastSegment(task.key))
@@ -117,81 +111,69 @@ export class JobDependencies {
         })
       }
     }
-    const hasOneFailed = parents.some((parent, i) =>
+    const hasParentFailed = parents.some((parent, i) =>
       parent ? hasFailed(parent) : unseenAfter.includes(after[linked + i] as string),
     )
-    const update = withWrites(this.#movedOn(job, wait, hasOneFailed), compare, then)
+    const update = withWrites(this.#nextState(job, wait, hasParentFailed), compare, then)
     return (await link.run(link.stepOf([update, ...marks]))).refused === undefined
   }
 
-  /** Tells the next dependents of these ended jobs. */
-  async #passOn(notices: readonly KeyValue[]): Promise<boolean> {
+  /** Passes these notices on to the next page of their dependents. Resolves with whether it made progress. */
+  async #passNoticesOn(notices: readonly KeyValue[]): Promise<boolean> {
     const { store, keys } = this.#link
     const edgesOf = async (notice: KeyValue): Promise<Edge[]> => {
       const { kvs } = await store.range({
         ...keys.range(`after/edges/${lastSegment(notice.key)}`),
-        limit: maxPage,
-        skipCount: true,
+        ...onePage,
       })
       if (kvs.length === 0) await store.txn({ then: [deleteKey(notice.key)] })
       return kvs.map(({ key }) => ({ key, isCompleted: recordIn(notice) }))
     }
     const lists = await Promise.all(notices.map(edgesOf))
     const byJob = grouped(lists.flat(), ({ key }) => lastSegment(key))
-    const told = await Promise.all([...byJob].map(([id, edges]) => this.#tell(id, edges.slice(0, maxPage))))
-    return told.includes(true) || lists.some((edges) => edges.length === 0)
+    const removed = await Promise.all(
+      [...byJob].map(([id, edges]) => this.#removeEdges(id, edges.slice(0, maxPage))),
+    )
+    return removed.includes(true) || lists.some((edges) => edges.length === 0)
   }
 
-  async #tell(id: string, edges: readonly Edge[]): Promise<boolean> {
+  async #removeEdges(id: string, edges: readonly Edge[]): Promise<boolean> {
     const link = this.#link
     const job = await link.get(id)
     const wait = job?.state === 'blocked' ? noteOf(job).wait : undefined
     const then = edges.map(({ key }) => deleteKey(key))
     if (job === undefined || wait === undefined) return (await link.store.txn({ then })).succeeded
-    const own = edges.filter(({ key }) => key.endsWith(`/${wait.name}/${id}`))
-    const update = this.#movedOn(
-      job,
-      { ...wait, open: wait.open - own.length },
-      own.some(({ isCompleted }) => !isCompleted),
-    )
-    return (
-      typeof (await link.update(
-        withWrites(
-          update,
-          own.map(({ key }) => isPresent(key)),
-          then,
-        ),
-      )) === 'number'
-    )
+    const currentEdges = edges.filter(({ key }) => key.endsWith(`/${wait.name}/${id}`))
+    const hasParentFailed = currentEdges.some(({ isCompleted }) => !isCompleted)
+    const update = this.#nextState(job, { ...wait, open: wait.open - currentEdges.length }, hasParentFailed)
+    const compare = currentEdges.map(({ key }) => isPresent(key))
+    return typeof (await link.update(withWrites(update, compare, then))) === 'number'
   }
 
-  #movedOn(job: StoredJob, wait: Wait, hasOneFailed: boolean): JobUpdate {
+  #nextState(job: StoredJob, wait: Wait, hasParentFailed: boolean): JobUpdate {
     const header = headerIn(job.body)
-    if (hasOneFailed && header.afterAny !== true)
-      return death(this.#link, job, {
-        reason: 'dependency',
-        message: 'a job that it depends on failed',
-      })
-    const isFree = wait.open === 0 && wait.linked === new Set(header.after).size
+    if (hasParentFailed && header.afterAny !== true)
+      return death(this.#link, job, { reason: 'dependency', message: 'a job that it depends on failed' })
+    const isUnblocked = wait.open === 0 && wait.linked === new Set(header.after).size
     const { clock } = this.#link.world
     // A clock that was set forward must not end the job's delay.
     const nowMs = Math.min(clock.wallMs(), clock.monotonicMs() + this.#wallAheadMs)
-    const start = isFree ? startOf(header, nowMs, false) : {}
-    const note = noteText({ ...noteOf(job), wait: isFree ? undefined : wait })
+    const start = isUnblocked ? startOf(header, nowMs, false) : {}
+    const note = noteText({ ...noteOf(job), wait: isUnblocked ? undefined : wait })
     return { change: { id: job.id, ifVersion: job.version, note, ...start } }
   }
 }
 
-/** An id can be used again. Waiting for a later job that is blocked too could close a circle. */
+/** Whether `job` must wait for `parent`. Ids can be reused, and waiting for a later blocked job could form a cycle. */
 function isAwaited(parent: StoredJob, job: StoredJob): boolean {
   return !hasEnded(parent) && parent.id !== job.id && !(parent.state === 'blocked' && isLater(parent, job))
 }
 
-/** Replays may come in any order, so replayed jobs go by the order in which they were added. */
+/** Replays may come in any order, so replayed jobs are compared by their position before the first replay. */
 function isLater(parent: StoredJob, job: StoredJob): boolean {
   const { firstOrder } = headerIn(parent.body)
   if (firstOrder === undefined) return parent.order > job.order
-  // A migration numbers the jobs again.
+  // The lower position counts, because a migration numbers the jobs again.
   return Math.min(firstOrder, parent.order) > (headerIn(job.body).firstOrder ?? job.order)
 }
 

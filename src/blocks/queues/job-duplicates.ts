@@ -1,10 +1,10 @@
-// Ids that several calls share, for `queue.debounce` and BullMQ's `deduplication`. A key names the job that owns each id,
-// and commits with that job. A job's end does not touch the key, so readers look at the job, and a sweep deletes the key.
+// Deduplication ids, for `queue.debounce` and BullMQ's `deduplication`. A store key names the job that owns each id,
+// and commits with that job. A job's end does not touch the key: readers check the job, and a sweep deletes the key.
 import type { KeySpan } from '../../core/base/bytes.ts'
 import { deleteKey, recordIn, writtenAt } from '../../core/block/key-operations.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { keysIn } from '../../core/block/range-pages.ts'
-import type { StoredState } from '../../core/contracts/job-store.ts'
+import type { StoredJob, StoredState } from '../../core/contracts/job-store.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { hasEnded } from './job-end.ts'
 import type { QueueLink } from './queue-link.ts'
@@ -13,14 +13,14 @@ export interface IdOwner {
   readonly job: string
   /** The earlier debounced job that `job` waits for. It still counts if `job` is cancelled. */
   readonly after?: string | undefined
-  /** Absent: until the job has ended. */
+  /** When the id becomes free. If absent, it is taken until the job has ended. */
   readonly untilMs?: number | undefined
 }
 
 interface DuplicateRule {
   /** A duplicate replaces the job while that is delayed. */
   readonly replace?: boolean | undefined
-  /** A duplicate replaces the job until that starts, and is added afterwards. None is dropped. */
+  /** A duplicate replaces the job until that starts, and is added as a new job afterwards. None is dropped. */
   readonly isLossless?: boolean
   /** A duplicate of an active job is added when that ends. */
   readonly keepLastIfActive?: boolean | undefined
@@ -28,12 +28,12 @@ interface DuplicateRule {
 
 type State = StoredState | 'removed'
 
-/** `state` is that of the owner's job, if it exists. */
+/** Whether the id is still taken. `state` is that of the owner's job, if it exists. */
 export function holdsId({ untilMs }: IdOwner, state: State | undefined, nowMs: number): boolean {
   return untilMs === undefined ? isOpen(state) : nowMs < untilMs
 }
 
-/** What becomes of a new job. `owner` holds its id, and `earlier` is the owner's job. */
+/** Decides what becomes of a new job. `owner` holds its deduplication id, and `earlier` is the owner's job. */
 export function fateOf(
   rule: DuplicateRule,
   owner: IdOwner | undefined,
@@ -49,35 +49,29 @@ export function fateOf(
 export async function sweepOwners(link: QueueLink, range: KeySpan, sparesDead = false): Promise<boolean> {
   const nowMs = link.world.clock.wallMs()
   const page: KeyValue[] = []
-  let left = 0
+  let remaining = 0
   const sweep = async (kvs: readonly KeyValue[]): Promise<void> => {
     const owners = kvs.map((kv) => recordIn<IdOwner>(kv))
-    const ids = new Set(
-      owners.flatMap(({ job, after = job }) => [job, after].map((id) => keySegment('id', id))),
-    )
-    const jobs = await link.jobs.get(link.queue, [...ids])
-    const kept = new Set(
-      jobs.flatMap((job) =>
-        job && (isOpen(job.state) || (sparesDead && job.state === 'dead')) ? job.id : [],
-      ),
-    )
-    const isKept = ({ job, after = job }: IdOwner): boolean =>
-      [job, after].some((id) => kept.has(keySegment('id', id)))
+    const jobIdsOf = ({ job, after = job }: IdOwner) => [job, after].map((id) => keySegment('id', id))
+    const jobs = await link.jobs.get(link.queue, [...new Set(owners.flatMap(jobIdsOf))])
+    const keepsId = (job?: StoredJob) => isOpen(job?.state) || (sparesDead && job?.state === 'dead')
+    const kept = new Set(jobs.filter(keepsId).map((job) => job?.id))
+    const isKept = (owner: IdOwner): boolean => jobIdsOf(owner).some((id) => kept.has(id))
     const free = kvs.filter((_, i) => !isKept(owners[i] as IdOwner))
     if (free.length === 0) return
     const compare = free.map(({ key, modRevision }) => writtenAt(key, modRevision))
     const { succeeded } = await link.store.txn({ compare, then: free.map(({ key }) => deleteKey(key)) })
-    if (succeeded) left -= free.length
-    // One id that was taken again must not keep the others for ever.
+    if (succeeded) remaining -= free.length
+    // One id that was taken again fails the transaction, and must not keep the other keys for ever.
     else if (free.length > 1) for (const kv of free) await sweep([kv])
   }
   for await (const kv of keysIn(link.store, range)) {
-    left += 1
+    remaining += 1
     const { untilMs = 0 } = recordIn<IdOwner>(kv)
     if (untilMs <= nowMs && page.push(kv) >= link.maxStepJobs) await sweep(page.splice(0))
   }
   if (page.length > 0) await sweep(page)
-  return left > 0
+  return remaining > 0
 }
 
 function isOpen(state: State | undefined): boolean {

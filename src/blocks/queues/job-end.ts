@@ -1,3 +1,6 @@
+// // Builds the updates that end a job or an attempt: completion, cancellation, failure, and the move to the
+// dead-letter queue. Each includes the notices for the job's dependents and its `onEnd` hook. Nothing here writes to
+// the store.
 import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
 import { limitsOf, type Operation } from '../../core/contracts/store.ts'
@@ -21,7 +24,7 @@ import type { QueueKeys } from './queue-keys.ts'
 import type { JobUpdate, QueueLink } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
 
-/** The event of a completion carries the result, which may be trimmed before it is read. This stands in for a large one. */
+/** A completion's event carries the result, as the job may be trimmed before it is read. This marks a large one. */
 export const resultInNote = '?'
 const maxEventChars = 4_096
 const maxKeptChars = 16_384
@@ -35,7 +38,7 @@ export function isReplaceable(job: StoredJob, nowMs: number): boolean {
   return job.state === 'dead' || (hasEnded(job) && job.uniqueUntilMs <= nowMs)
 }
 
-/** A result that cannot be kept ends the job with the dead: another attempt could not help. */
+/** Serializes a result. If it cannot be stored, the job becomes a dead letter, since a retry could not help. */
 export function resultText(result: unknown, { store }: QueueLink): string {
   if (result === undefined) return ''
   try {
@@ -51,7 +54,7 @@ export function resultEvent(result: string): string | undefined {
   return result.length > maxEventChars ? resultInNote : result || undefined
 }
 
-/** `result` is JSON, or empty. */
+/** Completes a job, or removes it if nothing needs its record. `result` is JSON, or empty. */
 export function completion(
   link: QueueLink,
   job: StoredJob,
@@ -75,29 +78,35 @@ export function completion(
         note: result && `{"result":${result}}`,
       }
     : { id, ifDelivery, ifVersion, event, state: 'removed' }
-  return ending(link, job, change, result)
+  return withEndNotices(link, job, change, result)
 }
 
 /** The body of a completed job, or `undefined` to leave it as it is. */
 function keptBody({ keys }: QueueLink, job: StoredJob): string | undefined {
-  // Erasing an actor must leave none of its data, and it forgets the jobs that have ended.
+  // Erasing an actor must leave none of its data, and an actor does not remember its finished jobs.
   if (ownedJob(keys, job)?.startedBy?.kind === 'actor') return ''
   const data = dataTextIn(job.body)
   if (data.length <= maxKeptChars) return undefined
   return jobBody({ ...headerIn(job.body), isTruncated: true }, JSON.stringify(data.slice(0, maxKeptChars)))
 }
 
-/** A completion drops the note that tells how many attempts count. Without `attempts`, it takes the engines' short path. */
+/** The attempts that count, if fewer than stored: a completion drops that note. `undefined` allows the fast path. */
 function countedIfFewer(job: StoredJob): number | undefined {
   const counted = attemptsOf(job)
   return counted < job.attempts ? counted : undefined
 }
 
 export function cancellation(link: QueueLink, job: StoredJob): JobUpdate {
-  return ending(link, job, { id: job.id, ifVersion: job.version, state: 'cancelled', body: '', note: '' })
+  return withEndNotices(link, job, {
+    id: job.id,
+    ifVersion: job.version,
+    state: 'cancelled',
+    body: '',
+    note: '',
+  })
 }
 
-/** Has an active job delivered again later. It is dead instead when it has had its attempts, or when another could not help. */
+/** Schedules a retry of an active job, or makes it a dead letter if it has no attempt left or a retry cannot help. */
 export function failure(
   link: QueueLink,
   job: StoredJob,
@@ -112,14 +121,10 @@ export function failure(
   const losses = (before.losses ?? 0) + Number(isLoss)
   const isUncounted = retryHint.isUncounted === true || (isLoss && losses <= lossesMax)
   const earlier = attemptsOf(job) - 1
-  const { attempts: counted, delayMs } = decideRetry(
-    policy,
-    earlier,
-    { ...retryHint, isUncounted },
-    { jitter: link.world.random, doublings: Math.max(0, earlier - Number(isUncounted)) },
-  )
+  const backoff = { jitter: link.world.random, doublings: Math.max(0, earlier - Number(isUncounted)) }
+  const { attempts: counted, delayMs } = decideRetry(policy, earlier, { ...retryHint, isUncounted }, backoff)
   if (delayMs === undefined) return death(link, { ...job, attempts: counted }, failed)
-  // Engines keep the order of a key only behind a job that has an attempt.
+  // Engines hold back the later jobs of a key only behind a job that has at least one attempt.
   const keepsPlace = retryHint.refusedSinceMs !== undefined || (link.keepsPlaces && job.key !== '')
   const attempts = keepsPlace ? Math.max(1, counted) : counted
   const note = noteText({
@@ -140,20 +145,15 @@ export function resumedPriority({ resumesFirst }: QueueLink): Pick<JobChange, 'p
   return resumesFirst ? { priority: maxPriority } : {}
 }
 
+/** Moves a job to the dead-letter queue. */
 export function death(link: QueueLink, job: StoredJob, failed: JobFailure): JobUpdate {
   const { id, attempts, version: ifVersion } = job
   const note = noteText({ failure: failed })
-  return ending(link, job, {
-    id,
-    ifDelivery: job.delivery || undefined,
-    ifVersion,
-    state: 'dead',
-    attempts,
-    note,
-  })
+  const ifDelivery = job.delivery || undefined
+  return withEndNotices(link, job, { id, ifDelivery, ifVersion, state: 'dead', attempts, note })
 }
 
-/** Writes that have a worker tell the dependents of a job how it ended. */
+/** Returns the writes that make a worker tell a job's dependents how it ended. */
 export function endNotice(
   keys: QueueKeys,
   id: string,
@@ -166,8 +166,8 @@ export function endNotice(
   ]
 }
 
-/** Only a completion has a `result`. */
-function ending(link: QueueLink, job: StoredJob, change: JobChange, result?: string): JobUpdate {
+/** Adds the notices for the job's dependents and hook to its last change. Only a completion has a `result`. */
+function withEndNotices(link: QueueLink, job: StoredJob, change: JobChange, result?: string): JobUpdate {
   const { dependents } = noteOf(job)
   const owned = ownedJob(link.keys, job)
   if (dependents === undefined && owned === undefined) return { change }

@@ -1,3 +1,4 @@
+// Connects jobs to their `onEnd` hooks. See `endings.ts`.
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
 import type { Outcome, Ownership } from '../../core/block/owned-work.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
@@ -6,19 +7,16 @@ import { headerIn, noteOf } from './job-record.ts'
 import type { QueueKeys } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
 
-/** `undefined` unless a hook waits for the job. Most headers are not even parsed. */
-export function ownedJob(
-  { name }: QueueKeys,
-  { id, body }: Pick<StoredJob, 'id' | 'body'>,
-): Work | undefined {
+/** Describes the job for its hook, or returns `undefined` if it has none. Most headers are not even parsed. */
+export function ownedJob({ name }: QueueKeys, job: Pick<StoredJob, 'id' | 'body'>): Work | undefined {
+  const { id, body } = job
   if (body.lastIndexOf('"hook":', body.indexOf('\n')) < 0) return undefined
   const { owner, startedBy }: Ownership = headerIn(body)
-  return owner?.hook === undefined
-    ? undefined
-    : { kind: 'job', name, queue: name, id: nameOfSegment(id), owner, startedBy }
+  if (owner?.hook === undefined) return undefined
+  return { kind: 'job', name, queue: name, id: nameOfSegment(id), owner, startedBy }
 }
 
-/** Of an ended job, or of the change that ends it. */
+/** Returns the outcome of a finished job, or of the change that finishes it. */
 export function jobOutcome({ state, note = '' }: StoredJob | JobChange, result?: string): Outcome {
   if (state === 'cancelled') return { state, error: 'it was cancelled' }
   if (state !== 'dead') return { state: 'completed', result: result ?? note.slice('{"result":'.length, -1) }
@@ -29,7 +27,7 @@ export function jobOutcome({ state, note = '' }: StoredJob | JobChange, result?:
 export function jobEndings(
   link: QueueLink,
   openQueue: OpenNotices,
-  own: { erase(id: string): Promise<unknown>; isBusy(): boolean },
+  handle: { erase(id: string): Promise<unknown>; isBusy(): boolean },
 ): Endings {
   const { store, world, keys } = link
   const find = async (id: string) => {
@@ -38,14 +36,6 @@ export function jobEndings(
     const hasEnded = ['completed', 'cancelled', 'dead'].includes(job.state)
     return { owner: ownedJob(keys, job)?.owner, outcome: hasEnded ? jobOutcome(job) : undefined }
   }
-  return new Endings({
-    store,
-    world,
-    kind: 'job',
-    name: keys.name,
-    queue: keys.name,
-    openQueue,
-    find,
-    ...own,
-  })
+  const { name } = keys
+  return new Endings({ store, world, kind: 'job', name, queue: name, openQueue, find, ...handle })
 }

@@ -8,6 +8,7 @@ import { storedError } from '../../core/retries/stored-error.ts'
 
 export { reject, retryAfter, retryHintOf } from '../../core/retries/retry-errors.ts'
 
+const maxMessageChars = 2_000
 export const workerLost = { reason: 'worker-lost', message: 'its worker stopped or lost its lease' } as const
 
 /** The error of a job that did not start within its `ttl`. */
@@ -18,11 +19,6 @@ export function expired(ttlMs: number): Error {
 /** Turns a handler's error into the failure that is stored with its job. */
 export function failureFrom(error: unknown, worker: string, world: World): JobFailure {
   const { reason = isAlthingError(error, 'timeout') ? 'timeout' : 'failed' } = retryHintFor(error)
-  return {
-    reason,
-    message: errorText(error).slice(0, 2_000),
-    stack: stackOf(error, world),
-    worker,
-    cause: storedError(error),
-  }
+  const message = errorText(error).slice(0, maxMessageChars)
+  return { reason, message, stack: stackOf(error, world), worker, cause: storedError(error) }
 }

@@ -1,3 +1,4 @@
+// Lists and searches jobs for operators, and converts stored jobs to their public form.
 import { exactJson } from '../../core/base/exact-json.ts'
 import { nameOfSegment, keySegment } from '../../core/block/names.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -9,11 +10,8 @@ import type { QueueLink } from './queue-link.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { lastSegment } from './queue-keys.ts'
 
-/**
- * Maps each public job state to the stored states that can hold such jobs. A due job stays `delayed` until a
- * worker next asks for jobs.
- */
-const kinds = {
+/** The stored states that can hold jobs of each public state. A due job stays `delayed` until the next claim. */
+const storedStatesOf = {
   waiting: ['waiting', 'blocked', 'delayed'],
   delayed: ['delayed', 'blocked'],
   active: ['active'],
@@ -26,9 +24,9 @@ const kinds = {
 export const openStates = ['active', 'waiting', 'blocked', 'delayed'] as const
 
 /** The state of a job. `dead` means that it is in the dead-letter queue. */
-export type JobState = keyof typeof kinds
+export type JobState = keyof typeof storedStatesOf
 
-export const jobStates = Object.keys(kinds) as readonly JobState[]
+export const jobStates = Object.keys(storedStatesOf) as readonly JobState[]
 
 export interface JobSummary {
   /** The job's id. */
@@ -89,7 +87,7 @@ export interface JobPage {
 const maxPage = 250
 const maxExamined = 10_000
 
-/** Finds jobs for people to look at. A cursor is a stored state and the engine's cursor. */
+/** Returns one page of matching jobs. A cursor is a stored state, a colon, and the engine's cursor. */
 export async function findJobs(
   link: QueueLink,
   { state, key, contains = '', limit: given = 0, cursor }: Partial<JobFilter>,
@@ -99,40 +97,39 @@ export async function findJobs(
   const limit = given > 0 ? Math.ceil(given) : Infinity
   const { nowMs, counts, retrying } = await link.status(call)
   const sizes = state === 'retrying' ? { ...counts, waiting: retrying.waiting } : counts
-  const all: readonly StoredState[] = state === undefined ? openStates : kinds[state]
-  const [, first = all[0], from] = /^([a-z]+):(.*)$/s.exec(cursor ?? '') ?? []
-  if (cursor !== undefined && (from === undefined || !all.includes(first as StoredState)))
+  const states: readonly StoredState[] = state === undefined ? openStates : storedStatesOf[state]
+  const [, startState = states[0], startCursor] = /^([a-z]+):(.*)$/s.exec(cursor ?? '') ?? []
+  if (cursor !== undefined && (startCursor === undefined || !states.includes(startState as StoredState)))
     throw invalidArgument('cursor', cursor, 'the cursor of an earlier page')
-  const left = all.slice(all.indexOf(first as StoredState)).filter((each) => sizes[each] > 0)
+  const statesLeft = states.slice(states.indexOf(startState as StoredState)).filter((each) => sizes[each] > 0)
+  const matches = (job: JobDetails): boolean =>
+    (state ?? job.state) === job.state && (key ?? job.key) === job.key && hasText(job, contains)
   const jobs: JobSummary[] = []
-  let at = left[0] === first && from !== '' ? from : undefined
-  for (let examined = 0; left[0] !== undefined && jobs.length < limit && examined < maxExamined; ) {
+  let pageCursor = statesLeft[0] === startState && startCursor !== '' ? startCursor : undefined
+  for (let examined = 0; statesLeft[0] !== undefined && jobs.length < limit && examined < maxExamined; ) {
     const wanted = limit - jobs.length
-    const query = { state: left[0], cursor: at, isDescending: state === 'completed' || state === 'cancelled' }
-    const read = async (most: number) => {
-      const page = await link.jobs.list(link.queue, { ...query, limit: most }, call)
+    const query = {
+      state: statesLeft[0],
+      cursor: pageCursor,
+      isDescending: state === 'completed' || state === 'cancelled',
+    }
+    const read = async (pageSize: number) => {
+      const page = await link.jobs.list(link.queue, { ...query, limit: pageSize }, call)
       const details = page.jobs.map((job) => detailsOf(job, nowMs))
-      return {
-        ...page,
-        details,
-        hits: details.filter(
-          (job) =>
-            (state ?? job.state) === job.state && (key ?? job.key) === job.key && hasText(job, contains),
-        ),
-      }
+      return { ...page, details, hits: details.filter(matches) }
     }
     let page = await read(examined === jobs.length ? Math.min(wanted, maxPage) : maxPage)
-    // Only the end of a page has a cursor.
+    // Only the end of a page has a cursor. So with too many hits, read a shorter page that ends at the last one wanted.
     for (let extra = page.hits[wanted]; extra !== undefined; extra = page.hits[wanted])
       page = await read(page.details.indexOf(extra))
     jobs.push(...page.hits.map(summaryOf))
     examined += page.jobs.length
     const isPastDue =
       state === 'waiting' && query.state === 'delayed' && page.details.at(-1)?.state === 'delayed'
-    at = isPastDue ? undefined : page.cursor
-    if (at === undefined) left.shift()
+    pageCursor = isPastDue ? undefined : page.cursor
+    if (pageCursor === undefined) statesLeft.shift()
   }
-  return left.length === 0 ? { jobs } : { jobs, cursor: `${left[0]}:${at ?? ''}` }
+  return statesLeft.length === 0 ? { jobs } : { jobs, cursor: `${statesLeft[0]}:${pageCursor ?? ''}` }
 }
 
 /** The jobs whose id starts with `prefix`, in any state. Redis finds a generated id only as a whole. */
@@ -144,13 +141,9 @@ export async function findJobsByPrefix(
 ): Promise<{ name: string; id: string; state: JobState }[]> {
   const segment = keySegment('prefix', prefix)
   const idsUnder = async (kind: string): Promise<string[]> => {
-    const range = {
-      ...prefixRange(`${keys.prefix}${kind}/${segment}`),
-      limit,
-      keysOnly: true,
-      skipCount: true,
-    }
-    return (await store.range(range, call)).kvs.map(({ key }) => lastSegment(key))
+    const range = prefixRange(`${keys.prefix}${kind}/${segment}`)
+    const { kvs } = await store.range({ ...range, limit, keysOnly: true, skipCount: true }, call)
+    return kvs.map(({ key }) => lastSegment(key))
   }
   const unmoved = await idsUnder('inbox')
   const indexed = (await jobs.idsWith?.(queue, segment, limit, call)) ?? (await idsUnder('job'))
@@ -169,7 +162,7 @@ export async function findJobsInAllStates(
   { limit, ...filter }: Pick<JobFilter, 'key' | 'contains' | 'limit'>,
   call: CallOptions,
 ): Promise<{ name: string; id: string; state: JobState }[]> {
-  // A job that moves on meanwhile comes up twice.
+  // A job that changes its state meanwhile is found twice.
   const found = new Map<string, JobState>()
   for (const state of [undefined, 'dead', 'completed', 'cancelled'] as const)
     for (let page: JobPage | undefined; found.size < limit && (!page || page.cursor !== undefined); ) {
@@ -185,30 +178,23 @@ export function detailsOf(job: StoredJob, nowMs: number): JobDetails {
   const state = stateOf(job, nowMs)
   const endedAtMs = hasEnded(job) ? job.atMs : undefined
   if (job.body === '') return { id, state, key: decodeURIComponent(job.key) || undefined, endedAtMs, result }
-  const {
-    atMs,
-    key,
-    priority,
-    notBeforeMs,
-    delayMs: _,
-    uniqueUntilMs: __,
-    firstOrder: _order,
-    ...header
-  } = headerIn(job.body)
-  const known = {
+  const { atMs, key, priority, notBeforeMs, ...otherFields } = headerIn(job.body)
+  const { delayMs: _delay, uniqueUntilMs: _unique, firstOrder: _order, ...header } = otherFields
+  const data = dataIn(job.body)
+  const common = {
     id,
     state,
     addedAtMs: atMs,
     key,
     priority,
     header,
-    data: dataIn(job.body),
+    data,
     attempts: attemptsOf(job),
     failure,
   }
-  if (endedAtMs !== undefined) return { ...known, endedAtMs, result }
-  if (state === 'active') return { ...known, worker: job.worker, progress }
-  return { ...known, notBeforeMs: job.state === 'delayed' ? job.atMs : notBeforeMs }
+  if (endedAtMs !== undefined) return { ...common, endedAtMs, result }
+  if (state === 'active') return { ...common, worker: job.worker, progress }
+  return { ...common, notBeforeMs: job.state === 'delayed' ? job.atMs : notBeforeMs }
 }
 
 function stateOf(job: StoredJob, nowMs: number): JobState {
@@ -219,7 +205,7 @@ function stateOf(job: StoredJob, nowMs: number): JobState {
   return atMs > nowMs ? 'delayed' : 'waiting'
 }
 
-/** As JSON, or as the text that it is. */
+/** Parses the job's data, or returns its text if that is not JSON. */
 function dataIn(body: string): unknown {
   try {
     return valueIn(dataTextIn(body))
@@ -228,14 +214,9 @@ function dataIn(body: string): unknown {
   }
 }
 
-/** Without what may be long. */
-function summaryOf({
-  data: _data,
-  result: _result,
-  header: _header,
-  failure,
-  ...job
-}: JobDetails): JobSummary {
+/** Leaves out the fields that may be long. */
+function summaryOf(details: JobDetails): JobSummary {
+  const { data: _data, result: _result, header: _header, failure, ...job } = details
   return { ...job, failure: failure && { ...failure, stack: undefined } }
 }
 

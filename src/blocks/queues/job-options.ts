@@ -38,10 +38,7 @@ export interface JobOptions extends MessageOptions, Omit<WriteOptions, 'timeout'
   readonly afterAny?: boolean
   /** The name of the hook that is called at each ending of this job. See `Queue.onEnd`. Default: none. */
   readonly onEnd?: string | undefined
-  /**
-   * The maximum number of attempts before the job goes to the dead-letter queue. Default: the queue's
-   * setting.
-   */
+  /** The maximum number of attempts before the job goes to the dead-letter queue. Default: the queue's setting. */
   readonly attempts?: number
   /** The delays between attempts. Default: the queue's setting. */
   readonly backoff?: BackoffOption
@@ -56,20 +53,16 @@ export const jobOptionNames = [
 
 const uniqueForMs = 600_000
 
-/** Throws `invalid-argument`. */
+/** Checks a job's options, and builds its header from them. Throws `invalid-argument`. */
 export function headerFrom(options: JobOptions, atMs: number): JobHeader {
-  // Most jobs say nothing of themselves.
+  // The fast path: most jobs have no options.
   if (Object.keys(options).length === 0 && currentScope() === undefined)
     return { atMs, traceparent: currentTraceparent() }
-  // Its caller would believe that the job commits with it.
-  if (Reflect.get(options, 'transaction') !== undefined)
-    throw refusal(
-      'invalid-argument',
-      'the transaction option is allowed only in add(), and in the second argument of addMany()',
-      {
-        field: 'transaction',
-      },
-    )
+  // If this option were ignored, the caller would believe that the job commits with the transaction.
+  if (Reflect.get(options, 'transaction') !== undefined) {
+    const message = 'the transaction option is allowed only in add(), and in the second argument of addMany()'
+    throw refusal('invalid-argument', message, { field: 'transaction' })
+  }
   const { id, key, after, afterAny, attempts, backoff, maxLosses } = options
   const { notBeforeMs, delayMs } = startTimeOf(options, atMs)
   if (after !== undefined && !Array.isArray(after as unknown))

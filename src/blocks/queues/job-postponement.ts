@@ -1,4 +1,5 @@
-// The ways in which a worker makes a job wait longer than its backoff.
+// Makes a job wait longer than its backoff: for a hold, which pauses a queue or key for a time (`queue-holds.ts`), or
+// for a handler that is still running after its timeout.
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import type { JobChange, QueueLimits, StoredJob } from '../../core/contracts/job-store.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
@@ -13,7 +14,7 @@ export interface Overrun {
   readonly maxWaitMs: number
 }
 
-/** Returns a claimed job until its hold ends, without using up an attempt. False if the job can start. */
+/** If a hold applies, returns the job to the queue until it ends, without using an attempt. False if it can start. */
 export async function postponeIfHeld(
   link: QueueLink,
   claim: Claim,
@@ -38,7 +39,7 @@ export async function postponeIfHeld(
   return true
 }
 
-/** Engines keep the order of a key only behind a job that has an attempt. */
+/** Gives the job an uncounted attempt, because engines hold back a key's later jobs only behind one that has any. */
 function keptPlace(job: StoredJob, heldUntilMs: number | undefined): Pick<JobChange, 'attempts' | 'note'> {
   const attempts = Math.max(1, job.attempts - 1)
   const uncounted = attempts - (attemptsOf(job) - 1) || undefined
@@ -60,7 +61,7 @@ export async function liftHold(link: QueueLink, key: string, options: WriteOptio
   }
 }
 
-/** Holds a key, or the queue for `''`. The failed job is due when the hold ends, so it keeps its place. */
+/** Fails the attempt and holds its key, or the queue for `''`. The job is due when the hold ends, keeping its place. */
 export async function failAndHold(
   link: QueueLink,
   claim: Claim,
@@ -68,18 +69,15 @@ export async function failAndHold(
   { key, forMs }: { readonly key: string; readonly forMs: number },
 ): Promise<void> {
   const atMs = await link.holds.place(key, forMs).catch((error: unknown) => {
-    reportFailure(
-      link.world,
-      'could not put a queue or key on hold as a job handler requested; jobs that should wait may keep starting',
-      error,
-      { queue: link.keys.name },
-    )
+    const message =
+      'could not put a queue or key on hold as a job handler requested; jobs that should wait may keep starting'
+    reportFailure(link.world, message, error, { queue: link.keys.name })
     return undefined
   })
-  await claim.end((job) => (atMs === undefined ? decide(job) : due(decide(job), { atMs })))
+  await claim.end((job) => (atMs === undefined ? decide(job) : rescheduled(decide(job), { atMs })))
 }
 
-/** Fails the attempt at once, which fences its writes, but keeps the retry from running beside it. */
+/** Fails the attempt at once, which fences its writes, but delays the retry until the handler has ended. */
 export async function failAndAwait(
   link: QueueLink,
   claim: Claim,
@@ -88,8 +86,8 @@ export async function failAndAwait(
 ): Promise<void> {
   const { delayMs = Infinity, attempts } = decide(claim.job).change
   if (delayMs >= maxWaitMs) return void (await claim.end(decide))
-  await claim.end((job) => due(decide(job), { delayMs: maxWaitMs }))
-  const advance = async (): Promise<void> => {
+  await claim.end((job) => rescheduled(decide(job), { delayMs: maxWaitMs }))
+  const bringRetryForward = async (): Promise<void> => {
     const job = await link.get(claim.job.id)
     if (job?.state !== 'delayed' || job.attempts !== attempts) return
     await ended
@@ -99,10 +97,10 @@ export async function failAndAwait(
     })
   }
   // If this fails, the retry comes after `maxWaitMs`.
-  advance().catch(() => {})
+  bringRetryForward().catch(() => {})
 }
 
-function due(update: JobUpdate, time: Pick<JobChange, 'delayMs' | 'atMs'>): JobUpdate {
+function rescheduled(update: JobUpdate, time: Pick<JobChange, 'delayMs' | 'atMs'>): JobUpdate {
   const { delayMs: _, ...change } = update.change
   return change.state === 'delayed' ? { ...update, change: { ...change, ...time } } : update
 }

@@ -1,3 +1,5 @@
+// // A job's stored form. Its body is a header (one line of JSON, fixed when the job is added) followed by its data.
+// Its note is JSON with the details that change from attempt to attempt.
 import type { BackoffRange } from '../../core/base/backoff.ts'
 import { textFromBytes } from '../../core/base/bytes.ts'
 import { parseExactJson, exactJson } from '../../core/base/exact-json.ts'
@@ -58,10 +60,7 @@ export interface JobFailure {
   readonly cause?: StoredError | undefined
 }
 
-/**
- * A job's changing details, such as its progress, result and last failure. If there are none, it is stored as
- * an empty string.
- */
+/** A job's changing details, such as its progress, result and last failure. An empty note is stored as `''`. */
 export interface JobNote {
   /** The progress that the handler last reported. */
   readonly progress?: unknown
@@ -72,7 +71,7 @@ export interface JobNote {
   readonly losses?: number | undefined
   /** How many attempts in a row have ended with the death of their process. It leaves out shutdowns. */
   readonly crashes?: number | undefined
-  /** How many calls of `work()` it has outlasted. One in which it began late counts as a fraction. */
+  /** How many calls of `work()` have cut the job off. A call in which it started late counts as a fraction. */
   readonly overruns?: number | undefined
   /** The delivery in which no other job ran in its worker. */
   readonly aloneIn?: number | undefined
@@ -110,7 +109,7 @@ export function noteText(note: JobNote): string {
   return text === '{}' ? '' : text
 }
 
-/** The body of a stored job: a record as text. A cancelled job keeps none, and a completed one may not. */
+/** Builds the body of a stored job. A cancelled job keeps no body, and a completed one may not. */
 export function jobBody(header: JobHeader, data: string): string {
   return `${exactJson(header)}\n${data}`
 }
@@ -123,15 +122,15 @@ export function dataTextIn(body: string): string {
   return body.slice(body.indexOf('\n') + 1)
 }
 
-/** `undefined` for empty text. */
+/** Parses JSON. Empty text gives `undefined`. */
 export function valueIn(json: string): unknown {
   return json === '' ? undefined : parseExactJson(json)
 }
 
-/** A record is a line of JSON, which is all that most readers need, and what comes with it: JSON has no line end of its own. */
+/** Encodes a record: a header as one line of JSON, which is all that most readers need, and then the body. */
 export function encodeRecord(header: object, body: Uint8Array | string = ''): Uint8Array {
   const head = `${exactJson(header)}\n`
-  // One allocation: this is done for each job.
+  // Text takes one allocation, which matters because this runs for each job.
   return typeof body === 'string' ? Buffer.from(head + body) : Buffer.concat([Buffer.from(head), body])
 }
 
@@ -151,22 +150,18 @@ export function bodyOf(record: Uint8Array): Uint8Array {
   return record.subarray(record.indexOf(lineEnd) + 1)
 }
 
-/** `undefined` where nothing was returned. */
+/** Parses JSON. No bytes give `undefined`. */
 export function jsonIn(body: Uint8Array): unknown {
   return body.length === 0 ? undefined : parseExactJson(textFromBytes(body))
 }
 
-/** What a failure adds to a job: its message, stack and numbers. */
+/** The room reserved for a failure's message, stack and numbers. */
 const maxFailureBytes = 32 * 1024
 
 /** Throws `too-large`. A job must still fit into a value together with its failure, and a result with its header. */
 export function assertFits(what: 'data' | 'result', bytes: number, { valueBytesMax }: StoreLimits): void {
-  const most = valueBytesMax - maxFailureBytes
-  if (bytes <= most) return
-  const details = { field: what, bytes, most }
-  throw refusal(
-    'too-large',
-    `the ${what} of a job has ${bytes} bytes, but at most ${most} are allowed`,
-    details,
-  )
+  const maxBytes = valueBytesMax - maxFailureBytes
+  if (bytes <= maxBytes) return
+  const message = `the ${what} of a job has ${bytes} bytes, but at most ${maxBytes} are allowed`
+  throw refusal('too-large', message, { field: what, bytes, most: maxBytes })
 }

@@ -1,3 +1,4 @@
+// Prepares dead letters to run again: their new headers, and the order in which they are replayed.
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
 import type { StoredJob } from '../../core/contracts/job-store.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -6,7 +7,7 @@ import type { QueueLink } from './queue-link.ts'
 
 const maxRead = 100
 
-/** The header of a dead job that may run again in `pacedMs`. Its `ttl` starts again. */
+/** Returns the header of a dead job that may run again in `pacedMs`. Its `ttl` starts again. */
 export function replayedHeader(
   { world }: QueueLink,
   dead: StoredJob,
@@ -18,41 +19,37 @@ export function replayedHeader(
   const { atMs, replayedAtMs, ttlMs, notBeforeMs: dueMs = 0 } = before
   // A job that died with its dependency may not be due yet.
   const isEarly = dead.attempts === 0 && dueMs > nowMs + (pacedMs ?? 0)
-  const delayMs = isEarly ? before.delayMs && Math.ceil(dueMs - nowMs) : pacedMs
-  const notBeforeMs = isEarly ? dueMs : pacedMs === undefined ? undefined : nowMs + pacedMs
   return {
     ...header,
     replayedAtMs: nowMs,
     unseenAfter: undefined,
-    delayMs: isEarly ? delayMs : (pacedMs ?? 0),
-    notBeforeMs: notBeforeMs ?? nowMs,
-    // Workers count it from `atMs`.
+    delayMs: isEarly ? before.delayMs && Math.ceil(dueMs - nowMs) : (pacedMs ?? 0),
+    notBeforeMs: isEarly ? dueMs : nowMs + (pacedMs ?? 0),
+    // Workers count the `ttl` from `atMs`, so it is extended by the time that has passed.
     ttlMs: ttlMs === undefined ? undefined : ttlMs + nowMs - (replayedAtMs ?? atMs),
   }
 }
 
-/**
- * Moves each job behind those that it waits for. Replayed before them, it would find them dead and die again.
- * A debounced job that a later one has superseded is left out, unless it was named.
- */
+// Sorts each job behind its dependencies. Replayed before them, it would find them dead and die again. A debounced
+// job that a later one has superseded is left out, unless the caller has named it.
 export async function dependenciesFirst(
   link: QueueLink,
   ids: readonly string[],
   call: CallOptions,
   isNamed: boolean,
 ): Promise<string[]> {
-  const left = new Map<string, readonly string[]>()
+  const dependenciesById = new Map<string, readonly string[]>()
   for (let at = 0; at < ids.length; at += maxRead) {
-    const some = ids.slice(at, at + maxRead).map((id) => keySegment('id', id))
-    for (const job of await link.jobs.get(link.queue, some, call))
+    const batch = ids.slice(at, at + maxRead).map((id) => keySegment('id', id))
+    for (const job of await link.jobs.get(link.queue, batch, call))
       if (job?.state === 'dead' && (isNamed || noteOf(job).isSuperseded !== true))
-        left.set(job.id, headerIn(job.body).after ?? [])
+        dependenciesById.set(job.id, headerIn(job.body).after ?? [])
   }
   const take = (id: string): string[] => {
-    const after = left.get(id)
+    const after = dependenciesById.get(id)
     if (after === undefined) return []
-    left.delete(id)
+    dependenciesById.delete(id)
     return [...after.flatMap(take), nameOfSegment(id)]
   }
-  return [...left.keys()].flatMap(take)
+  return [...dependenciesById.keys()].flatMap(take)
 }

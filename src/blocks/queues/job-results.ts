@@ -25,36 +25,35 @@ type End = Pick<StoredJob, 'state' | 'note' | 'attempts'>
 interface Waiters {
   readonly end: Deferred<End | undefined>
   callers: number
-  /** A cancellation that was heard of. It may be that of an earlier job with this id. */
+  /** A cancellation from the event stream. It may belong to an earlier job with this id. */
   cancelled?: End
   /** Stops the stream that follows this job alone. */
   alone?: AbortController | undefined
 }
 
 const retryMs = 200
-const inboxLookMs = 1_000
+const inboxPollMs = 1_000
 const maxRead = 32
-/** Following a job alone costs about as much as hearing this many ends of other jobs. */
+/** Following one job costs about as much as reading this many ends of other jobs from the shared stream. */
 const aloneCost = 4
 const maxForeignEnds = 16
 const aloneMs = 60_000
 const maxAlone = 256
-/** Where a job waits until it is moved in. */
+/** The keys where a job waits until it is moved into the job store. */
 const places = ['inbox', 'jobs'] as const
 
-/**
- * Waits for the ends of jobs. Callers share one stream of the queue's events, which is cheapest while those concern them.
- * Once it carries mostly other processes' results, each job is followed alone for a while.
- */
+// Implements `job.result()`. Callers share one stream of the queue's events, which is cheapest while most events are
+// theirs. Once it carries mostly other processes' results, each job gets a stream of its own ("alone") for a while.
 export class JobResults {
   readonly #link: QueueLink
   readonly #waiting = new Map<string, Waiters>()
-  /** These may have ended unseen. */
+  /** The jobs whose records must be read, because they may have ended without an event that this process saw. */
   readonly #unread = new Set<string>()
-  /** Exists while somebody waits. */
+  /** The task that reads them. It exists while any caller waits. */
   #reading: { readonly chore: Chore; readonly over: AbortController } | undefined
   /** The shared stream, and the jobs that rely on it. */
   #shared: { readonly ids: Set<string>; readonly over: AbortController; isOpen: boolean } | undefined
+  /** The ends that the shared stream has carried for other processes, less `aloneCost` for each awaited one. */
   #foreignEnds = 0
   #aloneUntilMs = -Infinity
 
@@ -62,18 +61,18 @@ export class JobResults {
     this.#link = link
   }
 
-  /** What the handler returned. Rejects with `failed` when the job is dead, and `not-found` when nothing is known of it. */
+  /** Returns the handler's result. Rejects with `failed` if the job is dead, and `not-found` if it is unknown. */
   async of(name: string, signal: AbortSignal): Promise<unknown> {
     const id = keySegment('id', name)
     annotate({ 'messaging.message.id': name })
-    const known: Waiters = this.#waiting.get(id) ?? { end: createDeferred(), callers: 0 }
-    known.callers += 1
-    this.#waiting.set(id, known)
-    if (known.callers === 1) this.#begin(id)
+    const waiters: Waiters = this.#waiting.get(id) ?? { end: createDeferred(), callers: 0 }
+    waiters.callers += 1
+    this.#waiting.set(id, waiters)
+    if (waiters.callers === 1) this.#begin(id)
     try {
-      return resultIn(name, await untilAborted(known.end.promise, signal))
+      return resultIn(name, await untilAborted(waiters.end.promise, signal))
     } finally {
-      if (--known.callers === 0) this.#forget(id, known)
+      if (--waiters.callers === 0) this.#forget(id, waiters)
     }
   }
 
@@ -86,7 +85,7 @@ export class JobResults {
       this.#link.world.clock.monotonicMs() < this.#aloneUntilMs && this.#waiting.size <= maxAlone
     if (this.#shared !== undefined) {
       this.#shared.ids.add(id)
-      if (this.#shared.isOpen) this.#read([id])
+      if (this.#shared.isOpen) this.#requestRead([id])
     } else if (mayBeAlone) this.#followAlone(id)
     else this.#followShared(id)
   }
@@ -111,14 +110,14 @@ export class JobResults {
     this.#shared = shared
     this.#follow({ signal: shared.over.signal }, (batch) => {
       shared.isOpen = true
-      if (batch.kind !== 'events') return this.#read(shared.ids)
+      if (batch.kind !== 'events') return this.#requestRead(shared.ids)
       for (const event of batch.events) {
         if (!endsJob(event)) continue
         this.#foreignEnds = Math.max(0, this.#foreignEnds + (this.#waiting.has(event.id) ? -aloneCost : 1))
-        this.#hear(event)
+        this.#onEvent(event)
       }
-      if (this.#foreignEnds <= maxForeignEnds + aloneCost * shared.ids.size || this.#waiting.size > maxAlone)
-        return
+      const isSharingCheaper = this.#foreignEnds <= maxForeignEnds + aloneCost * shared.ids.size
+      if (isSharingCheaper || this.#waiting.size > maxAlone) return
       this.#foreignEnds = 0
       this.#aloneUntilMs = this.#link.world.clock.monotonicMs() + aloneMs
       for (const id of shared.ids) this.#followAlone(id, batch.events.at(-1)?.position)
@@ -131,8 +130,8 @@ export class JobResults {
     let isResumed = after !== undefined
     this.#follow({ endOf: id, after, signal }, (batch) => {
       if (batch.kind === 'events')
-        for (const event of batch.events.filter((each) => each.id === id)) this.#hear(event)
-      else if (!isResumed) this.#read([id])
+        for (const event of batch.events.filter((each) => each.id === id)) this.#onEvent(event)
+      else if (!isResumed) this.#requestRead([id])
       isResumed = false
     })
   }
@@ -158,19 +157,19 @@ export class JobResults {
     })
   }
 
-  #hear({ id, from, to, text, attempts }: StoredJobEvent): void {
+  #onEvent({ id, from, to, text, attempts }: StoredJobEvent): void {
     const waiters = this.#waiting.get(id)
     if (waiters === undefined) return
     const isGone = to === 'completed' || to === 'removed'
     if (to === 'cancelled') {
       waiters.cancelled = { state: to, attempts, note: '' }
-      this.#read([id])
+      this.#requestRead([id])
     } else if (isGone && from === 'active' && isResult(text))
       waiters.end.resolve({ state: 'completed', attempts, note: text && `{"result":${text}}` })
-    else if (isGone || to === 'dead') this.#read([id])
+    else if (isGone || to === 'dead') this.#requestRead([id])
   }
 
-  #read(ids: Iterable<string>): void {
+  #requestRead(ids: Iterable<string>): void {
     for (const id of ids) this.#unread.add(id)
     this.#reading?.chore.request()
   }
@@ -211,11 +210,11 @@ export class JobResults {
     )
   }
 
-  /** A job whose id is taken leaves the inbox without an event. */
+  /** Reads these jobs again later, because a job whose id is taken leaves the inbox without an event. */
   async #readLater(ids: readonly string[]): Promise<void> {
     if (ids.length === 0 || this.#reading === undefined) return
-    await pause(this.#link.world, inboxLookMs, this.#reading.over.signal)
-    this.#read(ids.filter((id) => this.#waiting.has(id)))
+    await pause(this.#link.world, inboxPollMs, this.#reading.over.signal)
+    this.#requestRead(ids.filter((id) => this.#waiting.has(id)))
   }
 
   #failIfRefused(error: unknown): void {
@@ -225,7 +224,7 @@ export class JobResults {
   }
 }
 
-/** Other layers begin their own event texts with `!`. */
+/** Whether an event's text is the result itself. Other layers begin their own event texts with `!`. */
 function isResult(text: string): boolean {
   return text !== resultInNote && !text.startsWith('!')
 }

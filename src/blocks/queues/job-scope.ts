@@ -3,7 +3,7 @@ import { parseTraceparent } from '../../core/contracts/trace-context.ts'
 import type { ActiveDelivery } from './delivery.ts'
 import type { HandledMessage } from '../../core/messages/traced-handler.ts'
 
-/** Of the calls that the handler of a job makes: they keep to the time that the job has left. `ttlEndMs`: on the monotonic clock. */
+/** Returns the deadline and trace that a handler's calls inherit. `ttlEndMs` is on the monotonic clock. */
 export function jobScope(
   delivery: Pick<ActiveDelivery<unknown>, 'endMs' | 'signal'> & Pick<HandledMessage, 'header'>,
   ttlEndMs: number,
@@ -11,7 +11,7 @@ export function jobScope(
   const trace = parseTraceparent(delivery.header.traceparent)
   if (Math.min(delivery.endMs, ttlEndMs) === Infinity && !needsScope(trace)) return undefined
   return {
-    /** `extend` may have moved it. */
+    /** A getter, since `job.extend` may move the deadline. */
     get deadlineMs() {
       return Math.min(delivery.endMs, ttlEndMs)
     },

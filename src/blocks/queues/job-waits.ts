@@ -4,39 +4,36 @@ import type { Clock } from '../../core/contracts/world.ts'
 import type { Claim } from './claims/claim.ts'
 import type { ActiveDelivery } from './delivery.ts'
 
-/** The handlers of one worker that wait for a budget. */
+/** Tracks a worker's handlers that wait for a budget. Meanwhile each lends its slot, and its timeout is paused. */
 export class JobWaits {
   readonly slots: LentSlots
   readonly #clock: Clock
-  readonly #stops = new WeakMap<Claim, { count: number; sinceMs: number; over: Deferred<void> }>()
+  readonly #pauses = new WeakMap<Claim, { count: number; sinceMs: number; over: Deferred<void> }>()
 
   constructor(clock: Clock, load: () => Load, onChange: () => void) {
     this.#clock = clock
     this.slots = new LentSlots(load, onChange)
   }
 
-  /** Set while the job's timeout is stopped. */
+  /** While the job's timeout is paused, returns a promise of its resumption. */
   untilOver(claim: Claim): Promise<void> | undefined {
-    return this.#stops.get(claim)?.over.promise
+    return this.#pauses.get(claim)?.over.promise
   }
 
   of(claim: Claim, delivery: ActiveDelivery<unknown>, mayRequeue: boolean): WorkWait {
     const begin: WorkWait['begin'] = (onDrain) => {
-      const stop = this.#stops.get(claim) ?? {
-        count: 0,
-        sinceMs: this.#clock.monotonicMs(),
-        over: createDeferred<void>(),
-      }
-      this.#stops.set(claim, stop)
-      stop.count += 1
+      const sinceMs = this.#clock.monotonicMs()
+      const pause = this.#pauses.get(claim) ?? { count: 0, sinceMs, over: createDeferred<void>() }
+      this.#pauses.set(claim, pause)
+      pause.count += 1
       const end = this.slots.lend(claim, onDrain)
       return async (signal) => {
         await end(signal)
-        if (--stop.count > 0) return
-        delivery.endMs += this.#clock.monotonicMs() - stop.sinceMs
+        if (--pause.count > 0) return
+        delivery.endMs += this.#clock.monotonicMs() - pause.sinceMs
         claim.silentSinceMs = undefined
-        this.#stops.delete(claim)
-        stop.over.resolve()
+        this.#pauses.delete(claim)
+        pause.over.resolve()
       }
     }
     const { key, atMs } = delivery.header

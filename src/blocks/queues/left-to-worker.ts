@@ -1,6 +1,6 @@
 import { isAlthingError } from '../../core/contracts/errors.ts'
 
-/** A migration that fails in this way is left to a worker. */
+/** Whether a queue's migration failed only for lack of permission or room. A worker then completes it later. */
 export function isLeftToWorker(error: unknown): boolean {
   return isAlthingError(error, 'permission-denied') || isAlthingError(error, 'no-space')
 }

@@ -1,4 +1,4 @@
-// What a repeat does about occurrences that no worker has added in time. The options mean the same as cron's.
+// Decides what a repeating job does about occurrences that no worker has added in time. The options are those of cron.
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { cronDefaults, missedLimit, missedPolicy } from '../cron/cron-definition.ts'
 import type { CronTimes } from '../cron/cron-times.ts'
@@ -18,7 +18,7 @@ export function missedRule({ missed, maxMissed }: MissedRule): MissedRule {
   }
 }
 
-/** The occurrence with which a due repeat goes on after `lastMs`. It passes over all earlier ones. */
+/** Returns the next occurrence of a due repeat after `lastMs`. All occurrences between the two are dropped. */
 export function dueOccurrence(
   times: CronTimes,
   { missed = cronDefaults.missed, maxMissed = cronDefaults.maxMissed }: MissedRule,

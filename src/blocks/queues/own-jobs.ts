@@ -1,4 +1,5 @@
-// A user's queue may have a name such as `caches/warm`. So a worker is refused only once it meets a job of a block.
+// Keeps a user's worker from running the jobs of Althing's own blocks, such as caches and workflows. A user's queue
+// may have a name such as `caches/warm`, so a worker is stopped only once it meets such a job.
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type NameOwner, ownerOf } from '../../core/contracts/own-names.ts'
 import { type Claim, unclaimed } from './claims/claim.ts'
@@ -8,7 +9,7 @@ import { dataTextIn } from './job-record.ts'
 type Work = (claim: Claim) => Promise<void>
 
 /** Recognizes the data of a block's jobs by their JSON. */
-function ownData({ block }: NameOwner, queue: string): (text: string) => boolean {
+function blockDataTest({ block }: NameOwner, queue: string): (text: string) => boolean {
   if (block === 'caches') return (text) => text.startsWith('{"key":') && text.includes('"extraMs":')
   const run = encodeURIComponent(queue.split('/')[1] ?? '')
   const starts = ['"', '{"due":"', '{"path":"'].flatMap((start) => [`${start}${run}/`, `${start}${run}%2F`])
@@ -18,7 +19,7 @@ function ownData({ block }: NameOwner, queue: string): (text: string) => boolean
     starts.some((start) => text.startsWith(start))
 }
 
-/** Wraps the work of a user's worker. It gives a block's job back, reports that, and drains. */
+/** Wraps the work of a user's worker. On meeting a block's job, it returns the job, reports an error, and drains. */
 export function sparingOwnJobs(
   queue: string,
   worker: { loop(): ClaimLoop; report(error: Error): void },
@@ -26,16 +27,15 @@ export function sparingOwnJobs(
 ): Work {
   const owner = ownerOf('queue', queue)
   if (owner === undefined) return work
-  const isOwn = ownData(owner, queue)
+  const isBlockData = blockDataTest(owner, queue)
   let isStopping = false
   return async (claim) => {
-    if (!isOwn(dataTextIn(claim.job.body))) return await work(claim)
+    if (!isBlockData(dataTextIn(claim.job.body))) return await work(claim)
     if (!isStopping) {
       isStopping = true
       void worker.loop().drain()
-      worker.report(
-        invalidArgument('queue', queue, `another name, since ${owner.owner} keeps its jobs there`),
-      )
+      const expected = `another name, since ${owner.owner} keeps its jobs there`
+      worker.report(invalidArgument('queue', queue, expected))
     }
     await claim.end((job) => ({ change: unclaimed(job) }))
   }

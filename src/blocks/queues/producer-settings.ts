@@ -12,16 +12,17 @@ import type { QueueLink } from './queue-link.ts'
 import type { StatedSettings } from './queue-settings.ts'
 import { limitsChange, mergedSettings, readStatements } from './stored-statements.ts'
 
-/** The settings of one queue handle. Equal settings are one statement. */
+/** The options of one queue handle. Handles with equal options share one statement: see `stored-statements.ts`. */
 export interface OwnSettings {
   readonly link: QueueLink
   readonly stated: StatedSettings
   readonly hash: number
-  /** The key of the statement that outlasts its producers. */
+  /** The key of the statement's copy without a lease, which outlasts its producers. */
   readonly key: string
 }
 
-interface Made {
+/** A statement that this process has written, or is writing. It is written again at `againAtMs`. */
+interface Published {
   readonly link: QueueLink
   stored: Promise<void> | undefined
   lease?: KeptLease | undefined
@@ -33,19 +34,19 @@ const leaseTtl = '20s'
 const serverlessRenewalMs = 30_000
 const maxStatements = 10_000
 
-/** `undefined` if nothing is stated. */
+/** Returns `undefined` if the handle sets no option. */
 export function ownSettings(link: QueueLink, stated: StatedSettings): OwnSettings | undefined {
   if (Object.keys(stated).length === 0) return undefined
   const hash = textHash(JSON.stringify(stated))
   return { link, stated, hash, key: link.keys.of('member-options', String(hash)) }
 }
 
-/** Tells the workers of each queue which settings this process has, before it adds jobs. One lease serves all queues. */
+/** Stores this process's queue options for the workers, before it adds jobs. One lease serves all queues. */
 export class ProducerSettings {
   readonly #keeper: () => LeaseKeeper
   readonly #program: string
-  readonly #made = new Map<string, Made>()
-  /** How many of this process's workers make each statement. Its producers then need not. */
+  readonly #published = new Map<string, Published>()
+  /** How many of this process's workers publish each statement. Its producers then need not. */
   readonly #workers = new Map<string, number>()
   #lease: Promise<KeptLease> | undefined
 
@@ -54,47 +55,44 @@ export class ProducerSettings {
     this.#program = program
   }
 
-  /** For the header of a job that is added under these settings. */
+  /** Returns the header fields for a job that is added under these settings. */
   markOf({ key, hash, stated }: OwnSettings): Pick<JobHeader, 'statedBy' | 'queueAttempts'> | undefined {
     return this.#workers.has(key) ? undefined : { statedBy: hash, queueAttempts: stated.attempts }
   }
 
-  /** Returns `undefined` if the settings apply already. Only the first call, and one after an outage, writes. */
+  /** Publishes the settings, or returns `undefined` if they apply. It writes once, and again after an outage. */
   state(own: OwnSettings, { signal, timeoutMs }: CallOptions): Promise<void> | undefined {
-    const stored = this.#shared(own)
+    const stored = this.#publishOnce(own)
     if (stored === undefined) return undefined
     const limit = new WaitLimit().endWith(signal)
-    const late = () =>
+    const timeoutError = () =>
       refusal('timeout', `could not store the options of the queue ${own.link.keys.name} in time`)
-    if (timeoutMs !== undefined) limit.endAfter(own.link.world, timeoutMs, late)
+    if (timeoutMs !== undefined) limit.endAfter(own.link.world, timeoutMs, timeoutError)
     return untilAborted(stored, limit.signal, ({ reason }) => reason).finally(() => limit.dispose())
   }
 
-  #shared(own: OwnSettings): Promise<void> | undefined {
+  #publishOnce(own: OwnSettings): Promise<void> | undefined {
     if (this.#workers.has(own.key)) return undefined
-    const known = this.#made.get(own.key)
-    if (
-      known !== undefined &&
-      known.lease?.isValid !== false &&
-      own.link.world.clock.monotonicMs() < known.againAtMs
-    )
-      return known.stored
+    const known = this.#published.get(own.key)
+    const isCurrent =
+      known?.lease?.isValid !== false && own.link.world.clock.monotonicMs() < (known?.againAtMs ?? -Infinity)
+    if (isCurrent) return known?.stored
     this.#withdraw(own.key)
-    if (this.#made.size >= maxStatements) this.#withdraw(this.#made.keys().next().value as string)
-    const made: Made = { link: own.link, stored: undefined, againAtMs: Infinity }
-    this.#made.set(own.key, made)
-    const stored = detached(() => this.#store(own, made)).catch((error: unknown) => {
+    if (this.#published.size >= maxStatements) this.#withdraw(this.#published.keys().next().value as string)
+    const published: Published = { link: own.link, stored: undefined, againAtMs: Infinity }
+    this.#published.set(own.key, published)
+    const stored = detached(() => this.#store(own, published)).catch((error: unknown) => {
       // A role that may only add jobs has no say in the queue's settings.
       if (isAlthingError(error, 'permission-denied')) return
-      made.againAtMs = -Infinity
+      published.againAtMs = -Infinity
       throw isAlthingError(error) ? withOutcome(error, 'none') : error
     })
-    made.stored = stored
-    stored.then(() => (made.stored = undefined)).catch(() => {})
+    published.stored = stored
+    stored.then(() => (published.stored = undefined)).catch(() => {})
     return stored
   }
 
-  /** A worker makes this statement until it has closed. */
+  /** Leaves this statement to a worker, which publishes it until it has closed. */
   handOver({ key }: OwnSettings, closed: Promise<void>): void {
     const count = (change: number): void => {
       const workers = (this.#workers.get(key) ?? 0) + change
@@ -106,10 +104,10 @@ export class ProducerSettings {
     this.#withdraw(key)
   }
 
-  /** Ends this process's statement, or all that it has made for a queue. */
+  /** Withdraws one statement of this process, or all that it has published for a queue. */
   withdraw(what: OwnSettings | QueueLink): void {
     if ('hash' in what) return this.#withdraw(what.key)
-    for (const [key, { link }] of this.#made) if (link.queue === what.queue) this.#withdraw(key)
+    for (const [key, { link }] of this.#published) if (link.queue === what.queue) this.#withdraw(key)
   }
 
   async close(): Promise<void> {
@@ -117,30 +115,30 @@ export class ProducerSettings {
   }
 
   #withdraw(key: string): void {
-    const made = this.#made.get(key)
-    if (made === undefined) return
-    this.#made.delete(key)
+    const published = this.#published.get(key)
+    if (published === undefined) return
+    this.#published.delete(key)
     const remove = async (): Promise<void> => {
-      await made.stored?.catch(() => {})
-      if (made.leasedKey !== undefined) await made.link.store.txn({ then: [deleteKey(made.leasedKey)] })
+      await published.stored?.catch(() => {})
+      if (published.leasedKey !== undefined)
+        await published.link.store.txn({ then: [deleteKey(published.leasedKey)] })
     }
     // If this fails, the statement ends with the lease.
     detached(remove).catch(() => {})
   }
 
-  async #store({ link, stated, key }: OwnSettings, made: Made): Promise<void> {
+  async #store({ link, stated, key }: OwnSettings, published: Published): Promise<void> {
     const { store, world } = link
     const record = { program: this.#program, stated }
     if (world.isServerless === true) {
-      made.againAtMs = world.clock.monotonicMs() + serverlessRenewalMs
-      await store.txn({
-        then: [putJson(key, { ...record, untilMs: world.clock.wallMs() + 2 * serverlessRenewalMs })],
-      })
+      published.againAtMs = world.clock.monotonicMs() + serverlessRenewalMs
+      const untilMs = world.clock.wallMs() + 2 * serverlessRenewalMs
+      await store.txn({ then: [putJson(key, { ...record, untilMs })] })
     } else {
       const lease = await this.#validLease()
-      made.leasedKey = `${key}/${randomId(world)}`
-      await store.txn({ then: [putJson(key, record), putJson(made.leasedKey, record, lease.id)] })
-      made.lease = lease
+      published.leasedKey = `${key}/${randomId(world)}`
+      await store.txn({ then: [putJson(key, record), putJson(published.leasedKey, record, lease.id)] })
+      published.lease = lease
     }
     if (!Object.keys(stated).some((name) => /concurrency|rate/.test(name))) return
     // The first job must not reach an idle worker before its limits do.

@@ -14,18 +14,17 @@ interface Hold {
   readonly untilMs: number
 }
 
-/** A worker trusts a reading of the holds for this long, so every worker knows of a new hold this long after its write. */
+/** A worker caches the holds for this long, so every worker knows of a new hold this long after its write. */
 const freshMs = 250
-/** Ends are rounded up, so that a burst of refusals makes few entries. */
+/** End times are rounded up to this step, so that a burst of holds makes few entries. */
 const stepMs = 100
 export const maxHeldKeys = 1_000
 
-/**
- * Holds on a queue and its keys. Each is an entry `hold/UNTIL/KEY` in the queue's metadata. The end is part of the name,
- * so concurrent holds never overwrite each other, and the latest end applies.
- *
- * The engine enforces a hold on the whole queue. A hold on a key is enforced by workers, which postpone its jobs.
- */
+// Holds are temporary pauses of a queue, or of one job key. Each is an entry `hold/UNTIL/KEY` in the queue's
+// metadata. The end time is part of the name, so concurrent holds never overwrite each other, and the latest end
+// applies.
+//
+// The engine enforces a hold on the whole queue. Workers enforce a hold on a key, by postponing its jobs.
 export class QueueHolds {
   readonly #link: QueueLink
   #ends = new Map<string, number>()
@@ -36,10 +35,7 @@ export class QueueHolds {
     this.#link = link
   }
 
-  /**
-   * Whether a hold (a temporary pause) may affect this job. If false, the job can start without a call of
-   * {@link endFor}.
-   */
+  /** Whether a hold may affect this job. If false, the job can start without a call of {@link endFor}. */
   mayApply(job: StoredJob): boolean {
     return (job.key !== '' && this.#nowMs - this.#readAtMs > freshMs) || this.#knownEnd(job) !== undefined
   }
@@ -51,21 +47,15 @@ export class QueueHolds {
     this.#ends.clear()
   }
 
-  /**
-   * Returns when the hold (temporary pause) that applies to a fetched job ends, or `undefined` if none
-   * applies. Never rejects.
-   */
+  /** Returns when the hold on a claimed job ends, or `undefined` if none applies. Never rejects. */
   async endFor(job: StoredJob): Promise<number | undefined> {
     const sinceMs = this.#nowMs
     if (this.#reading === undefined || sinceMs - this.#reading.sinceMs > freshMs) {
       const { world, queue } = this.#link
-      const done = detached(() => this.#read({})).catch((error: unknown) =>
-        reportFailure(
-          world,
-          'could not read which keys of a queue are on hold (temporarily paused); using the last known list',
-          error,
-          { queue },
-        ),
+      const message =
+        'could not read which keys of a queue are on hold (temporarily paused); using the last known list'
+      const done = detached(() => this.#read({})).catch((error) =>
+        reportFailure(world, message, error, { queue }),
       )
       this.#reading = { sinceMs, done }
     }
@@ -73,10 +63,7 @@ export class QueueHolds {
     return this.#knownEnd(job)
   }
 
-  /**
-   * Pauses a queue or one of its keys for a time, and resolves with the end time once all workers respect it.
-   * It never shortens an earlier hold.
-   */
+  /** Places a hold, and resolves with its end once all workers respect it. It never shortens an earlier hold. */
   async place(key: string, forMs: number, options: WriteOptions = {}): Promise<number> {
     const { nowMs, holds } = await this.#read(options)
     const untilMs = Math.max(endOf(holds, key), Math.ceil((nowMs + forMs) / stepMs) * stepMs)
@@ -104,18 +91,16 @@ export class QueueHolds {
     return endOf(holds, key)
   }
 
-  /** Empties the window of the queue's rate limit. The engine does that by ending its hold, so this renews it. */
+  /** Empties the window of the queue's rate limit. That also ends the engine's hold, so this places it again. */
   async resetRate(call: CallOptions): Promise<void> {
     const { nowMs, holds } = await this.#read(call)
     const { queue } = this.#link
     const leftMs = Math.max(0, endOf(holds, '') - nowMs)
-    await this.#link.run(
-      { commands: [0, leftMs].map((holdMs) => ({ queue, type: 'configure', holdMs })), isAtomic: true },
-      call,
-    )
+    const commands = [0, leftMs].map((holdMs) => ({ queue, type: 'configure', holdMs }) as const)
+    await this.#link.run({ commands, isAtomic: true }, call)
   }
 
-  /** The engine keeps the last hold of a queue, so a writer that has replaced a longer one restores it. */
+  /** Waits until the hold applies. The engine keeps only a queue's last hold, so this restores a longer one. */
   async #confirm(key: string, writtenMs: number, options: WriteOptions): Promise<void> {
     const { nowMs, holds } = await this.#read(options)
     if (key !== '') return await pause(this.#link.world, freshMs, undefined, true)
@@ -125,7 +110,7 @@ export class QueueHolds {
     await this.#confirm(key, untilMs, options)
   }
 
-  /** Goes by the time of the claim, so that no job overtakes a postponed one as the hold ends. */
+  /** Compares with the time of the claim, so that no job overtakes a postponed one as the hold ends. */
   #knownEnd({ key, atMs }: StoredJob): number | undefined {
     if (this.#ends.size === 0) return undefined
     const untilMs = Math.max(this.#ends.get('') ?? 0, this.#ends.get(key) ?? 0)

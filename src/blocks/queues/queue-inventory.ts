@@ -7,9 +7,12 @@ import { decodeJob } from './model/records.ts'
 
 const decode = ({ value }: KeyValue): unknown => headerOf(value)
 const byCreation = { by: 'createRevision', mayTie: () => true } as const
-/** Dependencies compare revisions alone, to rule out cycles. */
+/** Whether a job may share its revision with another. Dependencies compare revisions alone, to rule out cycles. */
 const isIndependent = ({ value }: KeyValue): boolean => headerOf<JobHeader>(value).after === undefined
 
+const inCommitOrder = { ...byCreation, mayTie: isIndependent }
+
+/** Describes each kind of store key that queues write, for backup, migration and `doctor`. */
 export const queueInventory: BlockData = {
   toFree:
     'start a worker, or run althing queues purge NAME --state dead (or waiting); with BullMQ, call queue.clean()',
@@ -26,12 +29,7 @@ export const queueInventory: BlockData = {
       decode: ({ value }) => decodeJob('', textFromBytes(value)),
     },
     { prefix: '/althing/queues/*/held/', lifetime: 'durable', order: byCreation },
-    {
-      prefix: '/althing/queues/*/inbox/',
-      lifetime: 'durable',
-      decode,
-      order: { ...byCreation, mayTie: isIndependent },
-    },
+    { prefix: '/althing/queues/*/inbox/', lifetime: 'durable', decode, order: inCommitOrder },
     { prefix: '/althing/queues/*/members/', lifetime: 'process' },
     { prefix: '/althing/queues/*/member-options/*/', lifetime: 'process' },
     { prefix: '/althing/queues/*/declared/', lifetime: 'process' },
@@ -45,12 +43,7 @@ export const queueInventory: BlockData = {
     { prefix: '/althing/queues/*/figures', lifetime: 'process' },
     { prefix: '/althing/bullmq/', lifetime: 'durable' },
     { prefix: '/althing/bullmq/*/parents/', lifetime: 'durable', order: byCreation },
-    {
-      prefix: '/althing/queues/*/jobs/',
-      lifetime: 'durable',
-      decode,
-      order: { ...byCreation, mayTie: isIndependent },
-    },
+    { prefix: '/althing/queues/*/jobs/', lifetime: 'durable', decode, order: inCommitOrder },
     { prefix: '/althing/queues/*/active/', lifetime: 'durable', order: byCreation },
     { prefix: '/althing/queues/*/tries/', lifetime: 'durable', decode },
     {

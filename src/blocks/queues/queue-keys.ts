@@ -44,12 +44,11 @@ export class QueueKeys {
     return `${this.prefix}${kind}/${id}`
   }
 
-  /** Exists while the queue has a job of this id, in any state. Engines with their own queues answer for it too. */
+  /** Returns a key that exists while the queue has a job of this id. Engines with their own job store emulate it. */
   jobKey(id: string): ByteString {
     return `${this.prefix}job/${id}`
   }
 
-  /** Returns the key range that holds records of this kind. */
   range(kind: Kind): KeySpan {
     return prefixRange(this.of(kind, ''))
   }
@@ -59,7 +58,7 @@ export function lastSegment(key: ByteString): string {
   return key.slice(key.lastIndexOf('/') + 1)
 }
 
-/** Its jobs only wake runs, or hold their turns. The workflow engine has its own limits for time and crashes. */
+/** Whether a workflow owns the queue. Its jobs only drive runs, which have their own limits for time and crashes. */
 export function isOfWorkflow(queue: string): boolean {
   return queue.startsWith('transactions/') && !queue.includes('/endings/')
 }

@@ -1,3 +1,4 @@
+// The operator's commands for queues. Each entry of `operations` defines a CLI command and an HTTP route.
 import { z } from 'zod'
 import { parseExactJson } from '../../core/base/exact-json.ts'
 import { jsonMistake } from '../../core/base/json-mistake.ts'
@@ -94,6 +95,7 @@ const jobDetails = z.object({
 }) satisfies Describes<JobDetails>
 
 const workLink = z.object({ kind: z.enum(['workflow', 'job', 'actor']), name: z.string(), id: z.string() })
+type WorkLink = z.output<typeof workLink>
 const rate = z.object({ max: whole, perMs: z.number() })
 
 const changed = z.object({
@@ -119,13 +121,13 @@ const maxJobBytes = 2 * 1024 * 1024
 
 const { read, change } = operationsOn(({ store, world }) => new QueueOverview(store, world))
 
-/** The store is as good as those who work on the queue have accepted. */
+/** Accepts any engine: the queue's own workers have already accepted the guarantees of this one. */
 const adding = operationsOn(({ store, world }) => ({
   openQueues: () => new QueueService({ store, world, accept: queueRequirements.needs }),
   nowMs: () => world.clock.wallMs(),
 }))
 
-const linked = operationsOn(({ store, world }) => ({
+const onLinks = operationsOn(({ store, world }) => ({
   each: <T>(call: CallOptions, read: (link: QueueLink) => Promise<T[]>) =>
     withLinks(store, world, async (links) => (await readEachQueue(links, call, read)).flat()),
   change: (name: string, call: CallOptions, change: (link: QueueLink) => Promise<unknown>) =>
@@ -184,10 +186,7 @@ export const operations = {
     }),
     run: async (queues, { name, id }, call) => {
       const found = await queues.job(name, id, call)
-      const { after, startedBy } = (found.header ?? {}) as {
-        after?: string[]
-        startedBy?: z.output<typeof workLink>
-      }
+      const { after, startedBy } = (found.header ?? {}) as { after?: string[]; startedBy?: WorkLink }
       return {
         ...found,
         keptBy: ownerOf('queue', name)?.block,
@@ -197,7 +196,7 @@ export const operations = {
     },
     show: (found, _, nowMs) => formatJob(found, nowMs),
   }),
-  find: linked.read({
+  find: onLinks.read({
     http: 'GET /queues/find',
     summary:
       'find jobs in all queues by their id or its start, key or data; on Redis, a generated or numeric id must be whole',
@@ -284,7 +283,7 @@ export const operations = {
       const ids = await queues.replay(name, { ...call, ...options, data: dataFrom(data) })
       return { ids, isAll: ids.length < options.limit }
     },
-    show: (answer, { dryRun }) => said(dryRun === true ? 'would replay' : 'replayed', answer),
+    show: (answer, { dryRun }) => summarizeChange(dryRun === true ? 'would replay' : 'replayed', answer),
     remark: ({ ids }, { dryRun }) => (dryRun === true ? firstIds(ids) : ''),
   }),
   purge: change({
@@ -302,7 +301,7 @@ export const operations = {
       const ids = await queues.purge(name, { ...call, ...options })
       return { ids, isAll: ids.length < options.limit }
     },
-    show: (answer, { dryRun }) => said(dryRun === true ? 'would delete' : 'deleted', answer),
+    show: (answer, { dryRun }) => summarizeChange(dryRun === true ? 'would delete' : 'deleted', answer),
   }),
   remove: change({
     http: 'DELETE /queues/{name}',
@@ -318,7 +317,7 @@ export const operations = {
     },
     show: (_, { name }) => textLines([`${name} is removed`]),
   }),
-  repeats: linked.read({
+  repeats: onLinks.read({
     http: 'GET /queues/repeats',
     summary: 'list the repeating jobs of all queues, and the schedules of workflows',
     answer: z.array(
@@ -341,7 +340,7 @@ export const operations = {
         ...found.map((each) => [each.name, each.id, repeatText(each), formatTime(each.nextAtMs)]),
       ]),
   }),
-  stopRepeating: linked.change({
+  stopRepeating: onLinks.change({
     http: 'DELETE /queues/{name}/repeats/{id}',
     summary: 'remove a repeating job, or the schedule of a workflow; jobs that it has added remain',
     input: { name, id: text(256).describe('the id of the repeat') },
@@ -350,15 +349,12 @@ export const operations = {
       queues.change(name, call, async ({ store, keys }) => {
         const key = keys.of('repeats', keySegment('id', id))
         if ((await store.txn({ compare: [isPresent(key)], then: [deleteKey(key)] }, call)).succeeded) return
-        throw noSuchName(
-          'repeat',
-          id,
-          (await listRepeats(store, keys, call)).map((each) => each.id),
-        )
+        const ids = (await listRepeats(store, keys, call)).map((repeat) => repeat.id)
+        throw noSuchName('repeat', id, ids)
       }),
     show: (_, { name, id }) => textLines([`${id} of ${name} no longer repeats`]),
   }),
-  limits: linked.read({
+  limits: onLinks.read({
     http: 'GET /queues/limits',
     summary: 'list the rate limits of all queues',
     answer: z.array(
@@ -376,7 +372,7 @@ export const operations = {
         ...rates.map((each) => [each.name, each.scope, rateText(each), rateText(each.inCode)]),
       ]),
   }),
-  limit: linked.change({
+  limit: onLinks.change({
     summary: "change a queue's rate limit; 0 restores the limit set in code",
     input: {
       name,
@@ -390,7 +386,7 @@ export const operations = {
     show: ({ name }, { max }) =>
       textLines([`the rate limit of ${name} is ${max === 0 ? 'as set in code' : `${max} jobs per period`}`]),
   }),
-  resetLimit: linked.change({
+  resetLimit: onLinks.change({
     http: 'POST /queues/{name}/reset-limit',
     summary: "forget the jobs that count against the whole queue's rate limit, or one key's",
     input: { name, key: text(256).optional().describe('reset the per-key rate limit for this key') },
@@ -410,9 +406,9 @@ function dataFrom(given: string | undefined): unknown {
   }
 }
 
-function said(what: string, { ids, isAll }: Sent<z.output<typeof changed>>): string {
+function summarizeChange(verb: string, { ids, isAll }: Sent<z.output<typeof changed>>): string {
   const jobs = ids.length === 1 ? `job ${ids[0]}` : `${ids.length} jobs`
-  return textLines([`${what} ${jobs}${isAll ? '' : '; there may be more (see --limit)'}`])
+  return textLines([`${verb} ${jobs}${isAll ? '' : '; there may be more (see --limit)'}`])
 }
 
 function firstIds(ids: readonly string[]): string {

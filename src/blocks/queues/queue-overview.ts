@@ -75,30 +75,30 @@ export interface PurgeOptions extends Selection {
   readonly state?: Exclude<JobState, 'cancelled'> | undefined
 }
 
-/** `undefined`: the job is not meant any more. `misses`: how often its batch has changed meanwhile. */
-type Change = (link: QueueLink, job: StoredJob, misses: number) => JobUpdate | undefined
+/** Returns a job's update, or `undefined` to skip the job. `conflicts`: how often its batch had to be retried. */
+type Change = (link: QueueLink, job: StoredJob, conflicts: number) => JobUpdate | undefined
 
 const selectionNames = ['id', 'key', 'contains', 'limit', 'dryRun', ...writeNames]
 export const replayNames = [...selectionNames, 'perSecond', 'data']
 const filterNames = ['state', 'key', 'contains', 'limit', 'cursor', ...callNames]
-const maxMisses = 3
+const maxConflicts = 3
 
 /** Inspects and manages all queues, for operators and custom dashboards. */
 export class QueueOverview {
-  readonly #using: <T>(use: (links: QueueLinks) => Promise<T>) => Promise<T>
-  /** By queue: the cancellations that have followed another in this tick, and those that took effect. */
+  readonly #withLinks: <T>(use: (links: QueueLinks) => Promise<T>) => Promise<T>
+  /** By queue: the ids of this tick's cancellations after the first, and a promise of those that took effect. */
   readonly #bursts = new Map<string, { readonly ids: string[]; readonly done: Promise<Set<string>> }>()
 
-  /** Without `links`, each call opens its own. */
+  /** Without `links`, each call opens its own connection to the job store. */
   constructor(store: Store, world: World, links?: QueueLinks) {
-    this.#using = async (use) => await (links === undefined ? withLinks(store, world, use) : use(links))
+    this.#withLinks = async (use) => await (links === undefined ? withLinks(store, world, use) : use(links))
   }
 
   /** Lists all queues with their job counts and rates. */
   list(options: CallOptions = {}): Listing<QueueSummary> {
     return listing(async () => {
       const call = callOptions(options)
-      return await this.#using((links) => readEachQueue(links, call, (link) => summaryOf(link, call)))
+      return await this.#withLinks((links) => readEachQueue(links, call, (link) => summaryOf(link, call)))
     })
   }
 
@@ -106,7 +106,7 @@ export class QueueOverview {
   jobs(queue: string, options: CallOptions & Partial<JobFilter> = {}): Listing<JobSummary, JobPage> {
     const read = async (cursor = options.cursor): Promise<JobPage> => {
       const filter = callOptions(options, filterNames)
-      return await this.#on(queue, filter, async (link, call) => {
+      return await this.#withQueue(queue, filter, async (link, call) => {
         const page = await findJobs(link, { ...filter, cursor }, call)
         if (page.jobs.length === 0) await assertKnown(link, call)
         return page
@@ -122,7 +122,7 @@ export class QueueOverview {
   /** Returns a job with its payload and result. Rejects with `not-found` if it is unknown. */
   async job(queue: string, id: string, options: CallOptions = {}): Promise<JobDetails> {
     options = callOptions(options)
-    return await this.#on(queue, options, (link, call) => knownJob(link, id, call))
+    return await this.#withQueue(queue, options, (link, call) => knownJob(link, id, call))
   }
 
   /** Cancels a job. Returns false if it has already ended, and rejects with `not-found` if it is unknown. */
@@ -132,7 +132,7 @@ export class QueueOverview {
     const isPlain = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
     const burst = isPlain ? this.#joinBurst(queue, id) : undefined
     if (burst !== undefined && (await burst).delete(id)) return true
-    return await this.#on(queue, options, async (link, call) => {
+    return await this.#withQueue(queue, options, async (link, call) => {
       const [cancelled] = await changeJobs(link, [id], cancelling, options)
       if (cancelled === undefined) await knownJob(link, id, call)
       return cancelled !== undefined
@@ -153,21 +153,17 @@ export class QueueOverview {
       const header = { ...headerIn(job.body), ...start }
       // A job that waits for others gets its time from the header once they have ended.
       const due = job.state === 'blocked' ? {} : startOf(header, world.clock.wallMs(), true)
-      return {
-        change: { id: job.id, ifVersion: job.version, body: jobBody(header, dataTextIn(job.body)), ...due },
-      }
+      const body = jobBody(header, dataTextIn(job.body))
+      return { change: { id: job.id, ifVersion: job.version, body, ...due } }
     }
-    return await this.#on(
-      queue,
-      options,
-      async (link) => (await changeJobs(link, [id], moving, options)).size > 0,
-    )
+    const changed = await this.#withQueue(queue, options, (link) => changeJobs(link, [id], moving, options))
+    return changed.size > 0
   }
 
   /** Pauses or resumes a queue for all workers. */
   async setPaused(queue: string, isPaused: boolean, options?: CallOptions): Promise<void> {
     options = callOptions(options, writeNames)
-    await this.#using((links) => links.to(queue).configure({ isPaused }, options))
+    await this.#withLinks((links) => links.to(queue).configure({ isPaused }, options))
   }
 
   /** Retries jobs from the dead-letter queue with their attempts reset, and returns their ids. */
@@ -180,16 +176,16 @@ export class QueueOverview {
     if (perSecond !== undefined && !(perSecond > 0))
       throw invalidArgument('perSecond', perSecond, 'a number above 0')
     let count = 0
-    const again: Change = (link, job) =>
+    const replaying: Change = (link, job) =>
       job.state === 'dead'
         ? revival(link, job, data, perSecond && Math.floor((count++ * 1_000) / perSecond))
         : undefined
-    return await this.#on(queue, options, async (link) => {
+    return await this.#withQueue(queue, options, async (link) => {
       const { signal, fence, dryRun } = options
-      const ids = await changeAll(link, 'dead', again, { ...options, dryRun: true })
+      const ids = await changeAll(link, 'dead', replaying, { ...options, dryRun: true })
       const ordered = await dependenciesFirst(link, ids, { signal }, id !== undefined)
       if (dryRun) return ordered
-      return [...(await changeJobs(link, ordered, again, { signal, fence }))]
+      return [...(await changeJobs(link, ordered, replaying, { signal, fence }))]
     })
   }
 
@@ -198,11 +194,11 @@ export class QueueOverview {
     const options = callOptions(given, [...selectionNames, 'state'])
     const { state = 'dead', signal, fence } = options
     checkOneOf('state', state, jobStates)
-    // No state is lost with these: a dead letter is an ending or a cached value that the user's own code has refused.
-    const isSpare =
+    // Purging these loses no state: such a dead letter is a notice or a cached value that the user's code has refused.
+    const isSafeToPurge =
       state === 'completed' || (state === 'dead' && ownerOf('queue', queue)?.block !== 'workflows')
-    if (!isSpare && options.dryRun !== true) refuseOwn('queue', queue, 'purge')
-    return await this.#on(queue, options, async (link) => {
+    if (!isSafeToPurge && options.dryRun !== true) refuseOwn('queue', queue, 'purge')
+    return await this.#withQueue(queue, options, async (link) => {
       if (state === 'dead' && options.dryRun !== true) return await dropDead(link, options)
       if (state === 'dead' || state === 'completed')
         return await changeAll(link, state, removing(state), options)
@@ -213,7 +209,8 @@ export class QueueOverview {
         (await link.store.range({ ...link.keys.range('members'), countOnly: true }, { signal })).count > 0
       const purged = await changeAll(link, state, change, options, await hasWorkers())
       if (await hasWorkers()) return purged
-      // No worker trims the records of cancelled jobs, and a purge is to free room. Their dependents must see them first.
+      // Without workers, nothing trims cancelled jobs, and a purge should free room. Their dependents must see them
+      // first.
       await new JobDependencies(link).resolve(signal)
       if ((await link.trim('cancelled', { keep: queueSettings().results.most }, { signal, fence })) > 0)
         await noteForgotten(link, { signal })
@@ -229,20 +226,18 @@ export class QueueOverview {
   async remove(queue: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<void> {
     const { force = false, ...rest } = callOptions(options, ['force', ...callNames])
     if (typeof force !== 'boolean') throw invalidArgument('force', force, 'true or false')
-    // A hook or cache that no process serves any more has no other way to drop its work.
+    // Only workflows are refused: a hook or cache that no process serves has no other way to drop its work.
     if (force && ownerOf('queue', queue)?.block === 'workflows')
       refuseOwn('queue', queue, 'force the removal of')
-    await this.#on(queue, rest, async (link, call) => {
+    await this.#withQueue(queue, rest, async (link, call) => {
       const assertIdle = async (mayHaveJobs: boolean): Promise<void> => {
         const { workers, waiting, delayed = 0, active, retrying, dead } = await summaryOf(link, call)
         const jobs = waiting + delayed + active + retrying + dead
         if (workers > 0)
           throw refusal('conflict', `queue ${queue} has ${counted(workers, 'worker')}; stop them first`)
-        if (jobs > 0 && !mayHaveJobs)
-          throw refusal(
-            'conflict',
-            `queue ${queue} has ${counted(jobs, 'unfinished or dead job')}; finish or purge them, or set force`,
-          )
+        if (jobs === 0 || mayHaveJobs) return
+        const advice = 'finish or purge them, or set force'
+        throw refusal('conflict', `queue ${queue} has ${counted(jobs, 'unfinished or dead job')}; ${advice}`)
       }
       await assertKnown(link, call)
       await assertIdle(force)
@@ -255,18 +250,15 @@ export class QueueOverview {
       if (force) await changeAll(link, 'dead', removing('dead'), call)
       await assertIdle(false)
       for (const state of ['completed', 'cancelled'] as const)
-        for await (const jobs of link.pages({ state, limit: 500 }, call))
-          await changeJobs(
-            link,
-            jobs.map(({ id }) => nameOfSegment(id)),
-            removing(state),
-            call,
-          )
+        for await (const jobs of link.pages({ state, limit: 500 }, call)) {
+          const ids = jobs.map(({ id }) => nameOfSegment(id))
+          await changeJobs(link, ids, removing(state), call)
+        }
       await clear('declared')
       await clear('duplicates')
       const { kvs } = await link.store.range({ ...link.keys.range('member-options'), limit: 100 }, call)
-      const left = kvs.filter(({ lease }) => lease === 0).map(({ key }) => key)
-      await link.store.txn({ then: [forgottenKey(link), ...left].map(deleteKey) }, call)
+      const unleasedKeys = kvs.filter(({ lease }) => lease === 0).map(({ key }) => key)
+      await link.store.txn({ then: [forgottenKey(link), ...unleasedKeys].map(deleteKey) }, call)
       await link.run({ commands: [{ queue: link.queue, type: 'drop' }] }, call)
     })
   }
@@ -274,10 +266,10 @@ export class QueueOverview {
   /** Rejects with `not-found` unless the queue has a job, a worker or a setting. */
   async assertKnown(queue: string, options: CallOptions = {}): Promise<void> {
     options = callOptions(options)
-    return await this.#using((links) => assertKnown(links.to(queue), options))
+    return await this.#withLinks((links) => assertKnown(links.to(queue), options))
   }
 
-  /** Batches the cancellations of one tick, which would otherwise trail the workers. The first goes alone. */
+  /** Batches the cancellations of one tick, which one by one would lag behind the workers. The first goes alone. */
   #joinBurst(queue: string, id: string): Promise<Set<string>> | undefined {
     // An invalid id must fail only its own call.
     keySegment('id', id)
@@ -290,7 +282,7 @@ export class QueueOverview {
       const changed = new Set<string>()
       try {
         if (ids.length > 0)
-          await this.#on(queue, {}, (link) => changeFromBack(link, ids, cancellingIdle, {}, changed))
+          await this.#withQueue(queue, {}, (link) => changeFromBack(link, ids, cancellingIdle, {}, changed))
       } catch (error) {
         // After a refusal, each remaining call tries alone and gets its own answer.
         if (!isAlthingError(error) || error.outcome !== 'none') throw error
@@ -301,30 +293,30 @@ export class QueueOverview {
     return undefined
   }
 
-  /** Moves the inbox in first, where the caller may write and the store has room. */
-  #on<T>(
+  /** Calls `use` with the queue's link, after moving its inbox in if the caller may write and the store has room. */
+  #withQueue<T>(
     queue: string,
     { signal, timeoutMs }: CallOptions,
     use: (link: QueueLink, call: CallOptions) => Promise<T>,
   ): Promise<T> {
-    return this.#using(async (links) => {
+    return this.#withLinks(async (links) => {
       const link = links.to(queue)
       const call = { signal, timeoutMs }
-      const refused = await catchUp(link, call)
+      const inboxError = await catchUp(link, call)
         .then((unmoved) => (unmoved > 0 ? emptyInbox(link, call) : undefined))
         .catch((error: unknown) => {
           if (!isLeftToWorker(error)) throw error
           return error
         })
       return await use(link, call).catch((error: unknown) => {
-        // The job may be in the inbox.
-        throw isAlthingError(error, 'not-found') ? (refused ?? error) : error
+        // The job may be in the inbox, so report why that could not be moved.
+        throw isAlthingError(error, 'not-found') ? (inboxError ?? error) : error
       })
     })
   }
 }
 
-/** Jobs that wait for a dead one must learn of its failure before its record goes. */
+/** Deletes dead jobs. Their dependents must learn of the failure first. */
 async function dropDead(link: QueueLink, selection: Selection): Promise<readonly string[]> {
   const { signal } = selection
   await new JobDependencies(link).resolve(signal).catch(ifError('no-space'))
@@ -333,31 +325,32 @@ async function dropDead(link: QueueLink, selection: Selection): Promise<readonly
   return ids
 }
 
-const cancelling: Change = (link, job, misses) => {
+const cancelling: Change = (link, job, conflicts) => {
   if (hasEnded(job)) return undefined
   const update = cancellation(link, job)
-  // A handler that reports progress all the time must not outrun this. The sweep then tells its dependents.
-  return misses < maxMisses
+  // Frequent progress reports must not block this for ever, so drop the version check. A sweep notifies dependents.
+  return conflicts < maxConflicts
     ? update
     : { change: { ...update.change, ifVersion: undefined, ifState: openStates } }
 }
 
-/** Leaves a job that a worker has taken since it was listed. */
+/** Skips a job that a worker has taken since it was listed. */
 const cancellingIdle: Change = (link, job) => (job.state === 'active' ? undefined : cancelling(link, job, 0))
 
 const removing =
   (state: EndedState): Change =>
   (link, job) =>
     job.state === state
-      ? endingReuse(link, job, { change: { id: job.id, ifVersion: job.version, state: 'removed' } })
+      ? withoutReuseKey(link, job, { change: { id: job.id, ifVersion: job.version, state: 'removed' } })
       : undefined
 
+/** Returns the update that replays a dead letter, optionally with new data. */
 function revival(link: QueueLink, dead: StoredJob, data: unknown, delayMs: number | undefined): JobUpdate {
   const { id, version: ifVersion } = dead
   const atMs = link.world.clock.wallMs()
   const header = replayedHeader(link, dead, delayMs)
   const body = jobBody(
-    // New data are taken as a schema's output, whatever the old were.
+    // New data counts as a schema's output, whatever the old data was.
     data === undefined ? header : { ...header, isInput: undefined, checkedBy: undefined },
     data === undefined
       ? dataTextIn(dead.body)
@@ -365,36 +358,24 @@ function revival(link: QueueLink, dead: StoredJob, data: unknown, delayMs: numbe
   )
   if (data !== undefined) assertFits('data', Buffer.byteLength(body), limitsOf(link.store.capabilities))
   const { job, then } = additionOf(link.keys, id, body, atMs, true, header)
-  const change = {
-    id,
-    ifVersion,
-    body,
-    state: job.state,
-    delayMs: job.delayMs,
-    atMs: job.atMs,
-    attempts: 0,
-    note: '',
-    place: 'back',
-  } as const
-  return endingReuse(link, dead, withWrites({ change }, [], then))
+  const start = { state: job.state, delayMs: job.delayMs, atMs: job.atMs }
+  const change = { id, ifVersion, body, ...start, attempts: 0, note: '', place: 'back' } as const
+  return withoutReuseKey(link, dead, withWrites({ change }, [], then))
 }
 
-function endingReuse({ keys }: QueueLink, { id }: StoredJob, update: JobUpdate): JobUpdate {
+/** Also deletes the key that lets a user's transaction reuse this finished job's id: see `inbox.ts`. */
+function withoutReuseKey({ keys }: QueueLink, { id }: StoredJob, update: JobUpdate): JobUpdate {
   return withWrites(update, [], [deleteKey(keys.of('reuse', id))])
 }
 
 export async function assertKnown({ store, keys, jobs, queue }: QueueLink, call: CallOptions): Promise<void> {
-  const { kvs } = await store.range(
-    { ...prefixRange(keys.prefix), limit: 1, skipCount: true, keysOnly: true },
-    call,
-  )
+  const anyKey = { ...prefixRange(keys.prefix), limit: 1, skipCount: true, keysOnly: true }
+  const { kvs } = await store.range(anyKey, call)
   if (kvs.length > 0 || (await jobs.queues(call)).includes(queue)) return
   const names = await queueNames({ store, jobs }, call).catch(ifError('permission-denied', []))
   const hint = didYouMean(keys.name, names)
-  throw refusal(
-    'not-found',
-    `there is no queue ${keys.name}: nobody has added a job to it or works on it${hint}`,
-  )
+  const reason = 'nobody has added a job to it or works on it'
+  throw refusal('not-found', `there is no queue ${keys.name}: ${reason}${hint}`)
 }
 
 /** Reads a few queues at a time, in the order of their names. */
@@ -418,13 +399,11 @@ async function knownJob(link: QueueLink, id: string, call: CallOptions): Promise
   const job = await link.get(keySegment('id', id), call)
   if (job !== undefined) return detailsOf(job, (await link.status(call)).nowMs)
   await assertKnown(link, call)
-  throw refusal(
-    'not-found',
-    `queue ${link.keys.name} has no job ${id}: it was never added, or its record has expired`,
-  )
+  const reason = 'it was never added, or its record has expired'
+  throw refusal('not-found', `queue ${link.keys.name} has no job ${id}: ${reason}`)
 }
 
-/** Changes the jobs that are meant, page by page. */
+/** Changes the selected jobs, page by page. */
 async function changeAll(
   link: QueueLink,
   state: JobState,
@@ -442,24 +421,21 @@ async function changeAll(
       throw refusal('conflict', `job ${id} of queue ${link.keys.name} is not ${state}, but ${job.state}`)
     return [...(await apply([id]))]
   }
-  // A job that changes meanwhile may come up a second time.
+  // A job that changes meanwhile may be listed a second time.
   const changed = new Set<string>()
   let cursor: string | undefined
   do {
-    const page = await findJobs(
-      link,
-      { state, key, contains, limit: Math.min(limit - changed.size, 1_000), cursor },
-      { signal },
-    )
-    for (const each of await apply(page.jobs.map((job) => job.id).filter((each) => !changed.has(each))))
-      changed.add(each)
+    const pageLimit = Math.min(limit - changed.size, 1_000)
+    const page = await findJobs(link, { state, key, contains, limit: pageLimit, cursor }, { signal })
+    const unchangedIds = page.jobs.map((job) => job.id).filter((jobId) => !changed.has(jobId))
+    for (const jobId of await apply(unchangedIds)) changed.add(jobId)
     cursor = page.cursor
   } while (cursor !== undefined && changed.size < limit)
   if (changed.size === 0) await assertKnown(link, { signal })
   return [...changed]
 }
 
-/** Workers take jobs from the front, so every step there would conflict. Returns ids in the given order. */
+/** Changes the last jobs first, since workers take from the front and would conflict. Keeps the order of `ids`. */
 async function changeFromBack(
   link: QueueLink,
   ids: readonly string[],
@@ -474,7 +450,7 @@ async function changeFromBack(
   return ids.filter((id) => changed.has(id))
 }
 
-/** Changes many jobs in each step. Adds the ids of those that were still meant to `changed`. */
+/** Changes many jobs in each step. Adds the ids of those that `change` did not skip to `changed`. */
 async function changeJobs(
   link: QueueLink,
   ids: readonly string[],
@@ -483,17 +459,17 @@ async function changeJobs(
   changed = new Set<string>(),
 ): Promise<ReadonlySet<string>> {
   const { signal, timeoutMs } = options
-  const left = [...new Set(ids)].map((id) => keySegment('id', id))
-  for (let misses = 0; left.length > 0; ) {
-    const read = await link.jobs.get(link.queue, left.slice(0, link.maxStepJobs), { signal, timeoutMs })
+  const remaining = [...new Set(ids)].map((id) => keySegment('id', id))
+  for (let conflicts = 0; remaining.length > 0; ) {
+    const read = await link.jobs.get(link.queue, remaining.slice(0, link.maxStepJobs), { signal, timeoutMs })
     const [jobs = []] = inChunks(read, (job) => job?.body.length ?? 0, { bytesMax: maxStepBytes })
-    const updates = jobs.flatMap((job) => (job && change(link, job, misses)) ?? [])
+    const updates = jobs.flatMap((job) => (job && change(link, job, conflicts)) ?? [])
     const isDone =
       updates.length === 0 || (await link.run(link.stepOf(updates), options)).refused === undefined
-    misses = isDone ? 0 : misses + 1
+    conflicts = isDone ? 0 : conflicts + 1
     if (!isDone) continue
     for (const update of updates) changed.add(nameOfSegment(update.change.id))
-    left.splice(0, jobs.length)
+    remaining.splice(0, jobs.length)
   }
   return changed
 }

@@ -1,4 +1,5 @@
-// An operator's change of a queue's rate limits. It is kept in the queue's metadata, so that it outlasts a deploy.
+// Lets an operator override the rate limits that a queue's code sets. The override is kept in the queue's metadata as
+// `rate/SCOPE`, so that it outlasts a deploy. `rate-in-code/SCOPE` remembers the limit that it hides.
 import { refusal } from '../../core/contracts/errors.ts'
 import type { QueueChange, QueueLimits, QueueStatus, Rate } from '../../core/contracts/job-store.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -17,7 +18,7 @@ interface QueueRate extends Rate {
   readonly inCode: Rate | undefined
 }
 
-/** The limits of the code, with the operator's changes. */
+/** Returns the change that applies the limits set in code, with the operator's overrides. */
 export function configuration(inCode: QueueLimits, meta: Meta): QueueChange {
   let change: QueueChange & { limits: QueueLimits } = { limits: inCode }
   for (const scope of rateScopes) {
@@ -29,12 +30,11 @@ export function configuration(inCode: QueueLimits, meta: Meta): QueueChange {
   return change
 }
 
-/** The queue's limits without the operator's changes. */
+/** Returns the queue's limits without the operator's overrides. */
 export function limitsInCode(status: QueueStatus): QueueLimits {
-  return rateScopes.reduce(
-    (limits, scope) => withRate(limits, scope, rateInCode(status, scope)),
-    status.limits,
-  )
+  let { limits } = status
+  for (const scope of rateScopes) limits = withRate(limits, scope, rateInCode(status, scope))
+  return limits
 }
 
 export async function readRates(link: QueueLink, call: CallOptions): Promise<QueueRate[]> {
@@ -42,13 +42,12 @@ export async function readRates(link: QueueLink, call: CallOptions): Promise<Que
   return rateScopes.flatMap((scope) => {
     const rate = rateIn(status.limits, scope)
     const isChanged = `rate/${scope}` in status.meta
-    return rate === undefined
-      ? []
-      : { name: link.keys.name, scope, ...rate, isChanged, inCode: rateInCode(status, scope) }
+    if (rate === undefined) return []
+    return { name: link.keys.name, scope, ...rate, isChanged, inCode: rateInCode(status, scope) }
   })
 }
 
-/** A `max` of 0 restores the rate of the code. */
+/** Overrides a rate limit. A `max` of 0 restores the limit set in code. */
 export async function changeRate(
   link: QueueLink,
   scope: Scope,
@@ -69,10 +68,10 @@ export async function changeRate(
 }
 
 export async function resetRate(link: QueueLink, key: string | undefined, call: CallOptions): Promise<void> {
-  const [scope, whose] =
-    key === undefined ? (['queue', 'the whole queue'] as const) : (['key', 'each key'] as const)
+  const scope = key === undefined ? 'queue' : 'key'
+  const scopeText = key === undefined ? 'the whole queue' : 'each key'
   if (rateIn((await link.status(call)).limits, scope) === undefined)
-    throw refusal('not-found', `queue ${link.keys.name} has no rate limit for ${whose}`)
+    throw refusal('not-found', `queue ${link.keys.name} has no rate limit for ${scopeText}`)
   if (key === undefined) return await link.holds.resetRate(call)
   await link.configure({ resetKey: keySegment('key', key) }, call)
 }

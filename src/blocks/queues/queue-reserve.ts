@@ -1,6 +1,7 @@
 import { beginsWithPut, keysUnder, type ReservedKeys } from '../../core/contracts/store-reserve.ts'
 import type { Operation } from '../../core/contracts/store.ts'
 
+/** Sorts the queues' keys by purpose. A full store has a reserve for finishing work: see `store-reserve.ts`. */
 export const queueReserve = {
   runs: ['queues/*/(active|held)/'],
   newWork: ['queues/*/(jobs|job|inbox)/'],

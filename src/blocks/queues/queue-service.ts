@@ -27,12 +27,9 @@ export const queueRequirements: Requirements = {
 export interface QueueServiceOptions extends ServiceOptions {
   /** The name of this process, which is recorded with job failures. */
   readonly program?: string
-  /**
-   * The TTL of each worker's lease. If a worker dies, others take over its jobs within this time. Default
-   * `'10s'`.
-   */
+  /** The TTL of each worker's lease. If a worker dies, others take over its jobs within this time. Default `'10s'`. */
   readonly ttl?: Duration
-  /** @internal The application gets this service. Blocks create their own. */
+  /** @internal True for the service that the application gets. Blocks create their own. */
   readonly isOfUser?: boolean
 }
 
@@ -65,7 +62,7 @@ export class QueueService extends Service {
     this.#isOfUser = options.isOfUser === true
     this.#ids = new Uuids(options.world)
     this.#links = new QueueLinks(options.store, options.world)
-    this.#producers = this.#kept(new ProducerSettings(() => this.keeper, program))
+    this.#producers = this.#closeWithService(new ProducerSettings(() => this.keeper, program))
     this.held.set(this.#links, async () => {
       const workers = [...this.held.keys()].filter(
         (each) => each instanceof JobWorker || each instanceof ClaimLoop,
@@ -78,14 +75,9 @@ export class QueueService extends Service {
   /** @internal */
   static worksOf(service: QueueService): QueueWorks {
     const keep = (loop: ClaimLoop): void =>
-      void service.#kept(loop).closed.then(() => service.held.delete(loop))
-    return {
-      links: service.#links,
-      keeper: service.keeper,
-      program: service.#program,
-      ttlMs: service.#ttlMs,
-      keep,
-    }
+      void service.#closeWithService(loop).closed.then(() => service.held.delete(loop))
+    const { keeper } = service
+    return { links: service.#links, keeper, program: service.#program, ttlMs: service.#ttlMs, keep }
   }
 
   /** Inspects and manages all queues, for operators and custom dashboards. */
@@ -130,14 +122,8 @@ export class QueueService extends Service {
       withdraw: (id) => this.#declarers.get(name)?.withdraw(id),
       openQueue: (other, given) => this.#open(other, given, false),
       work: (handler, options) => {
-        const workerParts = {
-          link,
-          keeper: this.keeper,
-          stated,
-          program: this.#program,
-          ttlMs: this.#ttlMs,
-          isOfUser,
-        }
+        const { keeper } = this
+        const workerParts = { link, keeper, stated, program: this.#program, ttlMs: this.#ttlMs, isOfUser }
         if (options.replace === true) this.#producers.withdraw(link)
         for (const old of options.replace === true ? this.held.keys() : [])
           if (this.#queuesOfWorkers.get(old) === name) void (old as JobWorker).drain()
@@ -159,7 +145,7 @@ export class QueueService extends Service {
       try {
         const bridge = await openBridge({ ...options, signal, world: this.world })
         if (this.closing.aborted) await bridge.close()
-        return this.#kept(bridge)
+        return this.#closeWithService(bridge)
       } finally {
         this.assertOpen()
       }
@@ -176,7 +162,7 @@ export class QueueService extends Service {
     return declarer
   }
 
-  #kept<T extends { close(): unknown }>(opened: T): T {
+  #closeWithService<T extends { close(): unknown }>(opened: T): T {
     this.held.set(opened, () => opened.close())
     return opened
   }

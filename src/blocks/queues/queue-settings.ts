@@ -27,9 +27,7 @@ export interface QueueSettingsOptions {
    * Default: no limits.
    */
   readonly perKey?: { readonly concurrency?: number; readonly rate?: RateOption }
-  /**
-   * The maximum number of attempts before a job goes to the dead-letter queue, from 1 to 1,000. Default 10.
-   */
+  /** The maximum number of attempts before a job goes to the dead-letter queue, from 1 to 1,000. Default 10. */
   readonly attempts?: number
   /**
    * The delays between attempts. They double from `first` to `max`, and jitter shortens each by up to 50%.
@@ -50,7 +48,7 @@ export interface QueueSettingsOptions {
   }
 }
 
-/** The options that a process has set, checked and without defaults. Each merges with other processes' on its own. */
+/** The options that one process has set, checked and without defaults. Each is merged across processes on its own. */
 export interface StatedSettings {
   readonly concurrency?: number
   readonly rate?: Rate
@@ -81,12 +79,12 @@ const defaultKeepMs = 3_600_000
 /** Without `results.max`, this many are kept however large they are. */
 const minResults = 1_000
 
-/** Checked, with the defaults. Throws `invalid-argument`. */
+/** Checks the options, and fills in the defaults. Throws `invalid-argument`. */
 export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings {
   return settingsFrom(statedSettings(options))
 }
 
-/** Throws `invalid-argument`. */
+/** Checks the options, and leaves out those that are not set. Throws `invalid-argument`. */
 export function statedSettings(options: QueueSettingsOptions): StatedSettings {
   const { concurrency, rate, perKey, attempts, backoff, keepFor, results } = options
   assertKnownOptions(perKey ?? {}, ['concurrency', 'rate'])
@@ -113,38 +111,25 @@ export function statedSettings(options: QueueSettingsOptions): StatedSettings {
 }
 
 export function settingsFrom(stated: StatedSettings): QueueSettings {
-  const {
-    attempts = patientRetries.attempts,
-    backoff = backoffFrom(),
-    keepFor: forMs = defaultKeepMs,
-  } = stated
+  const { attempts = patientRetries.attempts, backoff = backoffFrom() } = stated
+  const forMs = stated.keepFor ?? defaultKeepMs
   const results = { forMs, most: stated['results.max'] ?? minResults, data: stated['results.data'] }
   return { ...limitsFrom(stated), attempts, backoff, results }
 }
 
 export function limitsFrom(stated: StatedSettings): QueueLimits {
   const perKey = { concurrency: stated['perKey.concurrency'], rate: stated['perKey.rate'] }
-  return {
-    concurrency: stated.concurrency,
-    rate: stated.rate,
-    perKey: hasLimits(perKey) ? perKey : undefined,
-  }
+  const { concurrency, rate } = stated
+  return { concurrency, rate, perKey: hasLimits(perKey) ? perKey : undefined }
 }
 
 export function statedLimits({ concurrency, rate, perKey }: QueueLimits): StatedSettings {
   const copy = (each: Rate | undefined) => each && { max: each.max, perMs: each.perMs }
-  return withDefaults(
-    {},
-    {
-      concurrency,
-      rate: copy(rate),
-      'perKey.concurrency': perKey?.concurrency,
-      'perKey.rate': copy(perKey?.rate),
-    },
-  )
+  const ofKeys = { 'perKey.concurrency': perKey?.concurrency, 'perKey.rate': copy(perKey?.rate) }
+  return withDefaults({}, { concurrency, rate: copy(rate), ...ofKeys })
 }
 
-/** Checked, with the defaults. Throws `invalid-argument`. */
+/** Checks a backoff, and fills in the defaults. Throws `invalid-argument`. */
 export function backoffFrom(options: BackoffOption = {}): BackoffRange {
   assertKnownOptions(options, ['first', 'max'])
   const { first, max } = withDefaults({ first: '1s', max: '1h' }, options)

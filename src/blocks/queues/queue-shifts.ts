@@ -1,4 +1,4 @@
-// What the worker of a serverless client does for its queue, in place of watches and alarms that outlast a call.
+// The queue upkeep of a serverless worker, which runs only during a call of `work()` and so has no watches or timers.
 import { nameOfSegment } from '../../core/block/names.ts'
 import type { QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import { maxOverruns, neverFits, type Shifts } from '../../core/contracts/shifts.ts'
@@ -11,7 +11,7 @@ import { isOfWorkflow } from './queue-keys.ts'
 import type { JobUpdate, QueueLink } from './queue-link.ts'
 import { addDueRepeats } from './repeats.ts'
 
-/** A job that always starts late in a call must not go round for ever either. */
+/** A cut-off counts this much if the job started late in the call, so that even such a job cannot loop for ever. */
 const partialOverrun = 1 / 8
 
 /** Adds the jobs that are due but not yet in the queue. Resolves with the milliseconds until the next repeat. */
@@ -21,9 +21,9 @@ export async function addDueJobs(link: QueueLink, status: QueueStatus, signal: A
   return repeatMs
 }
 
-/** Returns a job that the deadline has cut off, and uses up no attempt. One that never fits becomes a dead letter. */
+/** Requeues a job that the deadline has cut off, using no attempt. One that never fits becomes a dead letter. */
 export function handedOver(link: QueueLink, job: StoredJob, hadWholeCall: boolean): JobUpdate {
-  // A workflow counts for each of its steps.
+  // A workflow counts the overruns of each step itself.
   if (isOfWorkflow(link.keys.name)) return { change: { ...unclaimed(job), ...resumedPriority(link) } }
   const note = noteOf(job)
   const overruns = (note.overruns ?? 0) + (hadWholeCall ? 1 : partialOverrun)

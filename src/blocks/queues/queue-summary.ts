@@ -35,53 +35,55 @@ export interface QueueSummary {
   readonly perSecond?: QueueCounts | undefined
 }
 
-const maxLook = 50
-const idle: QueueCounts = { added: 0, completed: 0, failed: 0 }
+const maxSample = 50
+const zeroRates: QueueCounts = { added: 0, completed: 0, failed: 0 }
 
-/** Reads the counts, and only the first jobs of each state. */
+/** Summarizes a queue from its counts, reading only the first few jobs of each state. */
 export async function summaryOf(link: QueueLink, call: CallOptions): Promise<QueueSummary> {
   const { store, keys, jobs, queue } = link
   await catchUp(link, call)
   const { nowMs, counts, retrying, prioritized, isPaused } = await link.status(call)
   const [members, inbox] = await Promise.all([
     store.range(keys.range('members'), call),
-    store.range({ ...keys.range('inbox'), limit: maxLook, skipCount: true }, call),
+    store.range({ ...keys.range('inbox'), limit: maxSample, skipCount: true }, call),
   ])
   const queries: JobQuery[] = openStates
     .filter((state) => counts[state] > 0)
-    .map((state) => ({ state, limit: state === 'delayed' ? maxLook : 1 }))
+    .map((state) => ({ state, limit: state === 'delayed' ? maxSample : 1 }))
   // Jobs of a higher priority may keep older ones waiting.
   if (prioritized > 0)
     queries.push(
       { state: 'waiting', limit: 1, priority: { min: 0, max: 0 } },
-      { state: 'waiting', limit: maxLook, isDescending: true },
+      { state: 'waiting', limit: maxSample, isDescending: true },
     )
-  const first = (await Promise.all(queries.map((query) => jobs.list(queue, query, call)))).flatMap(
+  const sample = (await Promise.all(queries.map((query) => jobs.list(queue, query, call)))).flatMap(
     (page) => page.jobs,
   )
   const unmoved = inbox.kvs.map(({ value }) => headerOf<JobHeader>(value))
-  const rest = inbox.more ? await store.range({ ...keys.range('inbox'), countOnly: true }, call) : undefined
-  const inInbox = Math.max(unmoved.length, rest?.count ?? 0)
-  const due = first.filter((job) => isPostponed(job) && job.atMs <= nowMs).length
-  const early = unmoved.filter(({ notBeforeMs = 0 }) => notBeforeMs > nowMs).length
+  const inboxCount = inbox.more
+    ? await store.range({ ...keys.range('inbox'), countOnly: true }, call)
+    : undefined
+  const inInbox = Math.max(unmoved.length, inboxCount?.count ?? 0)
+  const nowDue = sample.filter((job) => isPostponed(job) && job.atMs <= nowMs).length
+  const notYetDue = unmoved.filter(({ notBeforeMs = 0 }) => notBeforeMs > nowMs).length
   const sinceMs = Math.min(
     ...unmoved.map(dueMsOf),
-    ...first.map((job) => (isPostponed(job) ? job.atMs : dueMsOf(headerIn(job.body)))),
+    ...sample.map((job) => (isPostponed(job) ? job.atMs : dueMsOf(headerIn(job.body)))),
   )
   const owner = ownerOf('queue', keys.name)
   const [oldest] = byCreation(members.kvs)
   return {
     name: keys.name,
     ...(owner && { keptBy: owner.block }),
-    waiting: counts.waiting - retrying.waiting + counts.blocked + due + inInbox - early,
-    delayed: Math.max(0, counts.delayed - retrying.delayed - due) + early,
+    waiting: counts.waiting - retrying.waiting + counts.blocked + nowDue + inInbox - notYetDue,
+    delayed: Math.max(0, counts.delayed - retrying.delayed - nowDue) + notYetDue,
     active: counts.active,
     retrying: retrying.waiting + retrying.delayed,
     dead: counts.dead,
     workers: members.count,
     isPaused,
     dueSinceMs: sinceMs <= Math.max(nowMs, link.world.clock.wallMs()) ? sinceMs : undefined,
-    perSecond: oldest && (recordIn<MemberRecord>(oldest).perSecond ?? idle),
+    perSecond: oldest && (recordIn<MemberRecord>(oldest).perSecond ?? zeroRates),
   }
 }
 

@@ -8,7 +8,7 @@ import type { QueueLink } from './queue-link.ts'
 import { type StatedSettings, settingsFrom } from './queue-settings.ts'
 import { Repeats, type SeenRepeats } from './repeats.ts'
 
-/** The oldest worker trims at each look. The others do so this often, in case it is blocked or falls behind. */
+/** The oldest worker trims at each status poll. The others do so this often, in case it is blocked or falls behind. */
 const spareTrimMs = 10_000
 const ownerSweepMs = 30_000
 /** Without `results.max`, the completed jobs of a queue may take this much. */
@@ -18,10 +18,11 @@ const jobOverheadBytes = 300
 
 /** An entry of the queue's metadata: when a BullMQ worker last renewed it, in Unix milliseconds. */
 export const bullWorkerMeta = 'bullmq-worker'
-/** BullMQ's options say how long its completed jobs stay. The default age limit returns this long after its last worker. */
+/** BullMQ's options decide how long its completed jobs stay, until this long after its last worker has left. */
 const bullGraceMs = 86_400_000
 
-/** Starts what a worker does for its queue beside the jobs: the inbox, dependencies, repeats and old results. Returns the part for each look at the queue. */
+// Starts a worker's maintenance of its queue: the inbox, dependencies, repeats and old results. Returns the part that
+// runs at each poll of the queue's status.
 export function startUpkeep(
   link: QueueLink,
   member: Membership,
@@ -43,7 +44,7 @@ export function startUpkeep(
   const sweeping = member.chore(() => dependencies.sweep())
   const trimming = member.chore(() => trimResults(link, stated(), completed, hasBullWorkers))
   const trimmingCancelled = member.chore(async () => {
-    // Without its record, a cancelled job would count as completed for those that wait for it.
+    // Dependents go first: without its record, a cancelled job would count as completed for them.
     await emptyInbox(link)
     await dependencies.resolve(member.signal)
     if ((await link.trim('cancelled', boundsOf(stated()))) > 0) await noteForgotten(link)
@@ -57,11 +58,12 @@ export function startUpkeep(
   })
   let trimAtMs = clock.monotonicMs() + spareTrimMs
   return ({ counts, meta, nowMs }) => {
-    // The senior workers may all be blocked.
+    // Only the senior workers watch for this work, and they may all be blocked.
     if (!member.isSenior) emptying.request()
     if (!member.isSenior && counts.blocked > 0) resolving.request()
     if (counts.blocked > 0) sweeping.request()
-    // Other queues are spared the read. No worker has seen a job that was cancelled during its delay.
+    // Only queues that may have debounce ids pay for this read. No worker sees a job that is cancelled during its
+    // delay.
     if ((link.hasDebounced || counts.cancelled > 0) && clock.monotonicMs() >= sweepAtMs) {
       sweepAtMs = clock.monotonicMs() + ownerSweepMs
       sweepingOwners.request()
@@ -94,7 +96,7 @@ async function trimResults(
   else await link.trim('completed', { keep: Math.max(keep, await resultsThatFit(link)), ageMs })
 }
 
-/** Goes by the size of the newest results. */
+/** Estimates how many results fit into `resultBytes`, from the size of the newest ones. */
 async function resultsThatFit({ jobs, queue }: QueueLink): Promise<number> {
   const { jobs: newest } = await jobs.list(queue, { state: 'completed', limit: 20, isDescending: true })
   const bytes = newest.reduce((sum, { body, note }) => sum + body.length + note.length + jobOverheadBytes, 1)

@@ -34,59 +34,59 @@ export interface ReceivedJob<Payload = unknown, Result = unknown> extends Active
   reject(reason: string | Error): Promise<void>
 }
 
-/** A job that nobody asks for any more goes back after this time. */
+/** A claimed job that no caller asks for goes back to the queue after this time. */
 const keptMs = 1_000
 
-/** Hands jobs to whoever asks for one: a worker whose handler waits for {@link ReceivedJob.ack} or its like. */
+/** Implements `queue.receive`: a worker whose handler passes each job to a caller, and waits for `ack` or `nack`. */
 export class Receiver<Payload> {
   readonly #world: World
   readonly #worker: JobWorker<Payload>
   #concurrency = 1
   readonly #waiting: Deferred<ReceivedJob<Payload>>[] = []
-  readonly #kept: ReceivedJob<Payload>[] = []
+  readonly #unrequested: ReceivedJob<Payload>[] = []
 
   constructor(world: World, work: (handler: JobHandler<Payload>) => JobWorker<Payload>) {
     this.#world = world
-    this.#worker = work((job) => this.#hand(job))
+    this.#worker = work((job) => this.#handOut(job))
   }
 
   async receive({ signal, timeout }: ReceiveOptions = {}): Promise<ReceivedJob<Payload> | undefined> {
     const timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout)
-    const at = this.#kept.findIndex((job) => ActiveDelivery.isHeld(job))
-    if (at >= 0) return this.#kept.splice(at, 1)[0]
+    const at = this.#unrequested.findIndex((job) => ActiveDelivery.isHeld(job))
+    if (at >= 0) return this.#unrequested.splice(at, 1)[0]
     const waiting = createDeferred<ReceivedJob<Payload>>()
     this.#waiting.push(waiting)
     const wanted = this.#waiting.length + this.#worker.active
-    if (wanted > this.#concurrency) this.#allow(wanted)
+    if (wanted > this.#concurrency) this.#setConcurrency(wanted)
     try {
       const given = untilAborted(waiting.promise, signal)
       if (timeoutMs === undefined) return await given
       await settledWithin(this.#world, given, timeoutMs)
-      if (!this.#forget(waiting)) return await waiting.promise
+      if (!this.#removeWaiter(waiting)) return await waiting.promise
       if (signal?.aborted === true) throw abortedError(signal)
       return undefined
     } finally {
-      this.#forget(waiting)
+      this.#removeWaiter(waiting)
     }
   }
 
-  /** Jobs that were received and have not ended go to others. */
+  /** Stops the worker. Jobs that were received and not acknowledged go to other workers. */
   async close(): Promise<void> {
     await this.#worker[interrupt]()
   }
 
-  #forget(waiting: Deferred<ReceivedJob<Payload>>): boolean {
+  #removeWaiter(waiting: Deferred<ReceivedJob<Payload>>): boolean {
     const at = this.#waiting.indexOf(waiting)
     if (at >= 0) this.#waiting.splice(at, 1)
     return at >= 0
   }
 
-  #allow(handlers: number): void {
+  #setConcurrency(handlers: number): void {
     this.#concurrency = handlers
     void this.#worker.setConcurrency(handlers)
   }
 
-  async #hand(job: ActiveJob<Payload>): Promise<unknown> {
+  async #handOut(job: ActiveJob<Payload>): Promise<unknown> {
     const end = createDeferred<unknown>()
     const endWith = async (result: unknown): Promise<void> => {
       end.resolve(result)
@@ -102,18 +102,18 @@ export class Receiver<Payload> {
       reject: (reason) => failWith(reject(reason)),
     } satisfies Pick<ReceivedJob, 'ack' | 'nack' | 'reject'>)
     const first = this.#waiting.shift()
-    if (first === undefined) void this.#keep(received)
+    if (first === undefined) void this.#keepBriefly(received)
     else first.resolve(received)
     return await end.promise
   }
 
-  async #keep(job: ReceivedJob<Payload>): Promise<void> {
-    this.#kept.push(job)
+  async #keepBriefly(job: ReceivedJob<Payload>): Promise<void> {
+    this.#unrequested.push(job)
     await pause(this.#world, keptMs, job.signal)
-    const at = this.#kept.indexOf(job)
+    const at = this.#unrequested.indexOf(job)
     if (at < 0) return
-    this.#kept.splice(at, 1)
-    this.#allow(Math.max(0, this.#waiting.length + this.#worker.active - 1))
+    this.#unrequested.splice(at, 1)
+    this.#setConcurrency(Math.max(0, this.#waiting.length + this.#worker.active - 1))
     await job.nack('nobody asked for it', { delay: 0, counts: false }).catch(() => {})
   }
 }

@@ -7,7 +7,7 @@ import { repeatSchedules } from './repeats.ts'
 
 type Parts = Pick<DeclarerParts, 'keeper' | 'program'>
 
-/** Declares the repeats that this process has set on one queue, until the signal fires. */
+/** Declares the repeats in this process's code for one queue until the signal fires, so stale ones can be found. */
 export function repeatDeclarer(link: QueueLink, parts: Parts, signal: AbortSignal): Declarer {
   const { store, world, keys } = link
   const seen: Partial<Record<'repeats' | 'declared', RangeState['kvs']>> = {}

@@ -1,3 +1,5 @@
+// // Implements `queue.repeat`. A repeat is a schedule in the store key `repeats/ID`, from which workers add jobs. A
+// running process also declares the repeats in its code, so that one which no code sets any more can be reported.
 import { warnOfNoEffect } from '../../core/contracts/known-options.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
@@ -68,12 +70,12 @@ export interface RepeatedJob {
   readonly nextAtMs: number
 }
 
-/** Stored in `repeats/ID`, before the payload. */
+/** The header of the record in `repeats/ID`. The job's payload follows it. */
 interface RepeatHeader extends MissedRule {
   readonly cron?: string | undefined
   readonly timeZone?: string | undefined
   readonly everyMs?: number | undefined
-  /** The last time for which a job was added, or when it was set up. */
+  /** The last occurrence for which a job was added, or else the time when the repeat was set. */
   readonly lastMs: number
   readonly job: JobHeader
   /** The hash of the definition. Absent if the repeat is standalone. */
@@ -86,21 +88,21 @@ interface KnownRepeat {
   readonly kv: KeyValue
   readonly header: RepeatHeader
   readonly times: CronTimes
-  /** Infinity once its job is added, until the watch brings the next time. */
+  /** The next occurrence. It is Infinity from when that job is added until the watch brings the updated record. */
   nextMs: number
 }
 
 /** The schedules that a worker has seen, and has not seen deleted. It outlives the worker's leases. */
 export type SeenRepeats = Map<ByteString, KeyValue>
 
-/** The wall clock is read this often, since it may be set. */
-const lookMs = 1_000
+/** The wall clock is read at least this often, since it may be set. */
+const maxSleepMs = 1_000
 /** Leaves room for `@<time>` in the id of a job. */
 const maxIdChars = 242
-/** Twice the largest `maxMissed`. Only an interval of milliseconds owes more, and the rest follows the new definition. */
+/** Twice the largest `maxMissed`. Only an interval of milliseconds owes more, and those follow the new schedule. */
 const maxOverdue = 1_000
 
-/** Throws `invalid-argument`. Set up again with the same times, a job that was due meanwhile still comes. */
+/** Stores a repeat. If its times are unchanged, a job that was due meanwhile still comes. Throws `invalid-argument`. */
 export async function setRepeat(
   store: Store,
   key: ByteString,
@@ -125,8 +127,8 @@ export async function setRepeat(
   const definition = { name: nameOfSegment(lastSegment(key)), times: repeatText(times), hash: declared }
   code.declarer().declare(definition, (hash) =>
     compareAndWrite(store, key, (known) => {
-      const isMeant = known !== undefined && headerOf<RepeatHeader>(known.value).declared === hash
-      return { write: isMeant ? put(known, code.nowMs()) : undefined, result: undefined }
+      const isSameDefinition = known !== undefined && headerOf<RepeatHeader>(known.value).declared === hash
+      return { write: isSameDefinition ? put(known, code.nowMs()) : undefined, result: undefined }
     }),
   )
 }
@@ -135,7 +137,7 @@ export function repeatText({ cron, ...times }: RepeatTimes): string {
   return timesText({ ...times, schedule: cron })
 }
 
-/** The repeats of a queue that belong to code, and what its processes declare. */
+/** Returns a queue's repeats that are not standalone, together with the declarations of its processes. */
 export function repeatSchedules(
   { name: queue }: QueueKeys,
   repeats: readonly KeyValue[],
@@ -156,7 +158,7 @@ export function repeatSchedules(
   return { stored, declarations: declared.map(declarationIn), isServed, comparesOptions: false, describe }
 }
 
-/** Reads which of these repeats do not match the running code. One that was just set may not be declared yet. */
+/** Finds the repeats that do not match the running code. It skips new ones, which may not be declared yet. */
 export async function stuckRepeats(
   { store, world, keys }: Pick<QueueLink, 'store' | 'world' | 'keys'>,
   repeats: readonly KeyValue[],
@@ -189,7 +191,7 @@ export function repeatTimes({ cron, timeZone, every }: RepeatOption): RepeatTime
   return { cron, timeZone, everyMs }
 }
 
-/** Adds the repeated jobs when they are due. Every worker may: a job commits with its time, so each comes once. */
+/** Adds the repeating jobs when they are due. Every worker may try: a job commits with its schedule's update. */
 export class Repeats {
   readonly #link: QueueLink
   readonly #signal: AbortSignal
@@ -214,32 +216,28 @@ export class Repeats {
       const due = [...this.#known.values()].filter(({ nextMs }) => nextMs <= nowMs)
       await Promise.all(due.map((repeat) => this.#add(repeat, nowMs)))
       if (due.length > 0 && link.world.clock.monotonicMs() >= this.#checkAtMs) this.#checking.request()
-      this.#look()
+      this.#schedule()
     })
   }
 
-  /** Until the membership ends. */
+  /** Watches the queue's repeats until the membership ends. */
   async follow(): Promise<void> {
     const { store, world, keys } = this.#link
     const signal = this.#signal
+    const range = keys.range('repeats')
+    const onState = (state: RangeState): void => this.#onRepeatsChanged(state)
     while (!signal.aborted) {
-      await followRange({
-        store,
-        world,
-        range: keys.range('repeats'),
-        signal,
-        onState: (state) => this.#learn(state),
-      }).catch(async (error: unknown) => {
+      await followRange({ store, world, range, signal, onState }).catch(async (error: unknown) => {
         await loopFailed(world, signal, 'could not watch repeating jobs; retrying', error, {
           queue: keys.name,
         })
-        await pause(world, lookMs, signal)
+        await pause(world, maxSleepMs, signal)
       })
     }
     this.#alarm?.cancel()
   }
 
-  #learn({ kvs, changed }: RangeState): void {
+  #onRepeatsChanged({ kvs, changed }: RangeState): void {
     if (changed === undefined) this.#known.clear()
     for (const key of changed ?? kvs.keys()) {
       const kv = kvs.get(key)
@@ -250,10 +248,10 @@ export class Repeats {
       this.#known.set(key, repeatIn(kv))
     }
     if ((this.#seen?.size ?? 0) > this.#known.size) this.#restoring.request()
-    this.#look()
+    this.#schedule()
   }
 
-  /** Each goes on from now: the store no longer knows which earlier occurrences were added. */
+  /** Rewrites repeats that the store has lost. Each continues from now, since its earlier occurrences are unknown. */
   async #restoreLost(): Promise<void> {
     const { store, world, keys } = this.#link
     const call = { signal: this.#signal }
@@ -261,14 +259,9 @@ export class Repeats {
       if (this.#known.has(key)) continue
       if ((await wasLost(store, kv, call)) && this.#seen?.get(key) === kv) {
         const header = headerOf<RepeatHeader>(kv.value)
-        const value = encodeRecord(
-          { ...header, lastMs: Math.max(header.lastMs, world.clock.wallMs()) },
-          bodyOf(kv.value),
-        )
-        const { succeeded } = await store.txn(
-          { compare: [isAbsent(key)], then: [{ op: 'put', key, value }] },
-          call,
-        )
+        const lastMs = Math.max(header.lastMs, world.clock.wallMs())
+        const put = { op: 'put', key, value: encodeRecord({ ...header, lastMs }, bodyOf(kv.value)) } as const
+        const { succeeded } = await store.txn({ compare: [isAbsent(key)], then: [put] }, call)
         const fields = { queue: keys.name, id: nameOfSegment(lastSegment(key)) }
         if (succeeded)
           world.logger.log('warn', 'the store has lost a repeating job; it is registered again', fields)
@@ -277,7 +270,7 @@ export class Repeats {
     }
   }
 
-  /** The process that set a repeat may be gone, so its workers have to tell. */
+  /** Logs stale repeats. Workers do this, because the process that set a repeat may be gone. */
   async #logUndeclared(): Promise<void> {
     const { world } = this.#link
     this.#checkAtMs = world.clock.monotonicMs() + 6 * settleMs
@@ -287,7 +280,7 @@ export class Repeats {
     this.#logged = new Set(found.map(({ subject }) => subject))
   }
 
-  #look(): void {
+  #schedule(): void {
     const { world } = this.#link
     let nextMs = Infinity
     for (const known of this.#known.values()) nextMs = Math.min(nextMs, known.nextMs)
@@ -295,7 +288,9 @@ export class Repeats {
     this.#alarm?.cancel()
     if (leftMs <= 0) this.#adding.request()
     else if (leftMs < Infinity && !this.#signal.aborted)
-      this.#alarm = forUpkeep(world, leftMs).timers.after(Math.min(leftMs, lookMs), () => this.#look())
+      this.#alarm = forUpkeep(world, leftMs).timers.after(Math.min(leftMs, maxSleepMs), () =>
+        this.#schedule(),
+      )
   }
 
   /** Adds one occurrence. If more are due, the watch brings the repeat back for the next. */
@@ -317,23 +312,13 @@ async function addOccurrence(
   const data = bodyOf(value)
   const { atMs, isSkipped } = dueOccurrence(times, header, header.lastMs, nowMs)
   const id = lastSegment(key) + encodeURIComponent(`@${atMs}`)
-  const { job, then } = additionOf(
-    keys,
-    id,
-    jobBody({ ...header.job, atMs: nowMs }, textFromBytes(data)),
-    nowMs,
-    true,
-  )
+  const body = jobBody({ ...header.job, atMs: nowMs }, textFromBytes(data))
+  const { job, then } = additionOf(keys, id, body, nowMs, true)
   const compare = [writtenAt(key, modRevision)]
   const advance = { op: 'put', key, value: encodeRecord({ ...header, lastMs: atMs }, data) } as const
-  const add = () =>
-    link.run(
-      {
-        commands: [{ queue, type: 'add', jobs: [job] }],
-        txn: { compare, then: [...then, advance] },
-      },
-      call,
-    )
+  const commands = [{ queue, type: 'add', jobs: [job] } as const]
+  const add = () => link.run({ commands, txn: { compare, then: [...then, advance] } }, call)
+  // If the occurrence is skipped, or its id is taken, only the schedule advances.
   if (isSkipped || (await add()).refused === 'job') await store.txn({ compare, then: [advance] }, call)
 }
 

@@ -1,5 +1,5 @@
-// A role may be allowed to write only a queue's `jobs/`. It then puts each job there, and a process with wider
-// permissions moves it in. That move drops a job whose id is taken.
+// Adds jobs for a role that may write only a queue's `jobs/` keys. It puts each job there, and a process with wider
+// permissions moves it into the job store. That move drops a job whose id is taken.
 import { isAbsent } from '../../core/block/key-operations.ts'
 import { ifError } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
@@ -9,10 +9,10 @@ import type { Addition } from './job-addition.ts'
 import { isReplaceable } from './job-end.ts'
 import type { QueueLink } from './queue-link.ts'
 
-/** Without it, processes of the previous release would add their own jobs under `jobs/` too. JSON parsers skip it. */
+/** Without this prefix, processes of release 0.7 would add their own jobs under `jobs/` too. JSON parsers skip it. */
 const recordMark = ' '
 
-/** For a transaction of the store. It fails if the id is taken, as far as the role can see. */
+/** Returns the writes that add a job. They fail if the id is taken, as far as the role can see. */
 export async function restrictedWrites(
   link: QueueLink,
   { job }: Addition,
@@ -23,7 +23,7 @@ export async function restrictedWrites(
   if (job.uniqueForMs === undefined) return { compare: [], then }
   const known = await link.get(job.id, call).catch(ifError('permission-denied'))
   const isTaken = known !== undefined && !isReplaceable(known, link.world.clock.wallMs())
-  // No key has a negative version.
+  // No key has a negative version, so that condition always fails.
   return { compare: [isTaken ? { target: 'version', key, op: '<', value: 0 } : isAbsent(key)], then }
 }
 

@@ -1,8 +1,10 @@
-// The settings that running processes state for a queue, and the limits that follow from them.
+// Each process stores the queue options that it has set as a statement. This file merges the statements, and derives
+// the queue's limits from them. Their keys are:
 //
-//   members/WORKER              a worker's, in its record
-//   member-options/HASH/ID      a producer's, on its lease
-//   member-options/HASH         the same without a lease: it holds until the jobs that were added under it have ended
+// - `members/WORKER`: a worker's statement, in its record.
+// - `member-options/HASH/ID`: a producer's statement, on its lease.
+// - `member-options/HASH`: a copy without a lease (kind `left`), which holds until the jobs added under it have
+//   ended.
 import { isDeepStrictEqual } from 'node:util'
 import type { KeySpan } from '../../core/base/bytes.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
@@ -16,7 +18,7 @@ import type { QueueLink } from './queue-link.ts'
 import { configuration, limitsInCode } from './queue-rates.ts'
 import { limitsFrom, type QueueSettings, type StatedSettings, statedLimits } from './queue-settings.ts'
 
-/** A producer's key, or the same fields in a worker's record. */
+/** The value of a producer's key, or the same fields in a worker's record. */
 interface StatementRecord {
   readonly program: string
   readonly stated?: StatedSettings | undefined
@@ -39,13 +41,13 @@ export const coStatement = Symbol('althing.coStatement')
 
 export interface CoStatement {
   own(): object | undefined
-  /** Gets those of all workers, oldest first, before the first claim and after each change. */
+  /** Gets the options of all workers, oldest first, before the first claim and after each change. */
   see(statements: { readonly program: string; readonly options: object }[]): void
 }
 
 const slower = (a: Rate, b: Rate): Rate => (a.max / a.perMs < b.max / b.perMs ? a : b)
 
-/** The side that may delay a job or keep it longer, but never repeats, reorders or forgets one. */
+/** In a conflict, the value wins that may delay a job or keep it longer, but never repeats, reorders or drops it. */
 const safer: SaferValues<StatedSettings> = {
   concurrency: Math.min,
   rate: slower,
@@ -57,6 +59,7 @@ const safer: SaferValues<StatedSettings> = {
   'results.data': (a, b) => a && b,
 }
 
+/** Only a cache: a watch passes the store's same key-value objects again after each change. */
 const decoded = new WeakMap<KeyValue, StoredStatement>()
 
 /** The two kinds of keys are neighbors, so one watch follows both. */
@@ -64,34 +67,27 @@ export function statementRange(keys: QueueKeys): KeySpan {
   return { ...keys.range('members'), key: keys.of('member-options', '') }
 }
 
-/** Oldest first. */
+/** Decodes the statements, oldest first. */
 export function statementsIn(keys: QueueKeys, kvs: Iterable<KeyValue>): StoredStatement[] {
   return byCreation([...kvs]).map((kv) => {
     const known = decoded.get(kv)
     if (known !== undefined) return known
-    const {
-      program,
-      settings,
-      stated = statedByOlderWorker(settings),
-      untilMs = 0,
-      workflow,
-    } = recordIn<StatementRecord>(kv)
-    const kind = kv.key.startsWith(keys.of('members', '')) ? 'worker' : kv.lease === 0 ? 'left' : 'producer'
+    const record = recordIn<StatementRecord>(kv)
+    const { program, stated = statedByOlderWorker(record.settings), untilMs = 0, workflow } = record
+    const producerKind = kv.lease === 0 ? 'left' : 'producer'
+    const kind = kv.key.startsWith(keys.of('members', '')) ? 'worker' : producerKind
     const statement = { program, options: stated, kv, kind, untilMs, workflow } as const
     decoded.set(kv, statement)
     return statement
   })
 }
 
-/** A producer that has left only fills in what no running process states. */
+/** Merges the statements. A producer that has left only fills in options that no running process states. */
 export function mergedSettings(statements: readonly StoredStatement[]) {
-  const merged = (isLeft: boolean) =>
-    mergeStated(
-      statements.filter(({ kind }) => (kind === 'left') === isLeft),
-      safer,
-    )
-  const { options, conflicts } = merged(false)
-  return { stated: { ...merged(true).options, ...options }, conflicts }
+  const running = statements.filter(({ kind }) => kind !== 'left')
+  const left = statements.filter(({ kind }) => kind === 'left')
+  const { options, conflicts } = mergeStated(running, safer)
+  return { stated: { ...mergeStated(left, safer).options, ...options }, conflicts }
 }
 
 /** Reads the status first. A statement is stored before its limits, so no limit is seen without its statement. */
@@ -101,17 +97,15 @@ export async function readStatements(link: QueueLink, call: CallOptions) {
   return { status, statements: statementsIn(link.keys, kvs) }
 }
 
-/** The change that gives the queue the stated limits, unless it has them. Of its other limits, `mayLift` go. */
+/** Returns the change that gives the queue the stated limits, if it lacks them. Others stay unless `mayLift`. */
 export function limitsChange(
   status: QueueStatus,
   stated: StatedSettings,
   mayLift: (name: string) => boolean = () => false,
 ): QueueChange | undefined {
   const others = Object.entries(statedLimits(limitsInCode(status))).filter(([name]) => !mayLift(name))
-  const { limits = {}, meta } = configuration(
-    limitsFrom({ ...Object.fromEntries(others), ...stated }),
-    status.meta,
-  )
+  const inCode = limitsFrom({ ...Object.fromEntries(others), ...stated })
+  const { limits = {}, meta } = configuration(inCode, status.meta)
   const isRecorded = Object.entries(meta ?? {}).every(([name, text]) => (status.meta[name] ?? null) === text)
   return isRecorded && isSame(limits, status.limits) ? undefined : { limits, meta }
 }

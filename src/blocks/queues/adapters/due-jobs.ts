@@ -2,7 +2,7 @@ import { nameOfSegment } from '../../../core/block/names.ts'
 import type { JobChange, JobCommand, JobStep, JobStepReply } from '../../../core/contracts/job-store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 
-/** Notes the jobs that these committed steps have made due, for the `wake` hook of a serverless client. */
+/** Reports the jobs that these committed steps have made due to the `wake` hook of a serverless client. */
 export function noteDueJobs(world: World, steps: readonly JobStep[], replies: readonly JobStepReply[]): void {
   const nowMs = world.clock.wallMs()
   for (const [i, { commands }] of steps.entries())
@@ -13,15 +13,17 @@ export function noteDueJobs(world: World, steps: readonly JobStep[], replies: re
 }
 
 function delayMsOf(command: JobCommand, nowMs: number): number {
-  const sooner = (soonestMs: number, { state, delayMs, atMs = nowMs }: Omit<JobChange, 'id'>): number =>
-    Math.min(soonestMs, state === 'waiting' ? 0 : state === 'delayed' ? (delayMs ?? atMs - nowMs) : Infinity)
-  // A worker must find out whether the jobs that a blocked one waits for have ended already.
+  const sooner = (soonestMs: number, { state, delayMs, atMs = nowMs }: Omit<JobChange, 'id'>): number => {
+    if (state === 'delayed') return Math.min(soonestMs, delayMs ?? atMs - nowMs)
+    return state === 'waiting' ? Math.min(soonestMs, 0) : soonestMs
+  }
+  // A blocked job counts as due, because a worker must find out whether its dependencies have ended already.
   if (command.type === 'add')
     return command.jobs.reduce(
       (ms, job) => sooner(ms, (job.state ?? 'blocked') === 'blocked' ? { state: 'waiting' } : job),
       Infinity,
     )
-  // The end of a delivery belongs to a shift, which reports what it leaves.
+  // Changes that end a delivery are skipped: they come from a call of `work()`, which reports the work that it leaves.
   if (command.type === 'change')
     return command.changes.filter(({ ifDelivery }) => ifDelivery === undefined).reduce(sooner, Infinity)
   return command.type === 'configure' && (command.isPaused === false || command.holdMs === 0) ? 0 : Infinity

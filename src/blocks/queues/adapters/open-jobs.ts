@@ -1,5 +1,7 @@
+// // Opens the job store of an engine. The wrapper here connects on the first call, and migrates each queue from an
+// older stored format before its first use.
 import { isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
-import type { JobStore } from '../../../core/contracts/job-store.ts'
+import type { JobStep, JobStore } from '../../../core/contracts/job-store.ts'
 import type { SqlJobStore, SqlJobs } from '../../../core/contracts/sql-jobs.ts'
 import { type CallOptions, limitsOf, type Store } from '../../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../../core/contracts/waiting.ts'
@@ -11,8 +13,10 @@ import { noteDueJobs } from './due-jobs.ts'
 const reopenMs = 1_000
 const maxRemembered = 10_000
 
-/** Turns what a queue has stored into the current format. The calls of `jobs` start no migration. */
+/** Converts a queue's stored data to the current format. Calls on `jobs` start no further migration. */
 type Migration = (jobs: MigratingJobs, queue: string, call?: CallOptions) => Promise<void>
+
+type Use<T> = (jobs: JobStore) => Promise<T>
 
 export interface MigratingJobs extends SqlJobStore {
   /** False if the engine cannot join SQL transactions, so that each call of `sql` fails. */
@@ -21,12 +25,12 @@ export interface MigratingJobs extends SqlJobStore {
   migrate(queue: string, call?: CallOptions): Promise<void>
 }
 
-/** The engine's own queues where it has them, and otherwise the model on the store's keys. The first call opens them. */
+/** Returns the engine's own job store if it has one, and otherwise one that keeps jobs in the store's keys. */
 export function openJobs(store: Store, world: World, migration?: Migration): MigratingJobs {
-  return new LateJobs(store, world, migration)
+  return new LazyJobs(store, world, migration)
 }
 
-class LateJobs implements MigratingJobs {
+class LazyJobs implements MigratingJobs {
   readonly #store: Store
   readonly #world: World
   readonly #migration: Migration | undefined
@@ -41,18 +45,15 @@ class LateJobs implements MigratingJobs {
     this.#migration = migration
   }
 
-  /** Until it is open: a number that every engine allows. */
+  /** Until the job store is open, this is a number that every engine allows. */
   get atomicJobsMax(): number {
     return this.#jobs?.atomicJobsMax ?? atomicJobsIn(limitsOf(this.#store.capabilities).txnOperationsMax)
   }
 
   readonly run: JobStore['run'] = (steps, call) => {
     const run = (): ReturnType<JobStore['run']> => this.#use(call, (jobs) => jobs.run(steps, call))
-    const isReady = steps.every(({ commands }) => commands.every(({ queue }) => this.#isReady(queue)))
-    const queues = isReady ? [] : new Set(steps.flatMap(({ commands }) => commands.map(({ queue }) => queue)))
-    const running = isReady
-      ? run()
-      : Promise.all([...queues].map((each) => this.#ready(each, call))).then(run)
+    const areMigrated = steps.every(({ commands }) => commands.every(({ queue }) => this.#isMigrated(queue)))
+    const running = areMigrated ? run() : this.#ensureAllMigrated(steps, call).then(run)
     if (this.#world.shifts === undefined) return running
     return running.then((replies) => {
       noteDueJobs(this.#world, steps, replies)
@@ -70,27 +71,27 @@ class LateJobs implements MigratingJobs {
   readonly queues: JobStore['queues'] = (call) => this.#use(call, (jobs) => jobs.queues(call))
   readonly hasSql = (): Promise<boolean> => this.#use({}, (jobs) => Promise.resolve('sql' in jobs))
   readonly sql: SqlJobs = {
-    add: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).add(...given)),
-    bodyOf: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).bodyOf(...given)),
-    readKey: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).readKey(...given)),
-    end: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).end(...given)),
+    add: (...args) => this.#use({}, async (jobs) => await sqlOf(jobs).add(...args)),
+    bodyOf: (...args) => this.#use({}, async (jobs) => await sqlOf(jobs).bodyOf(...args)),
+    readKey: (...args) => this.#use({}, async (jobs) => await sqlOf(jobs).readKey(...args)),
+    end: (...args) => this.#use({}, async (jobs) => await sqlOf(jobs).end(...args)),
   }
 
   async *events(...[queue, options]: Parameters<JobStore['events']>): ReturnType<JobStore['events']> {
-    await this.#ready(queue)
+    await this.#ensureMigrated(queue)
     yield* (await this.#open()).events(queue, options)
   }
 
-  readonly listen: JobStore['listen'] = (...given) => {
+  readonly listen: JobStore['listen'] = (...args) => {
     const stopped = new AbortController()
     const { signal } = stopped
     const start = async (): Promise<void> => {
       try {
         const jobs = await this.#open()
-        if (!signal.aborted) signal.addEventListener('abort', jobs.listen(...given))
+        if (!signal.aborted) signal.addEventListener('abort', jobs.listen(...args))
       } catch (error) {
         if (isAlthingError(error, 'closed')) return
-        // The worker's claims report the reason.
+        // No log is needed, because the worker's claims fail too and report the reason.
         await pause(this.#world, reopenMs, signal)
         if (!signal.aborted) void start()
       }
@@ -100,10 +101,10 @@ class LateJobs implements MigratingJobs {
   }
 
   async migrate(queue: string, call?: CallOptions): Promise<void> {
-    const direct = new LateJobs(this.#store, this.#world)
+    const direct = new LazyJobs(this.#store, this.#world)
     direct.#jobs = await this.#use(call, (jobs) => Promise.resolve(jobs))
     await this.#migration?.(direct, queue, call)
-    this.#remember(queue)
+    this.#markMigrated(queue)
   }
 
   async close(): Promise<void> {
@@ -111,33 +112,34 @@ class LateJobs implements MigratingJobs {
     await (await this.#opening?.catch(() => undefined))?.close()
   }
 
-  #isReady(queue: string): boolean {
+  #isMigrated(queue: string): boolean {
     return this.#migration === undefined || this.#migrated.has(queue)
   }
 
-  async #ready(queue: string, call?: CallOptions): Promise<void> {
-    if (this.#isReady(queue)) return
+  async #ensureMigrated(queue: string, call?: CallOptions): Promise<void> {
+    if (this.#isMigrated(queue)) return
     await this.migrate(queue, call).catch((error: unknown) => {
       if (!isLeftToWorker(error)) throw isAlthingError(error) ? withOutcome(error, 'none') : error
-      this.#remember(queue)
+      this.#markMigrated(queue)
     })
   }
 
-  #remember(queue: string): void {
+  #ensureAllMigrated(steps: readonly JobStep[], call?: CallOptions): Promise<unknown> {
+    const queues = new Set(steps.flatMap(({ commands }) => commands.map(({ queue }) => queue)))
+    return Promise.all([...queues].map((queue) => this.#ensureMigrated(queue, call)))
+  }
+
+  #markMigrated(queue: string): void {
     if (this.#migrated.size >= maxRemembered) this.#migrated.clear()
     this.#migrated.add(queue)
   }
 
-  #useQueue<T>(
-    queue: string,
-    call: CallOptions | undefined,
-    use: (jobs: JobStore) => Promise<T>,
-  ): Promise<T> {
-    if (this.#isReady(queue)) return this.#use(call, use)
-    return this.#ready(queue, call).then(() => this.#use(call, use))
+  #useQueue<T>(queue: string, call: CallOptions | undefined, use: Use<T>): Promise<T> {
+    if (this.#isMigrated(queue)) return this.#use(call, use)
+    return this.#ensureMigrated(queue, call).then(() => this.#use(call, use))
   }
 
-  #use<T>(call: CallOptions | undefined, use: (jobs: JobStore) => Promise<T>): Promise<T> {
+  #use<T>(call: CallOptions | undefined, use: Use<T>): Promise<T> {
     return this.#jobs === undefined ? untilAborted(this.#open(), call?.signal).then(use) : use(this.#jobs)
   }
 

@@ -1,7 +1,7 @@
-// The shapes of calls for which servers have a shorter path.
+// Recognizes the most common calls, for which Redis and PostgreSQL have a fast path. Such calls are called plain.
 import type { JobChange, JobCommand, JobStep, JobToAdd } from '../../../core/contracts/job-store.ts'
 
-/** A waiting job with nothing but an id and a body. */
+/** Whether this is a waiting job with nothing but an id and a body. */
 export function isPlainJob(job: JobToAdd): boolean {
   for (const field in job)
     if (field !== 'id' && field !== 'body' && field !== 'state' && job[field as keyof JobToAdd] !== undefined)
@@ -11,17 +11,13 @@ export function isPlainJob(job: JobToAdd): boolean {
 
 const endFields = new Set(['id', 'state', 'ifDelivery', 'ifVersion', 'ifState', 'event', 'body', 'note'])
 
-/** Of changes that only complete, or only remove, jobs under their deliveries. */
+/** Returns the new state if all these changes complete, or all remove, a job that their worker holds. */
 export function heldEndState(changes: readonly JobChange[]): 'removed' | 'completed' | undefined {
   const state = changes[0]?.state
   if (state !== 'removed' && state !== 'completed') return undefined
   for (const change of changes) {
-    if (
-      change.state !== state ||
-      change.ifDelivery === undefined ||
-      change.ifState?.includes('active') === false
-    )
-      return undefined
+    const isOfHeldJob = change.ifDelivery !== undefined && change.ifState?.includes('active') !== false
+    if (change.state !== state || !isOfHeldJob) return undefined
     for (const field in change)
       if (!endFields.has(field) && change[field as keyof JobChange] !== undefined) return undefined
   }
@@ -36,22 +32,21 @@ interface UsualCall {
   readonly claim: Command<'claim'>
 }
 
-/** `undefined` unless the steps are at most an end of held jobs, an add of plain jobs and a claim, in this order and on one queue. */
+/** Matches steps of one queue that end held jobs, add plain jobs and claim, in this order. Each part is optional. */
 export function usualCall(steps: readonly JobStep[]): UsualCall | undefined {
   const queue = steps[0]?.commands[0]?.queue
-  let at = 0
+  let nextStep = 0
   const take = <Type extends JobCommand['type']>(type: Type): Command<Type> => {
-    const step = steps[at]
+    const step = steps[nextStep]
     const command = step?.commands.length === 1 ? step.commands[0] : undefined
     if (step === undefined || command?.type !== type || command.queue !== queue) return undefined
     if (step.isAtomic === true || step.txn !== undefined) return undefined
     if (step.unlessKeysIn !== undefined && type !== 'add') return undefined
-    at += 1
+    nextStep += 1
     return command as Command<Type>
   }
   const call = { end: take('change'), add: take('add'), claim: take('claim') }
-  if (at < steps.length || (call.end && !heldEndState(call.end.changes))) return undefined
-  return call.add === undefined || (call.add.jobs.length > 0 && call.add.jobs.every(isPlainJob))
-    ? call
-    : undefined
+  if (nextStep < steps.length || (call.end && !heldEndState(call.end.changes))) return undefined
+  const isAddPlain = call.add === undefined || (call.add.jobs.length > 0 && call.add.jobs.every(isPlainJob))
+  return isAddPlain ? call : undefined
 }

@@ -1,7 +1,7 @@
 import { lateModule } from '../../../core/base/late-module.ts'
 import type { EngineAdapters } from '../../../engines/engine-adapters.ts'
 
-/** The job store of each engine that has its own. */
+/** Loads the job store of each engine that has its own. Other engines keep jobs in the store's keys. */
 export const queueAdapters: EngineAdapters = {
   localJobs: async (...given) =>
     (await lateModule(() => import('./store/local-jobs.ts'))).localJobs(...given),

@@ -13,21 +13,20 @@ import { modelKinds, prefixOf } from '../model/layout.ts'
 export type JobReads = Pick<JobStore, 'get' | 'list' | 'status'>
 
 const maxPage = 500
+const addLimits = { bytesMax: 256 * 1024 }
 
-/** The commands that rebuild a queue elsewhere. While the queue is unchanged, they name the same jobs in the same groups. */
+/** Yields the commands that rebuild a queue in another job store. An unchanged queue gives the same commands. */
 export async function* copyOfQueue(from: JobReads, queue: string): AsyncGenerator<JobCommand> {
   const { nowMs, limits, isPaused, meta, lastNumber, heldForMs: holdMs } = await from.status(queue)
   yield { queue, type: 'configure', limits, isPaused, meta, lastNumber, holdMs }
   function* adding(page: readonly (StoredJob | undefined)[]): Generator<JobCommand> {
     const found = page.filter((job) => job !== undefined)
-    for (const some of inChunks(found, ({ body, note }) => body.length + note.length, {
-      bytesMax: 256 * 1024,
-    }))
-      yield { queue, type: 'add', jobs: some.map((job) => copyOf(job, nowMs)) }
+    for (const chunk of inChunks(found, ({ body, note }) => body.length + note.length, addLimits))
+      yield { queue, type: 'add', jobs: chunk.map((job) => copyOf(job, nowMs)) }
   }
   for (const state of ['completed', 'cancelled', 'dead'] as const)
     for await (const page of pagesOf(from, queue, state)) yield* adding(page)
-  // Open jobs share one order, whatever their state and priority.
+  // Unfinished jobs share one order, whatever their state and priority.
   const orders = new Map<string, number>()
   for (const state of ['active', 'waiting', 'delayed', 'blocked'] as const)
     for await (const page of pagesOf(from, queue, state))
@@ -57,19 +56,10 @@ export function deleteModelKeys(queue: string): Operation[] {
   }))
 }
 
-/** An active job has lost its worker, and waits again. */
-function copyOf(
-  { id, state, key, priority, attempts, atMs, uniqueUntilMs, body, note }: StoredJob,
-  nowMs: number,
-): JobToAdd {
-  const job = {
-    id,
-    key,
-    priority,
-    attempts,
-    body,
-    note,
-    uniqueForMs: Math.max(0, uniqueUntilMs - nowMs) || undefined,
-  }
+/** An active job is copied as a waiting one, since it has no worker in the new store. */
+function copyOf(stored: StoredJob, nowMs: number): JobToAdd {
+  const { id, state, key, priority, attempts, atMs, uniqueUntilMs, body, note } = stored
+  const uniqueForMs = Math.max(0, uniqueUntilMs - nowMs) || undefined
+  const job = { id, key, priority, attempts, body, note, uniqueForMs }
   return state === 'active' ? job : { ...job, state, atMs: atMs || undefined }
 }

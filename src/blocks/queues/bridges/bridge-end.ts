@@ -1,3 +1,4 @@
+// The contracts of a bridge, which moves messages between an Althing queue and another broker.
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { MessageHeader } from '../../../core/messages/message.ts'
@@ -50,7 +51,7 @@ export interface BridgePlace {
   connect(world: World, role: 'from' | 'to'): Promise<BridgeEnd>
 }
 
-/** The message itself is at fault: trying again would not help. */
+/** Whether the message itself is at fault, so that a retry would not help. */
 export function isRefused(error: unknown): boolean {
   return isAlthingError(error, 'invalid-argument') || isAlthingError(error, 'too-large')
 }

@@ -21,7 +21,7 @@ export interface BridgeOptions {
 }
 
 const backoff = { minMs: 100, maxMs: 5_000 }
-/** Messages under way when a bridge is closed have so long to arrive. */
+/** When a bridge closes, the messages in flight have this long to arrive. */
 const graceMs = 5_000
 
 /** Moves messages from one queue to another until it is closed. */
@@ -74,12 +74,8 @@ export class Bridge {
       this.#isStuck = true
       return true
     }
-    await retry(this.#world, () => to.send(message), {
-      timeoutMs: Infinity,
-      backoff,
-      mayRepeat,
-      signal: this.#closing.signal,
-    })
+    const { signal } = this.#closing
+    await retry(this.#world, () => to.send(message), { timeoutMs: Infinity, backoff, mayRepeat, signal })
     this.#isStuck = false
     this.#moved += 1
   }
@@ -92,11 +88,9 @@ export class Bridge {
   }
 }
 
-/** Resolves once both sides are connected, and waits for those that cannot be reached yet. */
-export async function openBridge({
-  world,
-  ...options
-}: BridgeOptions & { readonly world: World }): Promise<Bridge> {
+/** Resolves once both sides are connected. It retries a side that cannot be reached yet. */
+export async function openBridge(given: BridgeOptions & { readonly world: World }): Promise<Bridge> {
+  const { world, ...options } = given
   const { concurrency } = withDefaults({ concurrency: 100 }, options)
   wholeNumber('concurrency', concurrency, 1, 10_000)
   const from = await connected(world, 'from', options)
@@ -114,17 +108,16 @@ async function connected(
   { [role]: place, signal }: BridgeOptions,
 ): Promise<BridgeEnd> {
   if (!('connect' in place)) return new QueueEnd(place)
+  const mayRepeat = (error: unknown): boolean => {
+    if (!isAlthingError(error) || !error.retryable) return false
+    const message = 'a queue bridge could not connect to its broker; retrying'
+    world.logger.log('warn', message, { error: error.message })
+    return true
+  }
   return await retry(world, () => place.connect(world, role), {
     timeoutMs: Infinity,
     backoff,
-    mayRepeat: (error) => {
-      const mayPass = isAlthingError(error) && error.retryable
-      if (mayPass)
-        world.logger.log('warn', 'a queue bridge could not connect to its broker; retrying', {
-          error: error.message,
-        })
-      return mayPass
-    },
+    mayRepeat,
     signal,
   })
 }

@@ -21,7 +21,7 @@ export interface BridgedQueue {
   process(handler: Handler<unknown>, options: ProcessOptions): { drain(): Promise<void> }
 }
 
-/** A queue of a store. A job that the other side refuses is put with the dead ones. */
+/** An Althing queue as one end of a bridge. A job that the other end refuses becomes a dead letter. */
 export class QueueEnd implements BridgeEnd {
   readonly #queue: BridgedQueue
 
@@ -30,12 +30,15 @@ export class QueueEnd implements BridgeEnd {
   }
 
   async send({ id, header, data }: BridgedMessage): Promise<void> {
-    // Of a job only what is said of any message: those that it had to wait for are not here.
+    // Only the fields that any message has are passed on. A job's dependencies, for example, are not in this queue.
     const { subject, type, version, source, correlationId, priority, ttlMs: ttl } = header
     const { traceparent, contentType, headers } = header
-    const said = { subject, type, version, source, correlationId, priority, ttl }
-    // One that was added before is not added again.
-    await this.#queue.add(data as never, relayed({ ...said, traceparent, contentType, headers, id }))
+    const messageOptions = { subject, type, version, source, correlationId, priority, ttl }
+    // The id makes the queue ignore a message that it has already got.
+    await this.#queue.add(
+      data as never,
+      relayed({ ...messageOptions, traceparent, contentType, headers, id }),
+    )
   }
 
   async receive(take: Take, { concurrency, signal }: BridgeReceiveOptions): Promise<void> {
@@ -45,7 +48,7 @@ export class QueueEnd implements BridgeEnd {
           await take({ id, header, data }, lost)
         } catch (error) {
           const reason = error instanceof Error ? error : errorText(error)
-          // The bridge was closed, which is no failure of the job.
+          // Any other error means that the bridge was closed, which is no failure of the job.
           throw isRefused(error) ? reject(reason) : retryAfter(0, reason, { counts: false })
         }
       },

@@ -33,38 +33,30 @@ import {
 } from './dispatched-records.ts'
 import { moveOf } from './move-plan.ts'
 
-/** The name under which releases 0.2 to 0.7 claimed jobs for workers of 0.1. Its member's key has no lease. */
+/** The worker name under which releases 0.2 to 0.7 claimed jobs for workers of 0.1. Its member key has no lease. */
 const lender = '~0.1.0'
 /** Ended jobs go first, so that their dependents find them. */
 const jobKinds = ['done', 'dead', 'jobs', 'upgrade']
 /** `upgrade-paused` records that `paused` has taken effect. */
 const pauseNames = ['paused', 'upgrade-paused']
-/** `interop` makes producers of 0.7 add under `jobs/`. */
-const leftNames = ['interop', `members/${lender}`]
+/** Leftover keys to delete. `interop` makes producers of 0.7 add their jobs under `jobs/`. */
+const leftoverNames = ['interop', `members/${lender}`]
 /** The writes of this many jobs fit into one transaction. */
 const maxEntries = 12
 /** Outlasts the lease of a worker that has crashed. */
 const defaultWaitMs = 30_000
 
-/**
- * Costs one read if there is nothing to move. Rejects with `incompatible-peer` if workers of 0.1 keep running. After
- * `no-space`, the jobs that have moved can run and so make room for the rest.
- */
+// Costs one read if there is nothing to move. Rejects with `incompatible-peer` if workers of 0.1 keep running. After
+// `no-space`, the jobs that have moved can run, and so make room for the rest.
 export async function moveDispatchedQueue(link: QueueLink, call: CallOptions = {}): Promise<void> {
   const { prefix } = link.keys
-  const signs = [
+  const oldRanges = [
     ...['workers', ...jobKinds].map((kind) => prefixRange(`${prefix}${kind}/`)),
-    ...[...pauseNames, ...leftNames].map((name) => ({ key: prefix + name })),
+    ...[...pauseNames, ...leftoverNames].map((name) => ({ key: prefix + name })),
   ]
-  const [seal, moved, ...found] = await readRanges(
-    link.store,
-    [
-      { key: `${prefix}upgrade` },
-      { key: `${prefix}upgraded` },
-      ...signs.map((range) => ({ ...range, countOnly: true })),
-    ],
-    call,
-  )
+  const markers = [{ key: `${prefix}upgrade` }, { key: `${prefix}upgraded` }]
+  const counts = oldRanges.map((range) => ({ ...range, countOnly: true }))
+  const [seal, moved, ...found] = await readRanges(link.store, [...markers, ...counts], call)
   const isHalfMoved = seal?.count !== 0 && !(isIntact(seal?.kvs[0]) && moved?.count !== 0)
   if (!isHalfMoved && found.every(({ count }) => count === 0)) return
   if (found[0]?.count !== 0) await untilWorkersLeave(link, call)
@@ -73,14 +65,14 @@ export async function moveDispatchedQueue(link: QueueLink, call: CallOptions = {
 
 async function untilWorkersLeave(link: QueueLink, { signal, timeoutMs }: CallOptions): Promise<void> {
   const { world, keys } = link
-  const late = new AbortController()
-  const timer = world.timers.after(timeoutMs ?? defaultWaitMs, () => late.abort())
+  const timeout = new AbortController()
+  const timer = world.timers.after(timeoutMs ?? defaultWaitMs, () => timeout.abort())
   try {
-    await withAnySignal([signal, late.signal], (any) =>
+    await withAnySignal([signal, timeout.signal], (any) =>
       untilOlderProcessesLeave(link, `${keys.prefix}workers/`, any),
     )
   } catch (error) {
-    if (!late.signal.aborted) throw error
+    if (!timeout.signal.aborted) throw error
     throw refusal('incompatible-peer', `queue ${keys.name} still has workers of Althing 0.1. ${upgradeStep}`)
   } finally {
     timer.cancel()
@@ -99,7 +91,7 @@ async function moveAll(link: QueueLink): Promise<void> {
   const { succeeded } = await store.txn({
     compare: [sealed],
     then: [
-      ...[...leftNames, 'figures'].map((name) => deleteKey(keys.prefix + name)),
+      ...[...leftoverNames, 'figures'].map((name) => deleteKey(keys.prefix + name)),
       { op: 'delete', ...prefixRange(`${keys.prefix}rates/`) },
       putJson(`${keys.prefix}upgraded`, true),
     ],
@@ -150,7 +142,7 @@ async function movePause(link: QueueLink): Promise<void> {
   }
 }
 
-/** Resolves with the number of ids that are done, which is 0 after a conflict. */
+/** Moves the first of these jobs in one step. Resolves with how many ids are done, which is 0 after a conflict. */
 async function moveSome(link: QueueLink, ids: readonly string[]): Promise<number> {
   const { keys, jobs, queue } = link
   const bytesOf = ({ open, dead, done }: OldEntry): number => (open ?? dead ?? done)?.value.length ?? 0
@@ -160,20 +152,17 @@ async function moveSome(link: QueueLink, ids: readonly string[]): Promise<number
   const moves = entries.map((entry, i) => moveOf(link, entry, currents[i], nowMs))
   const then: Operation[] = [...entries.flatMap(deletionsOf), ...moves.flatMap(({ writes = [] }) => writes)]
   if (then.length === 0) return entries.length
+  const added = moves.flatMap(({ add, kept = [] }) => (add === undefined ? [] : [add, ...kept]))
   const commands: JobCommand[] = [
     { queue, type: 'change', changes: moves.flatMap(({ change }) => change ?? []) },
-    {
-      queue,
-      type: 'add',
-      jobs: moves.flatMap(({ add, kept = [] }) => (add === undefined ? [] : [add, ...kept])),
-    },
+    { queue, type: 'add', jobs: added },
   ]
   const compare = [sealed, ...entries.flatMap((entry) => isUnchanged(keys, entry))]
   const { refused } = await link.run({ commands, txn: { compare, then } })
   return refused === undefined ? entries.length : 0
 }
 
-/** These jobs and the inbox's enter in commit order. Resolves with the entries that precede the rest of the inbox. */
+/** Keeps commit order with the inbox: moves its older jobs, and returns the entries that precede its next one. */
 async function beforeInbox(link: QueueLink, entries: readonly OldEntry[]): Promise<readonly OldEntry[]> {
   const revisions = entries.map((entry) =>
     entry.standIn !== undefined || isCopy(entry) ? 0 : (entry.open?.createRevision ?? 0),
@@ -184,7 +173,7 @@ async function beforeInbox(link: QueueLink, entries: readonly OldEntry[]): Promi
   return cut === -1 ? entries : entries.slice(0, cut)
 }
 
-/** The lender may have crashed between a claim and the loan. Such a job has never started. */
+/** The lender may have crashed between claiming a job and passing it on. Such a job has never started. */
 async function releaseLenderJobs(link: QueueLink): Promise<void> {
   for await (const jobs of link.pages({ state: 'active', worker: lender, limit: 500 }))
     await Promise.all(jobs.map((job) => link.update({ change: unclaimed(job) })))

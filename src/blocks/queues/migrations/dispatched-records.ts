@@ -90,7 +90,7 @@ export function isCopy({ open, dead, done }: OldEntry): boolean {
   return record !== undefined && headerOf<{ isMoved?: true }>(record.value).isMoved === true
 }
 
-/** The entry in the terms of the queue contract. */
+/** Converts the entry to a job of the current job store. */
 export function jobOf(entry: OldEntry, nowMs: number): StoredJob | undefined {
   const { id, open, tries, assignment } = entry
   const kv = open ?? entry.dead ?? entry.done

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type QueueSettings, queueSettings, type StatedSettings, statedLimits } from '../queue-settings.ts'
 
-/** A worker of 0.7 records its settings with the defaults filled in. Those that differ from them were stated. */
+/** Infers the options that a worker of 0.7 has set. It stores all settings, so these are the non-default ones. */
 export function statedByOlderWorker(settings: QueueSettings | undefined): StatedSettings {
   if (settings === undefined) return {}
   const defaults = retriesAndResults(queueSettings())

@@ -1,11 +1,12 @@
-// The commands of the queue contract, except `claim`.
+// The queue model's commands, except `claim`. `core/contracts/job-store.ts` specifies them. They do no I/O: each
+// changes a `QueueState`, whose writes the caller then commits.
 import type { JobChange, JobCommand, JobToAdd, QueueChange } from '../../../core/contracts/job-store.ts'
 import { lines, timeOf } from './layout.ts'
 import type { QueueState } from './queue-state.ts'
 import { flags, type Job } from './records.ts'
 import { fitToRate } from './starts.ts'
 
-/** A trim passes over so many unique jobs. The next one goes on from there. */
+/** A trim stops after skipping this many jobs whose ids are still reserved. The next trim continues from there. */
 const maxSpared = 1_000
 const whenDue = flags.frontWhenDue | flags.backWhenDue
 
@@ -16,7 +17,7 @@ export function mayAdd(queue: QueueState, given: JobToAdd, old: Job | undefined)
   return (old.state === 'completed' || old.state === 'cancelled') && old.uniqueUntilMs <= queue.time.nowMs
 }
 
-/** Returns the id, unless it is taken. A job without one gets no number that is `reserved`. */
+/** Returns the job's id, or `undefined` if that is taken. A job without an id gets no number that is `reserved`. */
 export function add(queue: QueueState, given: JobToAdd, reserved?: ReadonlySet<string>): string | undefined {
   const { head } = queue
   const old = given.id === undefined ? undefined : queue.unclaimed(given.id)
@@ -54,7 +55,7 @@ function nextNumber(queue: QueueState, reserved: ReadonlySet<string> | undefined
   throw new RangeError('the queue has run out of numeric job ids; give the job an id')
 }
 
-/** The job, if it is as the change expects. */
+/** Returns the job if it meets the change's preconditions. */
 export function expectedJob(queue: QueueState, given: JobChange): Job | undefined {
   const { ifVersion, ifDelivery, ifState } = given
   const { origin } = queue.head
@@ -66,7 +67,7 @@ export function expectedJob(queue: QueueState, given: JobChange): Job | undefine
     : undefined
 }
 
-/** Returns the new version, as `JobReply` has it. */
+/** Returns the job's new version: 0 if it was removed, or `undefined` if a precondition has failed. */
 export function change(queue: QueueState, given: JobChange): number | undefined {
   const before = expectedJob(queue, given)
   if (before === undefined) return undefined
@@ -84,17 +85,17 @@ export function change(queue: QueueState, given: JobChange): number | undefined 
   const isLimitedByKey = before.key !== '' && head.limits.perKey?.concurrency !== undefined
   if (from === 'delayed' && isLimitedByKey) queue.notify('work')
   if (from === 'active' && to !== from) {
-    const isOwn = given.ifDelivery !== undefined
-    if (to === 'completed' || (to === 'removed' && isOwn)) head.totals.completed += 1
+    const isByItsWorker = given.ifDelivery !== undefined
+    if (to === 'completed' || (to === 'removed' && isByItsWorker)) head.totals.completed += 1
     if (to === 'delayed' || to === 'dead') head.totals.failed += 1
-    if (!isOwn) queue.notify('taken')
+    if (!isByItsWorker) queue.notify('taken')
     if (head.counts.waiting > 0 && (isLimitedByKey || head.limits.concurrency !== undefined))
       queue.notify('work')
   }
   return after === undefined ? 0 : head.origin + after.version
 }
 
-/** The job has its new version already, which also serves as its new place. */
+/** The job has its new version already, which also serves as its new position. */
 function setFields(queue: QueueState, job: Job, given: JobToAdd | JobChange): void {
   const { state, place } = given
   job.priority = given.priority ?? job.priority
@@ -132,7 +133,7 @@ function wholeMs(ms: number): number {
   return Math.max(0, Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER))
 }
 
-/** Appends the removed jobs to `ids`. False if the commit has no room for the rest. */
+/** Appends the ids of the removed jobs to `ids`. Returns false if the commit has no room for the rest. */
 export function trim(queue: QueueState, command: JobCommand & { type: 'trim' }, ids: unknown[]): boolean {
   const { state, most, keep = Infinity, ageMs = Infinity } = command
   const { head, draft, time } = queue

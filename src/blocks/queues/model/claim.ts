@@ -1,3 +1,5 @@
+// // The queue model's `claim` command: it makes due jobs wait, and starts the next ones within the queue's limits. A
+// line is a sorted index of jobs (`line.ts`), and a lane is the state of one job key (`lanes.ts`).
 import type { ClaimedJob, ClaimReply, JobCommand } from '../../../core/contracts/job-store.ts'
 import type { Line } from './line.ts'
 import { firstPart, lines, sortable, timeOf } from './layout.ts'
@@ -5,7 +7,7 @@ import { heldKey, type QueueState } from './queue-state.ts'
 import { charsOf, claimed, flags, type Job } from './records.ts'
 import { startsLeft } from './starts.ts'
 
-/** A claim stops at the first job beyond these. */
+/** A claim stops at the first job beyond these limits. */
 const maxClaim = { jobs: 1_000, chars: 512 * 1024 }
 
 export function claim(
@@ -25,46 +27,38 @@ function startJobs(queue: QueueState, worker: string, most: number): ClaimReply 
   const { concurrency = Infinity, rate, perKey } = head.limits
   wakeDue(queue)
   const isStopped = head.isPaused || head.heldUntilMs > time.steadyMs
-  const allowed = Math.min(
-    most,
-    concurrency - head.counts.active,
-    startsLeft(head.starts, rate, time.steadyMs),
-  )
+  const allowedByRate = startsLeft(head.starts, rate, time.steadyMs)
+  const allowed = Math.min(most, concurrency - head.counts.active, allowedByRate)
   const jobs: ClaimedJob[] = []
   let chars = 0
-  let isCut = false
-  for (let left = isStopped ? 0 : allowed, looks = 0; left > 0 && head.counts.waiting > 0; looks++) {
-    const hasRoom = looks === 0 || (draft.room.writes > 0 && draft.room.chars > 0)
-    isCut = !hasRoom || looks >= maxClaim.jobs || chars > maxClaim.chars
-    const job = isCut ? 'none' : nextJob(queue)
+  let isCutShort = false
+  for (let left = isStopped ? 0 : allowed, tries = 0; left > 0 && head.counts.waiting > 0; tries++) {
+    const hasRoom = tries === 0 || (draft.room.writes > 0 && draft.room.chars > 0)
+    isCutShort = !hasRoom || tries >= maxClaim.jobs || chars > maxClaim.chars
+    const job = isCutShort ? 'none' : nextJob(queue)
     if (job === 'none') break
     if (job !== 'held-back') left -= 1
     if (typeof job === 'string') continue
     chars += charsOf(job)
     jobs.push(start(queue, job, worker))
   }
-  const afterMs = jobs.length >= most ? Infinity : isCut ? 0 : idleMs(queue)
-  return {
-    type: 'claim',
-    jobs,
-    retryAfterMs: afterMs === Infinity ? undefined : afterMs,
-    isRated: (rate ?? perKey?.rate) !== undefined,
-  }
+  let afterMs = Infinity
+  if (jobs.length < most) afterMs = isCutShort ? 0 : msUntilMoreJobs(queue)
+  const isRated = (rate ?? perKey?.rate) !== undefined
+  return { type: 'claim', jobs, retryAfterMs: afterMs === Infinity ? undefined : afterMs, isRated }
 }
 
-function idleMs(queue: QueueState): number {
+function msUntilMoreJobs(queue: QueueState): number {
   const heldForMs = queue.head.counts.waiting > 0 ? queue.heldForMs : 0
-  return Math.max(
-    0,
-    Math.min(nextDelayed(queue)?.inMs ?? Infinity, queue.lanes.restMs, heldForMs || Infinity),
-  )
+  const nextDueMs = nextDelayed(queue)?.inMs ?? Infinity
+  return Math.max(0, Math.min(nextDueMs, queue.lanes.restMs, heldForMs || Infinity))
 }
 
-/** Leaves half of the commit's room to the claim itself. */
+/** Makes due jobs and keys available. It leaves half of the commit's room to the claim itself. */
 function wakeDue(queue: QueueState): void {
   const { room } = queue.draft
   const { writes, chars } = room
-  for (let looks = 0; looks < maxClaim.jobs; looks++) {
+  for (let tries = 0; tries < maxClaim.jobs; tries++) {
     const hasWoken = queue.lanes.wakeOne()
     if (!promoteOne(queue) && !hasWoken) return
     queue.notify('work')
@@ -108,7 +102,7 @@ function nextDelayed({ head, draft, time }: QueueState): Delayed | undefined {
   return isDelayFirst ? delay : moment
 }
 
-/** The job whose turn it is. After `held-back` and `missing`, the next look finds another. */
+/** Returns the job whose turn it is. After `held-back` (a key's limit) or `missing`, the next call finds another. */
 function nextJob(queue: QueueState): Job | 'none' | 'held-back' | 'missing' {
   const { head, draft, lanes } = queue
   let line = draft.line(lines.plain)
@@ -138,15 +132,11 @@ function nextJob(queue: QueueState): Job | 'none' | 'held-back' | 'missing' {
 
 function start(queue: QueueState, waiting: Job, worker: string): ClaimedJob {
   const { rate, perKey } = queue.head.limits
+  const rateFlags = (rate ? flags.queueStart : 0) | (perKey?.rate && waiting.key !== '' ? flags.keyStart : 0)
+  const since = ++queue.head.tick
   const job = claimed(
     { ...waiting },
-    {
-      worker,
-      order: waiting.order,
-      since: ++queue.head.tick,
-      atMs: queue.time.nowMs,
-      flags: (rate ? flags.queueStart : 0) | (perKey?.rate && waiting.key !== '' ? flags.keyStart : 0),
-    },
+    { worker, order: waiting.order, since, atMs: queue.time.nowMs, flags: rateFlags },
   )
   queue.replace(waiting, job)
   queue.emit({ id: job.id, from: 'waiting', to: 'active', attempts: job.attempts, text: worker })

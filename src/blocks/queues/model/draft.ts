@@ -1,16 +1,14 @@
 import { type Entry, Line, type Room } from './line.ts'
 
-/**
- * What the model reads. A remote map answers "nothing" for keys that it has yet to fetch, and the model is then run again. So the model passes over an index entry
- * without a job, and one run names many keys to fetch.
- */
+// The keys that the queue model reads. A remote map answers "nothing" for keys that it has yet to fetch, and the
+// model is then run again. So the model skips an index entry without a job, and one run names many keys to fetch.
 export interface OrderedMap {
   get(key: string): string | undefined
   /** The first `limit` entries with `from <= key < end`. */
   scan(from: string, end: string, limit: number, isDescending?: boolean): readonly Entry[]
 }
 
-/** The map as it is after these writes below a prefix. */
+/** Returns the map as it is after these writes below a prefix. */
 export function afterWrites(
   map: OrderedMap,
   prefix: string,
@@ -29,11 +27,11 @@ export function afterWrites(
   }
 }
 
-/** Changes to the keys below a prefix, which reads see before they are committed. */
+/** Uncommitted writes to one queue's keys. Reads through the draft see them. */
 export class Draft {
   readonly prefix: string
   readonly room: Room
-  /** Without the prefix. `undefined` deletes. */
+  /** By key, without the prefix. `undefined` deletes the key. */
   readonly writes = new Map<string, string | undefined>()
   readonly #map: OrderedMap
   readonly #lines = new Map<string, Line>()
@@ -54,7 +52,7 @@ export class Draft {
     this.room.chars -= this.prefix.length + key.length + (value?.length ?? 0)
   }
 
-  /** The committed keys that begin with `kind`, without it. */
+  /** Scans the committed keys that begin with `kind`, and returns them without that prefix. */
   stored(kind: string, from: string, end: string, limit: number, isDescending = false): Entry[] {
     const start = this.prefix + kind
     return this.#map

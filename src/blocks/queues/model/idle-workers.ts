@@ -3,16 +3,17 @@ import type { Draft } from './draft.ts'
 import { idleKey, lastPlace } from './layout.ts'
 import type { Head } from './records.ts'
 
-/** As Redis and PostgreSQL number them in a claim's reply. */
+/** A worker's places on the idle list, as Redis and PostgreSQL number them in a claim's reply. */
 export const idlePlaces = [undefined, 'unlisted', 'listed', 'newest'] as const
 /** A backlog is offered to this many workers. Each passes the rest on, so the number of active workers doubles. */
 export const maxOffers = 2
-/** One commit looks at this many entries. */
+/** One commit examines this many entries of the list. */
 export const maxLooks = 4
 
-/** The idle list. Each worker on it has a key, and is offered work by the deletion of that key, or by a value in it. Offers go round in the order of the names. */
+// A queue's list of idle workers. Each has a store key that it watches. The queue offers it work, and so wakes it, by
+// deleting that key or writing a value into it. Offers go round in the order of the names.
 export class IdleWorkers {
-  /** The list cannot be relied on, so every worker must claim again. */
+  /** True if the list has too many dead workers to be relied on, so every worker must claim again. */
   mustWakeAll = false
   readonly #draft: Draft
   readonly #head: Head
@@ -55,7 +56,7 @@ export class IdleWorkers {
     }
     if (alive.length > 0) return
     if (workers.length === maxLooks) this.mustWakeAll = true
-    // A key that came and went within one commit would show no event.
+    // A key that was created and deleted within one commit would cause no watch event, so it gets a value.
     else if (draft.writes.get(idleKey(idle.newest)) === '') draft.set(idleKey(idle.newest), 'offer')
   }
 }

@@ -3,12 +3,13 @@ import { firstPart, lines, sortable, timeOf } from './layout.ts'
 import type { Head } from './records.ts'
 import { emptyAtMs, fitToRate, nextStartMs, noStarts, type Starts } from './starts.ts'
 
+/** The state of one job key, which its per-key limits are checked against. */
 export interface Lane {
   active: number
-  /** Delayed jobs with attempts above 0. */
+  /** The number of delayed jobs that have been attempted. */
   retrying: number
   readonly starts: Starts
-  /** Its place in `lines.turns` or in `lines.resting`. */
+  /** The key's place in the index `lines.turns`, or in `lines.resting`. */
   turn?: string | undefined
   rest?: string | undefined
 }
@@ -16,10 +17,9 @@ export interface Lane {
 const neverMs = Number.MAX_SAFE_INTEGER
 const laneKey = (key: string): string => `line/lane/${key}`
 
-/**
- * The keys of a queue. One that may start a job is indexed by priority and turn. One that may not rests until a time, under the epoch of the limits. So a claim never
- * walks over jobs that are held back, and new limits wake the keys a few at a time.
- */
+// Schedules the job keys of a queue. A key that may start a job is indexed by priority and turn. A key at its limit
+// rests until a time, under the epoch of the limits. So a claim never walks over jobs that are held back, and new
+// limits wake the keys a few at a time.
 export class Lanes {
   readonly #draft: Draft
   readonly #head: Head
@@ -31,7 +31,7 @@ export class Lanes {
     this.#nowMs = steadyMs
   }
 
-  /** Changes a lane, and files it where it then belongs. */
+  /** Changes a key's lane, and moves the key to the index where it then belongs. */
   update(key: string, change?: (lane: Lane) => void): void {
     const before = this.#draft.get(laneKey(key))
     const lane = laneOf(before)
@@ -51,7 +51,7 @@ export class Lanes {
     return this.#freeAtMs(laneOf(this.#draft.get(laneKey(key)))) <= this.#nowMs
   }
 
-  /** The time until a resting key is due. */
+  /** The milliseconds until the first resting key is due. */
   get restMs(): number {
     const place = this.#head.lanes === 0 ? undefined : this.#draft.line(lines.resting).first()?.[0]
     if (place === undefined) return Infinity
@@ -60,7 +60,7 @@ export class Lanes {
     return atMs === neverMs ? Infinity : Math.max(0, atMs - this.#nowMs)
   }
 
-  /** False if no resting key is due. */
+  /** Wakes the first resting key. Returns false if none is due. */
   wakeOne(): boolean {
     const resting = this.#draft.line(lines.resting)
     const due = this.restMs === 0 ? resting.first() : undefined

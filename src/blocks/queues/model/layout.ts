@@ -1,5 +1,5 @@
 /**
- * The model's keys, below the prefix of a queue:
+ * The store keys of the queue model, below the prefix of a queue:
  *
  *     head                    counts and limits. Every change writes it, so it guards all the others
  *     meta                    the entries of `configure`
@@ -18,9 +18,10 @@ export const prefixOf = (queue: string): string => `${queuesRoot}${queue}/`
 
 export const idleKey = (worker: string): string => `news/idle/${worker}`
 
-/** All that the model writes, except `news`. */
+/** The prefixes of all keys that the model writes, except `news/`. */
 export const modelKinds = ['head', 'meta', 'job/', 'body/', 'note/', 'held/', 'line/']
 
+/** The key prefixes of a queue's sorted indexes. A place is an entry's sort key in one of them. */
 export const lines = {
   /** Waiting jobs without a key, and those with one. */
   plain: 'line/p/',
@@ -40,7 +41,7 @@ export const lines = {
 
 const zeroCode = 'm'.charCodeAt(0)
 
-/** A safe integer as text that sorts as numbers do: a letter for its sign and length, then its digits. */
+/** Encodes a safe integer as text that sorts as numbers do: a letter for its sign and length, then its digits. */
 export function sortable(value: number): string {
   if (value === 0) return 'm'
   const digits = Math.abs(value).toString(32)

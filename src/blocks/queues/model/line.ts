@@ -3,7 +3,7 @@ import { lastPlace } from './layout.ts'
 
 export type Entry = readonly [place: string, value: string]
 
-/** What one commit can still take. The drafts of all its queues share it. */
+/** How much one commit can still take. The drafts of all its queues share it. */
 export interface Room {
   writes: number
   chars: number
@@ -18,26 +18,25 @@ interface Keys {
 
 interface Page {
   readonly bound: string
-  /** No other page has a place from here up to the bound. */
+  /** No other page has a place from this one up to `bound`. */
   from: string
-  /** Each is a place, a tab and a value. */
+  /** Each row is a place, a tab and a value. */
   readonly rows: string[]
   chars: number
-  /** How many writes are booked for it. */
+  /** How many of the commit's writes are reserved for this page. It is 0 while the page is unchanged. */
   booked: number
 }
 
 const maxPageChars = 1_024
 const lastBound = '~'
 
-/**
- * An index, stored in pages so that a batch of jobs writes it once. A page's key is the greatest place that it may hold. Pages split when they are written and go when
- * they are empty.
- */
+// A sorted index of a queue, which maps places (sort keys) to values. It is stored in pages, so that a batch of jobs
+// writes it once. A page's key is its bound: the greatest place that it may hold. A page that has grown splits when
+// it is written, and an empty one is deleted.
 export class Line {
   readonly #keys: Keys
   readonly #name: string
-  /** Those that were read, in order. */
+  /** The pages that were read, in order. */
   readonly #pages: Page[] = []
 
   constructor(keys: Keys, name: string) {
@@ -61,7 +60,7 @@ export class Line {
     for (; page.booked < partsOf(page); page.booked++) room.writes -= 1
   }
 
-  /** The first entry behind a place. */
+  /** Returns the first entry after a place. */
   first(after = ''): Entry | undefined {
     const behind = after && `${after}\n`
     for (let page = this.#pageAt(after); ; page = this.#pageAt(`${page.bound}\0`)) {
@@ -71,7 +70,7 @@ export class Line {
     }
   }
 
-  /** The committed entries with `from <= place < end`, in any order. It has at least the first or the last `count` of them. */
+  /** Returns committed entries with `from <= place < end`, in any order: at least the first or the last `count`. */
   read(from: string, end: string, count: number, isDescending: boolean): Entry[] {
     const [edge] = end === lastPlace ? [] : this.#keys.stored(this.#name, end, lastPlace, 1)
     const boundsEnd = edge === undefined ? end : `${edge[0]}\0`
@@ -104,13 +103,8 @@ export class Line {
     if (known !== undefined && known.from <= place) return known
     const [bound, text] = this.#storedAt(place)
     if (known !== undefined && known.bound <= bound) return Object.assign(known, { from: place })
-    const page = {
-      bound,
-      from: place,
-      rows: text === '' ? [] : text.split('\n'),
-      chars: text.length,
-      booked: 0,
-    }
+    const rows = text === '' ? [] : text.split('\n')
+    const page = { bound, from: place, rows, chars: text.length, booked: 0 }
     pages.splice(at, 0, page)
     return page
   }

@@ -22,17 +22,17 @@ import { beginAging, nextStartMs } from './starts.ts'
 
 export interface QueueTime {
   readonly nowMs: number
-  /** Ignores steps of the wall clock. Delays, holds and rates go by it. */
+  /** A time that ignores steps of the wall clock. Delays, holds and rates use it. */
   readonly steadyMs: number
-  /** A fake clock has no fractions to round off. */
+  /** True for a fake clock, which has no fractions to round off. */
   readonly isExact?: boolean | undefined
-  /** Stored with a change. */
+  /** The clock record to store with a change. */
   readonly clock: StoredClock | undefined
 }
 
 export type ReadTime = (queue: string, stored: StoredClock | undefined) => QueueTime
 
-/** Records of a commit, which the next one need not read and decode. They hold while the head is unchanged, and serve one evaluation. */
+/** A commit's decoded records, which spare the next one a read. They serve one evaluation, if the head is unchanged. */
 export interface Carried {
   readonly head: Head
   readonly headText: string
@@ -42,23 +42,24 @@ export interface Carried {
 const maxInlineChars = 512
 const eventPartChars = 64 * 1024
 
-/** One queue at one moment, with the changes made to it since. It keeps counts and indexes in step with the jobs. */
+// One queue in the model: its stored state at one moment, plus uncommitted changes. It keeps the counts in the head
+// record and the indexes in step with the jobs. `layout.ts` describes the keys.
 export class QueueState {
   readonly draft: Draft
   readonly head: Head
   readonly time: QueueTime
   readonly lanes: Lanes
   readonly idle: IdleWorkers
-  /** Of the claims. The commit gives them their token. */
+  /** The fences of the claimed jobs. The commit gives them their token. */
   readonly fences: { readonly key: string; token: number }[] = []
-  /** The fence of a committed delivery that has ended here. */
+  /** The fence key of a committed delivery that these changes end. */
   endedFence: string | undefined
-  /** A job whose delivery has ended here is in line again. Its next fence needs another commit. */
+  /** True if these changes end a job's delivery and requeue it. Its next fence then needs another commit. */
   hasSpentToken = false
   isDropped = false
-  /** A job was delayed, so a worker must learn when it is due. */
+  /** True if a job was delayed, so that a worker must learn when it is due. */
   hasNewTime = false
-  /** A worker without a free slot leaves the remaining jobs to the next. */
+  /** True if a worker without a free slot has left the remaining jobs to the next worker. */
   isPassedOn = false
   readonly #headBefore: string
   readonly #tickBefore: number
@@ -85,7 +86,7 @@ export class QueueState {
     this.#tickBefore = this.head.tick
     this.lanes = new Lanes(this.draft, this.head, this.time.steadyMs)
     this.idle = new IdleWorkers(this.draft, this.head)
-    // For `finish`: the head, the events and two notices.
+    // Reserve the writes of `finish`: the head, the events and two notices.
     room.writes -= 4
   }
 
@@ -99,7 +100,7 @@ export class QueueState {
     return JSON.parse(this.draft.get('meta') ?? '{}') as Record<string, string>
   }
 
-  /** After {@link finish}, if that has written the head. */
+  /** The records for the next commit. Available after {@link finish}, if that has written the head. */
   get carried(): Carried | undefined {
     const headText = this.draft.writes.get('head')
     return headText === undefined ? undefined : { head: this.head, headText, started: this.#started }
@@ -114,13 +115,13 @@ export class QueueState {
     return claimed(job, decodeClaim(claim))
   }
 
-  /** Cheaper, but may show an active job as it waited. */
+  /** Reads a job without its claim. This is cheaper than `job`, but may show an active job as waiting. */
   unclaimed(id: string): Job | undefined {
     const text = this.draft.get(`job/${id}`)
     return text === undefined ? undefined : decodeJob(id, text)
   }
 
-  /** The job as the contract has it. */
+  /** Converts a job to the form that the job store returns. */
   shown(job: Job): StoredJob {
     const { id, body, note } = job
     const { origin } = this.head
@@ -141,12 +142,12 @@ export class QueueState {
     }
   }
 
-  /** Adds, changes or removes a job. Both forms have the same id and key. */
+  /** Adds, changes or removes a job. `before` and `after` have the same id and key. */
   replace(before: Job | undefined, after: Job | undefined): void {
     const { id, key } = (before ?? after) as Job
-    if (before !== undefined) this.#file(before, -1)
-    if (after !== undefined) this.#file(after, 1)
-    this.#hold(heldKey(id), before, after)
+    if (before !== undefined) this.#index(before, -1)
+    if (after !== undefined) this.#index(after, 1)
+    this.#storeClaim(heldKey(id), before, after)
     this.#storeText('body', id, before?.body, after)
     this.#storeText('note', id, before?.note, after)
     const isClaim = before?.state === 'waiting' && after?.state === 'active'
@@ -164,7 +165,7 @@ export class QueueState {
       })
   }
 
-  /** Drops an entry without a job. It takes the job's room, so that a remote map fetches no more than a commit holds. */
+  /** Drops an index entry without a job. It takes a job's room, so a remote map fetches no more than a commit holds. */
   passOver(line: Line, place: string): void {
     line.set(place, undefined)
     this.draft.room.writes -= 1
@@ -204,13 +205,13 @@ export class QueueState {
     if (head.idle === undefined) return
     head.idle.tick = head.tick
     const hasWork = this.#notices.has('work') || (this.isPassedOn && waiting + delayed > 0)
-    // A commit may exceed its room by the writes of one job. Beyond that, the backups find the work.
+    // A commit may exceed its room by the writes of one job. Beyond that, the backup workers find the work.
     if (hasWork && draft.room.writes > -2 * maxLooks) idle.offer()
     if (idle.mustWakeAll) this.notify('taken')
   }
 
-  /** Enters the job in the counts and in the index of its state, or takes it out. */
-  #file(job: Job, sign: 1 | -1): void {
+  /** Enters the job in the counts and in the index of its state (1), or takes it out (-1). */
+  #index(job: Job, sign: 1 | -1): void {
     const { head, draft } = this
     const { state } = job
     const id = sign > 0 ? job.id : undefined
@@ -235,7 +236,7 @@ export class QueueState {
     }
   }
 
-  #hold(key: string, before: Job | undefined, after: Job | undefined): void {
+  #storeClaim(key: string, before: Job | undefined, after: Job | undefined): void {
     if (after?.state === 'active') {
       if (before?.state !== 'active' || before.order !== after.order) this.draft.set(key, encodeClaim(after))
     } else if (before?.state === 'active') {

@@ -1,3 +1,4 @@
+// The queue model's reads: a queue's status, and pages of its jobs. A place is a job's sort key in an index.
 import type { JobQuery, QueueStatus, StoredJob, StoredJobPage } from '../../../core/contracts/job-store.ts'
 import type { Entry } from './line.ts'
 import { firstPart, lastPlace, lines, sortable, timeOf } from './layout.ts'
@@ -29,7 +30,7 @@ export function statusOf(queue: QueueState, lastToken: number): QueueStatus {
   }
 }
 
-/** The cursor is the place of the page's last job. */
+/** Returns a page of jobs. Its cursor is the place of the last job. */
 export function pageOf(queue: QueueState, query: JobQuery): StoredJobPage {
   const { limit, offset = 0, isDescending = false } = query
   const entries = candidates(queue, query, offset + limit + 1)
@@ -49,7 +50,7 @@ export function pageOf(queue: QueueState, query: JobQuery): StoredJobPage {
   return { jobs }
 }
 
-/** At least the first `count` entries of each index that the state has. */
+/** Returns at least the first `count` entries of each index that holds jobs in the query's state. */
 function candidates({ draft, time }: QueueState, query: JobQuery, count: number): Entry[] {
   const { state, cursor, isDescending = false, worker } = query
   const priority = state === 'waiting' ? query.priority : undefined

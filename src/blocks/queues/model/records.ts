@@ -1,4 +1,4 @@
-// The model's values and their stored forms. None holds a revision of the store, so they can be copied to another.
+// The queue model's records and their encodings. None holds a store revision, so they can be copied to another store.
 import {
   type EndedState,
   type QueueLimits,
@@ -8,25 +8,26 @@ import {
 } from '../../../core/contracts/job-store.ts'
 import { noStarts, type Starts } from './starts.ts'
 
-/** How a queue's steady clock passes from one process to the next. */
+/** The state of a queue's steady clock, which ignores steps of the wall clock and passes from process to process. */
 export interface StoredClock {
-  /** Of the wall clock. */
+  /** How far the steady clock is ahead of the wall clock. */
   readonly aheadMs: number
-  /** It has shown this time, and never goes back. */
+  /** The clock has shown this time, and never goes back. */
   readonly lastMs: number
-  /** Where a cluster's leader wrote it: of that node's wall clock, and of its callers'. */
+  /** Set by a cluster's leader: how far the clock is ahead of that node's wall clock, and of its callers'. */
   readonly aheadOf?: readonly [leaderMs: number, callersMs: number]
 }
 
+/** A queue's counters and settings. Every change of the queue writes this record. */
 export interface Head {
   /** Added to versions and deliveries, so that they differ from those of a dropped queue of this name. */
   readonly origin: number
-  /** The source of versions, deliveries, orders and turns. */
+  /** The counter from which versions, deliveries, orders and turns are taken. */
   tick: number
   lastNumber: number
   readonly counts: Record<StoredState, number>
   prioritized: number
-  /** Keys that have a lane. */
+  /** The number of job keys that have a lane: see `lanes.ts`. */
   lanes: number
   readonly retrying: { waiting: number; delayed: number }
   readonly totals: { added: number; completed: number; failed: number }
@@ -38,13 +39,13 @@ export interface Head {
   isPaused: boolean
   heldUntilMs: number
   readonly starts: Starts
-  /** The `count` ended jobs up to `place` are all unique until `untilMs`, so a trim begins behind them. */
+  /** The `count` finished jobs up to `place` all reserve their ids until `untilMs`, so a trim begins after them. */
   readonly spared: { [State in EndedState]?: { place: string; count: number; untilMs: number } | undefined }
   eventParts: number
-  /** See `IdleWorkers`. The previous release makes no offers unless `tick` equals the head's. */
+  /** See `IdleWorkers`. Release 0.7 makes no offers unless this `tick` equals the head's. */
   idle?: { count: number; tick: number; newest: string; offered: string }
   clock?: StoredClock | undefined
-  /** Committed writes that their transaction had no room for; `null` deletes. Reads see them, and the next commit only makes them. */
+  /** Committed writes that did not fit; `null` deletes. Reads see them, and the next commit only applies them. */
   readonly deferred?: Readonly<Record<string, string | null>>
 }
 
@@ -74,11 +75,11 @@ export function newHead(nowMs: number): Head {
 }
 
 export const flags = {
-  /** `atMs` is by the steady clock. */
+  /** `atMs` is on the steady clock. */
   steady: 1,
   frontWhenDue: 2,
   backWhenDue: 4,
-  /** Its start is pending in the rate of the queue, or of its key. */
+  /** The job's start is pending in the rate limit of the queue, or of its key. */
   queueStart: 8,
   keyStart: 16,
 } as const
@@ -91,13 +92,13 @@ export interface Job {
   priority: number
   attempts: number
   atMs: number
-  /** The tick at which it was claimed or ended. */
+  /** The tick at which the job was claimed or ended. */
   since: number
   readonly uniqueUntilMs: number
   flags: number
   readonly key: string
   worker: string
-  /** The text, or the length of one that has a key of its own. */
+  /** The text itself, or its length if it is stored in a key of its own. */
   note: string | number
   body: string | number
 }
@@ -138,7 +139,7 @@ export function decodeJob(id: string, text: string): Job {
   }
 }
 
-/** A claim writes only this, and leaves the job's record as it waited. */
+/** A claim writes only this record, and leaves the job's own record in the state `waiting`. */
 export type Claim = Pick<Job, 'worker' | 'order' | 'since' | 'atMs' | 'flags'>
 
 export function encodeClaim(claim: Claim): string {

@@ -1,8 +1,9 @@
 import type { Rate } from '../../../core/contracts/job-store.ts'
 
-/** The starts in a rate's sliding window. They are rounded up to twentieths of it, so the limit is never passed. */
+// The job starts in a rate limit's sliding window. Their times are rounded up to twentieths of the window, so the
+// limit is never exceeded.
 export interface Starts {
-  /** These count, but do not age yet. */
+  /** Starts that count against the limit, but do not age until their job is next updated. */
   pending: number
   aging: [atMs: number, count: number][]
 }
@@ -36,7 +37,7 @@ export function emptyAtMs({ aging }: Starts, rate: Rate | undefined): number {
   return rate === undefined || last === undefined ? 0 : Math.ceil(last[0] + rate.perMs)
 }
 
-/** Dates back the starts that an earlier, longer window has rounded far into the future. */
+/** Moves back the starts that an earlier, longer window has rounded far into the future. */
 export function fitToRate(starts: Starts, rate: Rate | undefined, nowMs: number): void {
   if (rate === undefined) return
   const latestMs = nowMs + Math.ceil(rate.perMs / partsPerWindow)

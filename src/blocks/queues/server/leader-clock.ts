@@ -10,16 +10,15 @@ const maxSamples = 4_096
 const callerKeptMs = 60_000
 const unwritten: StoredClock = { aheadMs: 0, lastMs: 0 }
 
-/**
- * Carries the queues' steady clocks through a failover. A new leader must tell how long ago a queue was written, and its wall clock may be wrong. So it counts the
- * time for which it has had that write, and more only if its callers' clocks agree with its own. That matters after a restart.
- */
+// Carries the queues' steady clocks, which time delays, through a failover. A new leader must know how long ago a
+// queue was written, but its wall clock may be wrong. So it counts the time for which its replica has had that write.
+// It counts more only if its callers' clocks agree with its own, which matters after a restart.
 export class LeaderClock {
   readonly #clock: Clock
   readonly #host: StoreHost
-  /** By this monotonic time, the replica had this revision. */
+  /** Each sample says that the replica had this revision by this monotonic time. */
   #samples: { readonly revision: number; readonly atMs: number }[] = []
-  /** The callers' wall clock less the monotonic one. A slow call makes it look smaller, so the greatest counts. */
+  /** The callers' wall clock minus the monotonic one. A slow call makes it look smaller, so the greatest counts. */
   #callers = { offsetMs: -Infinity, atMs: -Infinity }
   #leading: { readonly term: number; readonly steady: SteadyClock } | undefined
 
@@ -52,13 +51,13 @@ export class LeaderClock {
       const callersMs = Math.floor(this.#clock.monotonicMs() + this.#callers.offsetMs)
       const { nowMs, steadyMs } = read(queue, stored ? this.#inherited(queue, stored, callersMs) : unwritten)
       const aheadOf = [steadyMs - nowMs, steadyMs - callersMs] as const
-      // Clients read due times by this. One wrong clock must not shift them.
+      // Clients compute due times from this. One wrong clock must not shift them, so the smaller offset wins.
       const aheadMs = aheadOf[Math.abs(aheadOf[0]) <= Math.abs(aheadOf[1]) ? 0 : 1]
       return { nowMs, steadyMs, clock: { aheadMs, lastMs: steadyMs, aheadOf } }
     }
   }
 
-  /** The stored clock as this node would have written it. Only a term's first look at a queue adopts `aheadMs`. */
+  /** Converts a stored clock to this node's wall clock. Only a term's first read of a queue adopts `aheadMs`. */
   #inherited(queue: string, stored: StoredClock, callersMs: number): StoredClock {
     const { lastMs, aheadMs, aheadOf: [ofLeader, ofCallers] = [aheadMs, aheadMs] } = stored
     const written = this.#host.model.get(`${prefixOf(queue)}head`)?.modRevision ?? Infinity

@@ -19,18 +19,22 @@ import { StepRunner } from '../adapters/store/step-runner.ts'
 import { prefixOf } from '../model/layout.ts'
 import { LeaderClock } from './leader-clock.ts'
 
+interface StoreState {
+  readonly clock: LeaderClock
+  runner?: StepRunner
+  /** The store's revision at the last sweep of receipts. */
+  sweptRevision: number
+}
+
 const maxSwept = 20_000
 
-/** Runs the steps of all clients on the leader of their store. */
+/** Serves queue calls in a cluster node: it runs the steps of all clients on the leader of their store. */
 export class QueueDuty implements NodeDuty {
   readonly method = jobMethod
   readonly isQueued = true
   readonly leaderCalls = {}
   readonly #cluster: ClusterParts
-  readonly #runners = new WeakMap<StoreHost, StepRunner>()
-  readonly #clocks = new WeakMap<StoreHost, LeaderClock>()
-  /** Each store's revision at the last sweep of receipts. */
-  readonly #swept = new WeakMap<StoreHost, number>()
+  readonly #stores = new WeakMap<StoreHost, StoreState>()
   #sweepAtMs = -Infinity
 
   constructor(cluster: ClusterParts) {
@@ -41,12 +45,15 @@ export class QueueDuty implements NodeDuty {
     const { id, ref, timeoutMs } = request
     gate.atLeader(gate.route, request, () => {
       const { host } = gate
-      this.#assertBulk(host)
+      this.#assertMayRunSteps(host)
       const { stamp, steps, wallMs } = callIn(request.body)
       const check = (): void => access.authorizeCommand(accessOf(steps), ref, host.model)
       gate.whenAllowed(id, check, () => {
-        this.#clockOf(host).hearCaller(wallMs)
-        this.#runnerOf(host)
+        const { world } = this.#cluster
+        const state = this.#stateOf(host)
+        state.clock.hearCaller(wallMs)
+        state.runner ??= new StepRunner(world, new HostBackend(host, world), state.clock)
+        state.runner
           .run(withinLimits(steps, host), { timeoutMs }, stamp)
           .then((answers) => replies.reply(id, undefined, () => answers.map(plain)))
           .catch((error: unknown) => replies.fail(id, asAlthingError(error)))
@@ -56,62 +63,48 @@ export class QueueDuty implements NodeDuty {
 
   tick(): void {
     const { world, copies, host } = this.#cluster
-    const stores = [...new Set([host, ...copies.values()])].filter((copy) => copy instanceof StoreHost)
-    for (const copy of stores) this.#clockOf(copy).sample()
+    const stores = [...new Set([host, ...copies.values()])].filter((replica) => replica instanceof StoreHost)
+    for (const replica of stores) this.#stateOf(replica).clock.sample()
     if (world.clock.monotonicMs() < this.#sweepAtMs) return
     this.#sweepAtMs = world.clock.monotonicMs() + receiptKeptMs
-    for (const copy of stores)
-      this.#sweep(copy).catch((error: unknown) =>
-        reportFailure(
-          world,
-          'could not delete expired deduplication records of queue calls; trying again at the next interval',
-          error,
-        ),
-      )
+    const message =
+      'could not delete expired deduplication records of queue calls; trying again at the next interval'
+    for (const replica of stores) this.#sweep(replica).catch((error) => reportFailure(world, message, error))
   }
 
-  /** Jobs are keys of the store, and are saved with it. */
+  /** Adds nothing to a backup, because jobs are keys of the store and are saved with it. */
   forBackup(): BackupSource {
     return { order: 0, list: () => ({}), calls: {} }
   }
 
   async #sweep(host: StoreHost): Promise<void> {
-    const revision = this.#swept.get(host) ?? 0
-    this.#swept.set(host, host.model.revision)
+    const state = this.#stateOf(host)
+    const revision = state.sweptRevision
+    state.sweptRevision = host.model.revision
     if (!host.group.isLeaderReady) return
-    const old = host.model
+    const expired = host.model
       .keysIn(prefixRange(receiptsPrefix))
       .filter(({ modRevision }) => modRevision <= revision)
       .slice(0, maxSwept)
-    if (old.length === 0) return
-    this.#assertBulk(host)
+    if (expired.length === 0) return
+    this.#assertMayRunSteps(host)
     await new HostBackend(host, this.#cluster.world).write({
-      compare: old.map(({ key, modRevision }) => writtenAt(key, modRevision)),
-      then: old.map(({ key }) => deleteKey(key)),
+      compare: expired.map(({ key, modRevision }) => writtenAt(key, modRevision)),
+      then: expired.map(({ key }) => deleteKey(key)),
     })
   }
 
-  /** `incompatible-peer` tells the client to evaluate by itself. */
-  #assertBulk(host: StoreHost): void {
-    if (host.mayHaveLiars)
-      throw refusal(
-        'incompatible-peer',
-        'queues cannot run on the leader of a Byzantine fault-tolerant group',
-      )
+  /** Refuses with `incompatible-peer`, which tells the client to run the queue model itself. */
+  #assertMayRunSteps(host: StoreHost): void {
+    const message = 'queues cannot run on the leader of a Byzantine fault-tolerant group'
+    if (host.mayHaveLiars) throw refusal('incompatible-peer', message)
   }
 
-  #clockOf(host: StoreHost): LeaderClock {
-    const clock = this.#clocks.get(host) ?? new LeaderClock(this.#cluster.world.clock, host)
-    this.#clocks.set(host, clock)
-    return clock
-  }
-
-  #runnerOf(host: StoreHost): StepRunner {
-    const { world } = this.#cluster
-    const runner =
-      this.#runners.get(host) ?? new StepRunner(world, new HostBackend(host, world), this.#clockOf(host))
-    this.#runners.set(host, runner)
-    return runner
+  #stateOf(host: StoreHost): StoreState {
+    const { clock } = this.#cluster.world
+    const state = this.#stores.get(host) ?? { clock: new LeaderClock(clock, host), sweptRevision: 0 }
+    this.#stores.set(host, state)
+    return state
   }
 }
 
@@ -122,7 +115,7 @@ function callIn(body: unknown): { stamp: Stamp; steps: CheckedStep[]; wallMs: nu
   if (!isStamped || !Array.isArray(steps) || steps.length === 0 || !steps.every(Boolean))
     throw malformed('queue request')
   const checked = (steps as JobStep[]).map((step) => withoutSystemKeys(checkedStep(step)))
-  // Only a caller that may write a queue gets a receipt for nothing.
+  // A repeat gets a receipt even if it changes nothing, so allow that only to a caller that may write a queue.
   const namesQueue = checked.some(({ commands }) => commands.length > 0)
   return {
     stamp: { caller, sequence: sequence as number, isRepeat: isRepeat === true && namesQueue },
@@ -141,7 +134,7 @@ function withoutSystemKeys(step: CheckedStep): CheckedStep {
   }
 }
 
-/** A transaction that needs the same permissions: to read and write each queue, and those of the steps' own keys. */
+/** Returns a transaction that needs the same permissions as the steps: for each queue, and for their own keys. */
 function accessOf(steps: readonly JobStep[]): StoreCommand {
   const then: Operation[] = steps.flatMap(({ txn }) => txn?.then ?? [])
   for (const { unlessKeysIn, orKeysIn } of steps)

@@ -12,18 +12,18 @@ import { type QueueLink, withLinks } from '../queue-link.ts'
 import { readEachQueue } from '../queue-overview.ts'
 import { type QueueSummary, summaryOf } from '../queue-summary.ts'
 
-/** Of each state. */
+/** How many jobs of each state are examined. */
 const maxJobs = 10
-/** Of each queue. */
+/** How many findings each queue reports, beside its dead jobs. */
 const maxNamed = 3
 
-/** Dead jobs, jobs that crash their process, and jobs without a worker. */
+/** Finds problems for `doctor` and alerts: dead jobs, jobs that crash their process, and jobs without a worker. */
 export async function queueFindings({ store, world, timeoutMs }: Scrape): Promise<Finding[]> {
   const call = { timeoutMs }
-  const each = await withLinks(store, world, (links) =>
+  const byQueue = await withLinks(store, world, (links) =>
     readEachQueue(links, call, (link) => findingsOf(link, call)),
   )
-  return each.flat()
+  return byQueue.flat()
 }
 
 async function findingsOf(link: QueueLink, call: CallOptions): Promise<Finding[]> {
@@ -34,18 +34,18 @@ async function findingsOf(link: QueueLink, call: CallOptions): Promise<Finding[]
     return count === 0 ? [] : (await link.jobs.list(link.queue, query, call)).jobs
   }
   const message = `the queue '${name}' has ${counted(dead, 'dead job')}`
-  const ofDead = dead > 0 ? [stuck('dead-jobs', name, message, ['queues jobs --state dead', name])] : []
-  // A job that holds a run's turn is active for as long as the run, and so sees many crashes.
-  if (name.endsWith('/@turns')) return ofDead
+  const deadFindings = dead > 0 ? [stuck('dead-jobs', name, message, ['queues jobs --state dead', name])] : []
+  // A job that holds a workflow run's turn is active for as long as the run, and so sees many crashes.
+  if (name.endsWith('/@turns')) return deadFindings
   const jobs = await Promise.all([read('dead', dead), read('active', active), read('delayed', retrying)])
   const found = jobs
     .flat()
     .flatMap((job) => (isOfWorkflow(name) ? crashedRun(job) : crashed(name, job)) ?? [])
   const unserved = withoutWorker(queue, link.world.clock.wallMs())
-  // Workflows report their runs without a worker. But a start in a SQL transaction is only a job at first.
+  // Workflows report their own runs without a worker. But a start in a SQL transaction is only a job at first.
   const hasStarts = async () => (await read('waiting', waiting)).some(({ id }) => id.startsWith('start-'))
   if (unserved !== undefined && (!isOfWorkflow(name) || (await hasStarts()))) found.unshift(unserved)
-  return [...ofDead, ...found.slice(0, maxNamed).map(stuckFinding)]
+  return [...deadFindings, ...found.slice(0, maxNamed).map(stuckFinding)]
 }
 
 function withoutWorker(queue: QueueSummary, nowMs: number): StuckWork | undefined {
@@ -64,11 +64,11 @@ function withoutWorker(queue: QueueSummary, nowMs: number): StuckWork | undefine
 function crashed(queue: string, job: StoredJob): StuckWork | undefined {
   const id = nameOfSegment(job.id)
   const { crashes, failure } = noteOf(job)
-  const named = `the job '${id}' of the queue '${queue}'`
+  const jobText = `the job '${id}' of the queue '${queue}'`
   if (job.state === 'dead' && failure?.reason === 'worker-lost')
     return {
       subject: `job ${queue}/${job.id} (crashed)`,
-      message: `${named} is a dead letter: ${failure.message}`,
+      message: `${jobText} is a dead letter: ${failure.message}`,
       advice:
         'look for the cause, such as a lack of memory, in the log of its process. Fix it, then replay the job',
       command: `${commandLine('queues replay', queue)} --id ${shellWord(id)}`,
@@ -76,7 +76,7 @@ function crashed(queue: string, job: StoredJob): StuckWork | undefined {
   if (!isSuspect(job)) return undefined
   return {
     subject: `job ${queue}/${job.id} (suspect)`,
-    message: `${named} was active in ${crashes} crashes, and may be their cause`,
+    message: `${jobText} was active in ${crashes} crashes, and may be their cause`,
     advice: 'look at its data, and cancel it if it cannot succeed',
     command: commandLine('queues job', queue, id),
   }

@@ -3,6 +3,7 @@ import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { QueueOverview } from '../queue-overview.ts'
 import { queueFindings } from './queue-findings.ts'
 
+/** The Prometheus metrics of all queues. */
 export const plugin = blockMetrics({
   read: ({ store, world, timeoutMs }) => new QueueOverview(store, world).list({ timeoutMs }),
   examine: queueFindings,

@@ -11,7 +11,7 @@ import { copyOfQueue, deleteModelKeys, type JobReads, pagesOf } from '../adapter
 import { StoreJobs } from '../adapters/store/store-jobs.ts'
 import { prefixOf } from '../model/layout.ts'
 
-/** PostgreSQL and Redis keep jobs beside the store's keys. From or to them, jobs are copied through the queue contract. */
+/** Copies jobs in a migration from or to PostgreSQL or Redis, which keep their jobs outside the store's keys. */
 export class QueueMover implements JobMover {
   readonly #options: TopicMoverOptions
 
@@ -20,7 +20,7 @@ export class QueueMover implements JobMover {
   }
 
   async assertNew(): Promise<void> {
-    const [queue] = (await this.#using((_, to) => this.#queues(to))) ?? []
+    const [queue] = (await this.#withBothStores((_, to) => this.#queues(to))) ?? []
     if (queue !== undefined)
       throw refusal(
         'conflict',
@@ -30,9 +30,9 @@ export class QueueMover implements JobMover {
 
   async survey(): Promise<JobSurvey> {
     const survey = { jobs: 0, lastToken: 0, state: '' }
-    await this.#using(async (from) => {
+    await this.#withBothStores(async (from) => {
       for (const queue of await this.#queues(from)) {
-        const { counts, totals, isPaused, lastToken } = await this.#patiently(() => from.status(queue))
+        const { counts, totals, isPaused, lastToken } = await this.#withRetries(() => from.status(queue))
         survey.jobs += Object.values(counts).reduce((sum, count) => sum + count)
         survey.lastToken = Math.max(survey.lastToken, lastToken)
         survey.state += JSON.stringify([queue, counts, totals, isPaused])
@@ -42,43 +42,41 @@ export class QueueMover implements JobMover {
   }
 
   async copy(): Promise<void> {
-    await this.#using(async (from, to) => {
+    await this.#withBothStores(async (from, to) => {
       for (const queue of await this.#queues(to)) await this.#remove(to, queue)
       for (const queue of await this.#queues(from)) {
-        await this.#patiently(() => this.#options.to.txn({ then: deleteModelKeys(queue) }))
-        for await (const command of copyOfQueue(this.#patient(from), queue)) await this.#run(to, command)
+        await this.#withRetries(() => this.#options.to.txn({ then: deleteModelKeys(queue) }))
+        for await (const command of copyOfQueue(this.#retryingReads(from), queue))
+          await this.#run(to, command)
       }
     })
   }
 
   async #remove(jobs: JobStore, queue: string): Promise<void> {
+    const removal = ({ id }: { id: string }) => ({ id, state: 'removed' }) as const
     for (const state of storedStates)
-      for await (const page of pagesOf(this.#patient(jobs), queue, state))
-        await this.#run(jobs, {
-          queue,
-          type: 'change',
-          changes: page.map(({ id }) => ({ id, state: 'removed' })),
-        })
+      for await (const page of pagesOf(this.#retryingReads(jobs), queue, state))
+        await this.#run(jobs, { queue, type: 'change', changes: page.map(removal) })
     await this.#run(jobs, { queue, type: 'drop' })
   }
 
   #run(jobs: JobStore, command: JobCommand): Promise<void> {
-    return this.#patiently(async () => {
+    return this.#withRetries(async () => {
       const [reply] = await jobs.run([{ commands: [command] }])
       if (reply?.refused === 'error') throw reply.error
     })
   }
 
   async #queues(jobs: JobStore): Promise<string[]> {
-    return (await this.#patiently(() => jobs.queues())).filter((queue) =>
+    return (await this.#withRetries(() => jobs.queues())).filter((queue) =>
       covers(this.#options.range, prefixOf(queue)),
     )
   }
 
-  /** Does nothing where both stores keep their jobs in keys. */
-  async #using<T>(use: (from: JobStore, to: JobStore) => Promise<T>): Promise<T | undefined> {
+  /** Opens both job stores for `use`. Does nothing if both stores keep their jobs in keys. */
+  async #withBothStores<T>(use: (from: JobStore, to: JobStore) => Promise<T>): Promise<T | undefined> {
     const opened = async <R>(store: Store, then: (jobs: JobStore) => Promise<R>): Promise<R> => {
-      const jobs = await this.#patiently(
+      const jobs = await this.#withRetries(
         async () => (await store.openJobs?.()) ?? new StoreJobs(store, this.#options.world),
       )
       return await endingWith(then(jobs), () => jobs.close())
@@ -90,15 +88,15 @@ export class QueueMover implements JobMover {
     )
   }
 
-  #patient(jobs: JobStore): JobReads {
+  #retryingReads(jobs: JobStore): JobReads {
     return {
-      get: (...given) => this.#patiently(() => jobs.get(...given)),
-      list: (...given) => this.#patiently(() => jobs.list(...given)),
-      status: (...given) => this.#patiently(() => jobs.status(...given)),
+      get: (...args) => this.#withRetries(() => jobs.get(...args)),
+      list: (...args) => this.#withRetries(() => jobs.list(...args)),
+      status: (...args) => this.#withRetries(() => jobs.status(...args)),
     }
   }
 
-  #patiently<T>(attempt: () => Promise<T>): Promise<T> {
+  #withRetries<T>(attempt: () => Promise<T>): Promise<T> {
     return patiently(this.#options.world, undefined, attempt)
   }
 }

@@ -4,6 +4,7 @@ import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { QueueKeys, queuesPrefix } from '../queue-keys.ts'
 import { stuckRepeats } from '../repeats.ts'
 
+/** Finds the repeating jobs that do not match the running code, for `doctor` and alerts. It has no metrics. */
 export const plugin = blockMetrics({
   read: async () => undefined,
   table: {},

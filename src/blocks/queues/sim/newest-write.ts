@@ -1,6 +1,6 @@
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
-/** An older write never lands after a newer one: no handler of a key begins with an older version than one has begun with. */
+/** Checks that an older write never lands after a newer one: the handlers of a key start with growing versions. */
 export class NewestWrite {
   violation: InvariantViolation | undefined
   readonly #newest = new Map<string, number>()

@@ -9,14 +9,14 @@ import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 interface SeenJob {
   readonly key: string
-  /** The revision that added it, directly or to the inbox. */
+  /** The revision that added the job, directly or to the inbox. */
   readonly order: number
   readonly isFromInbox: boolean
-  /** The revision when its `add` was called, which is its data. */
+  /** The revision at which its `add` was called. The workload makes that the job's data. */
   readonly calledAt: number
   readonly after: readonly string[]
   readonly notBeforeMs: number
-  /** True time; in the past where it has no delay. */
+  /** When the job is due, in the simulator's true time. That is in the past if it has no delay. */
   readonly dueMs: number
 }
 
@@ -26,15 +26,14 @@ export interface QueueRules {
   readonly keys: QueueKeys
   /** By how much a clock may be wrong. */
   readonly clockErrorMs: number
-  /** Of jobs that were acknowledged when they were added: each has written its token to `effects/ID` once. */
+  /** The jobs whose `add` was acknowledged. Each must have written its fencing token to `effects/ID` once. */
   readonly acknowledged: ReadonlySet<string>
   readonly effects: string
 }
 
-/**
- * What holds of a queue whose keys have one job at a time: each acknowledged job has its effect exactly once; jobs of a key start one after the other, in the order in which
- * they were added; and no job starts before its time, or before the jobs that it waits for.
- */
+// Checks a simulation's log against the rules of a queue that runs one job per key at a time. Each acknowledged job
+// has its effect exactly once. Jobs of a key start one after the other, in the order in which they were added. No job
+// starts before its time, or before its dependencies have ended.
 export function checkQueueRules(log: CommittedLog, rules: QueueRules): InvariantViolation | undefined {
   const { keys, clockErrorMs, effects } = rules
   const jobs = new Map<string, SeenJob>()
@@ -118,7 +117,7 @@ function wrongStart(
   return undefined
 }
 
-/** No more than `max` deliveries begin in any stretch of `perMs`: its keys share one limit. */
+/** Checks that at most `max` deliveries begin in any window of `perMs`. All the queue's keys count together. */
 export function checkRate(
   log: CommittedLog,
   keys: QueueKeys,

@@ -1,4 +1,5 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
+import type { TxnReply } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import type { Delivery } from '../delivery.ts'
@@ -15,10 +16,10 @@ import { workTtlMs } from '../../../testing/recipe-simulation/workload-configura
 const effects = '/effects/'
 const names = ['a', 'b', 'c']
 const rate = { max: 3, perMs: 5_000 }
-/** By how much clocks differ. */
+/** By how much the simulated clocks may differ. */
 const clockErrorMs = 2_500
 
-/** Every user adds jobs and does them. Each job writes an effect together with its end. */
+/** The simulator's workload for queues. Every user adds and runs jobs, and each job commits an effect as it ends. */
 class QueueWorkload extends Workload {
   readonly leavesNothingUnder = ['work', 'rated', 'edits', 'succession'].flatMap((name) =>
     ['job', 'held', 'members', 'inbox', 'after'].map((kind) => `${new QueueKeys(name).prefix}${kind}/`),
@@ -47,13 +48,9 @@ class QueueWorkload extends Workload {
   async use(user: User): Promise<void> {
     const service = serviceOf(user)
     const queue = open(service, 'work')
-    const worker = queue.process(
-      (job) => this.attempt(user, `job ${job.id}`, job.signal, () => this.#do(user, job)),
-      {
-        concurrency: 3,
-        prefetch: user.random.pick([0, 0, 4]),
-      },
-    )
+    const handler = (job: Delivery<number>) =>
+      this.attempt(user, `job ${job.id}`, job.signal, () => this.#do(user, job))
+    const worker = queue.process(handler, { concurrency: 3, prefetch: user.random.pick([0, 0, 4]) })
     const edits = open(service, 'edits', this.#freezing(user))
     edits.process((job) => this.#index(user, job), { concurrency: 3 })
     const rated = open(service, 'rated')
@@ -154,21 +151,17 @@ function open(service: QueueService, name: string, schema?: StandardSchema<numbe
   })
 }
 
-/** Also until a worker has forgotten the ended jobs and their dependencies. */
+/** Waits until the queue is empty, and a worker has deleted the finished jobs and their dependencies. */
 async function untilEmpty(user: User, queue: Queue<number>): Promise<void> {
   const { prefix } = new QueueKeys(queue.name)
   const then = ['inbox', 'job', 'after'].map(
     (kind) => ({ op: 'range', ...prefixRange(`${prefix}${kind}/`), countOnly: true }) as const,
   )
-  while (
-    (await insisted(user, () => user.store.txn({ then }))).replies.some(
-      (reply) => reply.op === 'range' && reply.count > 0,
-    )
-  )
-    await pause(user.world, 100)
+  const hasKeys = ({ replies }: TxnReply) => replies.some((reply) => reply.op === 'range' && reply.count > 0)
+  while (hasKeys(await insisted(user, () => user.store.txn({ then })))) await pause(user.world, 100)
 }
 
-/** The first attempt never ends: resolves when this user has it, or when another attempt has done the job. */
+/** Runs a job whose first attempt never ends. Resolves when this user has it, or another attempt has finished it. */
 async function heldJob(user: User, attempt: number): Promise<void> {
   const queue = open(serviceOf(user), 'succession')
   if (attempt === 1) await insisted(user, () => queue.add(0))

@@ -9,6 +9,7 @@ import { states } from './job-json.ts'
 import type { QueueNotices } from './queue-notices.ts'
 import { followedMs } from './sql/reading.ts'
 
+/** A page of `job_events`: the offsets of its start, of the next page and of the log's end, and its rows. */
 type Page = readonly [
   from: number,
   next: number,
@@ -16,20 +17,16 @@ type Page = readonly [
   rows: readonly (readonly [number, readonly string[]])[],
 ]
 
-/** A position is the start of a row of `job_events`, and how many of its events are past. */
+/** Streams a queue's events. A position is the offset of a `job_events` row, and how many of its events were seen. */
 export async function* followEvents(
-  {
-    world,
-    calls,
-    notices,
-  }: { readonly world: World; readonly calls: JobCalls; readonly notices: QueueNotices },
+  { world, calls, notices }: { world: World; calls: JobCalls; notices: QueueNotices },
   queue: string,
   { after, signal, ...options }: JobEventsOptions,
 ): AsyncGenerator<JobEventBatch> {
-  let [start, past = 0] = after?.split('-').map(Number) ?? []
+  let [start, seenInRow = 0] = after?.split('-').map(Number) ?? []
   const endOf = calls.hasOffers ? options.endOf : undefined
-  // A lone end has no index within its row.
-  if (endOf !== undefined && start !== undefined) [start, past] = [start + Math.sign(past), 0]
+  // When one job is followed, its end comes without an index within its row. So resume at a row's boundary.
+  if (endOf !== undefined && start !== undefined) [start, seenInRow] = [start + Math.sign(seenInRow), 0]
   let wasAnnounced = false
   let woken = createDeferred<void>()
   const wake = (): void => woken.resolve()
@@ -49,11 +46,11 @@ export async function* followEvents(
       if (start !== undefined && start !== 0 && start !== from)
         yield { kind: 'missed', position: `${from}-0` }
       const events = rows.flatMap(([at, texts]) =>
-        texts.map((text, i) => eventOf(`${at}-${i + 1}`, text)).slice(at === start ? past : 0),
+        texts.map((text, i) => eventOf(`${at}-${i + 1}`, text)).slice(at === start ? seenInRow : 0),
       )
       if (events.length > 0) yield { kind: 'events', events }
       start = next
-      past = 0
+      seenInRow = 0
       if (next === end) await settledWithin(world, woken.promise, followedMs / 2)
     }
   } catch (error) {
@@ -64,7 +61,7 @@ export async function* followEvents(
   }
 }
 
-/** Outlasts an outage, as a watch does. */
+/** Retries through an outage, as a watch does. */
 async function readPage(
   world: World,
   calls: JobCalls,

@@ -11,28 +11,30 @@ import { findHome, hasMoved, homeKey, jobsInKeys } from './job-home.ts'
 import { openPostgresJobs } from './postgres-jobs.ts'
 
 const advice = 'run migratePostgres as the owner of the schema, while no job is active'
-const lookMs = 1_000
-/** Their jobs are in the tables for good, so opening needs no connection. */
-const settled = new WeakSet<PostgresAccess['store']>()
+const pollMs = 1_000
+/** Only a cache: the engine's stores whose jobs are in the tables for good, so that opening needs no lookup. */
+const storesOnTables = new WeakSet<PostgresAccess['store']>()
 
+/** Opens PostgreSQL's job store. If its tables are missing and cannot be created, jobs stay in store keys for now. */
 export async function openTablesOrKeys(access: PostgresAccess): Promise<SqlJobStore> {
-  if (settled.has(access.store)) return await openPostgresJobs(access)
+  if (storesOnTables.has(access.store)) return await openPostgresJobs(access)
   const home = await findHome(access, false)
   if (typeof home === 'number') return new InterimJobs(access, home)
-  settled.add(access.store)
+  storesOnTables.add(access.store)
   return home
 }
 
-/** Serves jobs from store keys until they are in their tables, and then from those. */
+/** Serves jobs from store keys until they have moved to their tables. `job-home.ts` decides where they are. */
 class InterimJobs implements SqlJobStore {
   readonly isBesideKeys = true
   readonly #access: PostgresAccess
   readonly #keys: JobStore
-  /** Fires when the keys serve no more. */
-  readonly #over = sharedAbortController()
+  /** Fires when the keys are no longer used: after the move, or at the close. */
+  readonly #keysRetired = sharedAbortController()
   #tables: SqlJobStore | undefined
+  /** The revision of the key that says that jobs are in store keys, or 0 if none says so yet. */
   #revision = 0
-  #looking: Promise<void> | undefined
+  #finding: Promise<void> | undefined
   #isFollowing = false
 
   constructor(access: PostgresAccess, revision: number) {
@@ -53,14 +55,14 @@ class InterimJobs implements SqlJobStore {
     this.#use(call, (jobs) => jobs.list(queue, query, call))
   readonly status: JobStore['status'] = (queue, call) => this.#use(call, (jobs) => jobs.status(queue, call))
   readonly sql: SqlJobs = {
-    add: async (...given) => await (await this.#sql()).add(...given),
-    bodyOf: async (...given) => await (await this.#sql()).bodyOf(...given),
-    readKey: async (...given) => await (await this.#sql()).readKey(...given),
-    end: async (...given) => await (await this.#sql()).end(...given),
+    add: async (...args) => await (await this.#sql()).add(...args),
+    bodyOf: async (...args) => await (await this.#sql()).bodyOf(...args),
+    readKey: async (...args) => await (await this.#sql()).readKey(...args),
+    end: async (...args) => await (await this.#sql()).end(...args),
   }
 
   async queues(call?: CallOptions): Promise<readonly string[]> {
-    await this.#lookIfChanged(call)
+    await this.#findHomeIfChanged(call)
     return await (this.#tables ?? this.#keys).queues(call)
   }
 
@@ -78,20 +80,20 @@ class InterimJobs implements SqlJobStore {
       yield isWatching && batch.kind === 'watching' ? { ...batch, kind: 'missed' } : batch
   }
 
-  readonly listen: JobStore['listen'] = (...given) => {
-    if (this.#tables !== undefined) return this.#tables.listen(...given)
+  readonly listen: JobStore['listen'] = (...args) => {
+    if (this.#tables !== undefined) return this.#tables.listen(...args)
     void detached(() => this.#follow())
-    let stop: (() => void) | undefined = this.#keys.listen(...given)
-    const move = (): void => void (stop = this.#tables?.listen(...given))
-    this.#over.signal.addEventListener('abort', move)
+    let stop: (() => void) | undefined = this.#keys.listen(...args)
+    const move = (): void => void (stop = this.#tables?.listen(...args))
+    this.#keysRetired.signal.addEventListener('abort', move)
     return () => {
-      this.#over.signal.removeEventListener('abort', move)
+      this.#keysRetired.signal.removeEventListener('abort', move)
       stop?.()
     }
   }
 
   async close(): Promise<void> {
-    this.#over.abort()
+    this.#keysRetired.abort()
     await (this.#tables ?? this.#keys).close()
   }
 
@@ -101,7 +103,7 @@ class InterimJobs implements SqlJobStore {
     willWrite = false,
   ): Promise<T> {
     for (let isStale = this.#revision === 0; ; isStale = true) {
-      if (isStale) await this.#look(call, willWrite)
+      if (isStale) await this.#findHome(call, willWrite)
       if (this.#tables !== undefined) return await use(this.#tables)
       try {
         if (this.#revision > 0 || !willWrite) return await use(this.#keys)
@@ -111,60 +113,49 @@ class InterimJobs implements SqlJobStore {
     }
   }
 
-  async #look(call?: CallOptions, willWrite = false): Promise<void> {
+  async #findHome(call?: CallOptions, willWrite = false): Promise<void> {
     if (this.#tables !== undefined) return
-    if (this.#over.signal.aborted) throw refusal('closed', 'the queues are closed')
-    this.#looking ??= findHome(this.#access, willWrite)
+    if (this.#keysRetired.signal.aborted) throw refusal('closed', 'the queues are closed')
+    this.#finding ??= findHome(this.#access, willWrite)
       .then(async (home) => {
         if (typeof home === 'number') return this.#stayInKeys(home)
-        if (this.#over.signal.aborted) return await home.close()
+        if (this.#keysRetired.signal.aborted) return await home.close()
         this.#tables = home
-        this.#over.abort()
+        this.#keysRetired.abort()
         await this.#keys.close()
       })
       .catch((error: unknown) => Promise.reject(withOutcome(asAlthingError(error), 'none')))
-      .finally(() => (this.#looking = undefined))
-    await untilAborted(this.#looking, call?.signal)
+      .finally(() => (this.#finding = undefined))
+    await untilAborted(this.#finding, call?.signal)
   }
 
-  async #lookIfChanged(call?: CallOptions): Promise<void> {
+  async #findHomeIfChanged(call?: CallOptions): Promise<void> {
     if (this.#tables !== undefined) return
     const [kv] = (await this.#access.store.range({ key: homeKey }, call)).kvs
-    if (kv?.modRevision !== this.#revision) await this.#look(call)
+    if (kv?.modRevision !== this.#revision) await this.#findHome(call)
   }
 
-  /** A process that only listens makes no call that would tell it of the move. */
+  /** Polls for the move. A process that only listens makes no call that would reveal it. */
   async #follow(): Promise<void> {
     if (this.#isFollowing) return
     this.#isFollowing = true
     const { world, closing } = this.#access
-    const { signal } = this.#over
-    for (; !signal.aborted && !closing.aborted; await pause(world, lookMs, signal))
-      await this.#lookIfChanged().catch((error: unknown) =>
-        loopFailed(
-          world,
-          signal,
-          'could not check whether the job tables exist in PostgreSQL; retrying',
-          error,
-        ),
-      )
+    const { signal } = this.#keysRetired
+    const message = 'could not check whether the job tables exist in PostgreSQL; retrying'
+    for (; !signal.aborted && !closing.aborted; await pause(world, pollMs, signal))
+      await this.#findHomeIfChanged().catch((error: unknown) => loopFailed(world, signal, message, error))
   }
 
   #stayInKeys(revision: number): void {
-    if (this.#revision === 0 && revision > 0)
-      this.#access.world.logger.log(
-        'warn',
-        `queues use the slower key-value store until their PostgreSQL tables exist: ${advice}`,
-      )
+    const message = `queues use the slower key-value store until their PostgreSQL tables exist: ${advice}`
+    if (this.#revision === 0 && revision > 0) this.#access.world.logger.log('warn', message)
     this.#revision = revision
   }
 
   async #sql(): Promise<SqlJobs> {
-    await this.#lookIfChanged()
+    await this.#findHomeIfChanged()
     if (this.#tables !== undefined) return this.#tables.sql
-    throw refusal(
-      'incompatible-peer',
-      `a job can join an SQL transaction only after the job tables exist: ${advice}`,
-    )
+    const message = `a job can join an SQL transaction only after the job tables exist: ${advice}`
+    throw refusal('incompatible-peer', message)
   }
 }

@@ -11,19 +11,21 @@ import { type ClaimedJson, SentStep, type StepAnswer } from './job-steps.ts'
 import { isDirectStart, plainValues, singleAddValues } from './plain-call.ts'
 
 interface JobStatement extends Statement {
-  /** Takes its place if it answers with empty text, having changed nothing. */
+  /** Returns the statement to run instead if this one declines: it answers with empty text, and has changed nothing. */
   readonly otherwise?: () => Statement
 }
 
-/** A queue that declines `n` plain calls in a row then gets `n - 1` general ones, up to this many. */
-const maxPasses = 100
+/** After a queue has declined `n` plain calls in a row, it gets `n - 1` general ones, up to this many. */
+const maxSkips = 100
 const maxDeclining = 1_000
 
-/** The statements of one job store, with deadlines and retries. */
+// Sends the job store's SQL statements, with deadlines and retries. Writes go in numbered batches, one at a time, so
+// the server can recognize a retry. A batch of the most common shape first tries a plain call: a faster procedure
+// that may decline (see `plain-job.ts`). The general procedure takes any batch.
 export class JobCalls {
   readonly schema: string
   readonly json: JsonCodec
-  /** Whether the schema has `sql/offers.ts`, and the patches that come with it. */
+  /** Whether the schema has the functions of `sql/offers.ts`, and the patches that come with them. */
   readonly hasOffers: boolean
   readonly #calls: Calls<JobStatement, unknown>
   readonly #runs: BatchQueue<readonly SentStep[], readonly JobStepReply[], JobStatement, unknown>
@@ -41,17 +43,13 @@ export class JobCalls {
     this.json = json
     this.#calls = new Calls(world, untilAnswered(connection), timeoutMs)
     // The server remembers only the last call of a client.
-    this.#runs = new BatchQueue(this.#calls, this.#batches(uuidOf(world.random.bytes(16))), {
-      isMutation: true,
-      maxSent: 1,
-    })
+    const batches = this.#batches(uuidOf(world.random.bytes(16)))
+    this.#runs = new BatchQueue(this.#calls, batches, { isMutation: true, maxSent: 1 })
   }
 
   run(steps: readonly JobStep[], options: CallOptions = {}): Promise<readonly JobStepReply[]> {
-    return this.#runs.submit(
-      steps.map((step) => new SentStep(this.hasOffers ? step : withoutOffers(step))),
-      options,
-    )
+    const sent = steps.map((step) => new SentStep(this.hasOffers ? step : withoutOffers(step)))
+    return this.#runs.submit(sent, options)
   }
 
   async read(
@@ -60,20 +58,17 @@ export class JobCalls {
     query: object,
     options?: CallOptions,
   ): Promise<unknown> {
-    const answer = await this.select(
-      `${this.schema}.read_jobs($1, $2, $3)`,
-      [queue, kind, JSON.stringify(query)],
-      options,
-    )
+    const values = [queue, kind, JSON.stringify(query)]
+    const answer = await this.select(`${this.schema}.read_jobs($1, $2, $3)`, values, options)
     return this.json.parse(answer as string)
   }
 
-  /** The value of an expression that may be repeated. */
+  /** Evaluates an expression that is safe to retry. */
   select(expression: string, values: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
     return this.query(`select ${expression} as answer`, values, options)
   }
 
-  /** The column `answer` of a statement that may be repeated. */
+  /** Runs a statement that is safe to retry, and returns its column `answer`. */
   query(text: string, values: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
     return this.#calls.repeat(options, (attempt) => this.#calls.run(() => ({ text, values }), attempt))
   }
@@ -90,25 +85,22 @@ export class JobCalls {
     const plainText = `call ${this.schema}.run_plain_jobs($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, null)`
     const addName = `althing_add_${this.schema}`
     const addText = `call ${this.schema}.add_job($1, $2, $3, $4, $5, $6, $7, null)`
-    // An unanswered call may still arrive. The server then records the next one even if it changes nothing, and so refuses the late one.
+    // An unanswered call may still arrive. The server then records the next call even if it changes nothing, and so
+    // refuses the late one.
     let isInDoubt = false
     return {
       bytesOf: (steps) => steps.reduce((sum, { bytes }) => sum + bytes, 0),
       callOf: (runs, number) => {
         const steps = runs.flat()
-        // All callers lock in this order.
+        // All callers lock their queues in this order, which prevents deadlocks.
         const queues = [...new Set(steps.flatMap((step) => step.queues))].sort()
         const wasInDoubt = isInDoubt
         isInDoubt = true
         const general = (): Statement => {
           const hasTxn = steps.some(({ txn }) => txn !== undefined)
           const json = this.json.stringify(stepsJson(steps, queues))
-          return {
-            name,
-            text,
-            values: [client, number, wasInDoubt, hasTxn, queues, json],
-            commitsMidway: true,
-          }
+          const values = [client, number, wasInDoubt, hasTxn, queues, json]
+          return { name, text, values, commitsMidway: true }
         }
         const [queue = ''] = queues
         const mayBePlain = !wasInDoubt && queues.length === 1 && this.#hasPlainCalls
@@ -119,7 +111,7 @@ export class JobCalls {
         if (values === undefined || (declining !== undefined && declining.passes-- > 0)) return general()
         this.#declining.delete(queue)
         const otherwise = (): Statement => {
-          const passes = Math.min(declining?.declines ?? 0, maxPasses)
+          const passes = Math.min(declining?.declines ?? 0, maxSkips)
           if (this.#declining.size >= maxDeclining) this.#declining.clear()
           this.#declining.set(queue, { declines: passes + 1, passes })
           return general()
@@ -140,7 +132,7 @@ export class JobCalls {
   }
 }
 
-/** Another process may patch the schema, but this one would still listen on the common channel. */
+/** Removes `wantsOffers`. Another process may patch the schema, but this one still listens on the common channel. */
 function withoutOffers(step: JobStep): JobStep {
   const commands = step.commands.map((each) =>
     each.type === 'claim' ? { ...each, wantsOffers: undefined } : each,
@@ -158,11 +150,11 @@ function repliesIn(answer: unknown, runs: readonly (readonly SentStep[])[]): Job
 function stepsJson(steps: readonly SentStep[], queues: readonly string[]): object[] {
   const json = steps.map((step) => step.json(queues))
   const isDirect = queues.length === 1 && isDirectStart(steps.map(({ step }) => step))
-  // A server without the shortcut ignores the mark.
+  // A server without that fast path ignores the flag.
   return isDirect ? json.with(json.length - 1, { ...json.at(-1), isDirectStart: true }) : json
 }
 
-/** Repeats a statement while it answers null, which means that it has only taken in staged jobs. */
+/** Repeats a statement while it answers null: it has then only taken in jobs that SQL transactions have staged. */
 function untilAnswered(connection: PostgresConnection): ServerConnection<JobStatement, unknown> {
   return {
     name: connection.name,

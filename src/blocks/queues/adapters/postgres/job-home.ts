@@ -1,14 +1,13 @@
-/**
- * Decides, for all processes of a store, whether jobs are in their tables or in store keys. One key says so:
- *
- *     absent --no tables--> asked --still no tables--> keys --tables, no job active--> moving --> absent
- *
- * A process that sees the tables reads the key afterwards, and one that asks looks for the tables afterwards. So at least one of them notices the other.
- * Each transaction on jobs in keys requires that the key is unchanged. Any process that finds `moving` continues the move.
- */
+// Decides, for all processes of a store, whether jobs are in their tables or in store keys. This key holds the stage:
+//
+// absent -(no tables)-> asked -(still no tables)-> keys -(tables, and no job active)-> moving -> absent
+//
+// A process that sees the tables reads the key afterwards, and one that writes `asked` looks for the tables
+// afterwards. So at least one of them notices the other. Each transaction on jobs in keys requires that the key is
+// unchanged. Any process that finds `moving` continues the move.
 import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
 import { isAlthingError, refusal } from '../../../../core/contracts/errors.ts'
-import type { JobStore } from '../../../../core/contracts/job-store.ts'
+import type { JobStore, QueueStatus } from '../../../../core/contracts/job-store.ts'
 import type { SqlJobStore } from '../../../../core/contracts/sql-jobs.ts'
 import type { KeyValue, Store } from '../../../../core/contracts/store.ts'
 import { jobKeyPattern } from '../../../../engines/postgres/key-bounds.ts'
@@ -24,7 +23,7 @@ export const homeKey = '/althing/queue-home'
 
 type Stage = 'asked' | 'keys' | 'moving' | undefined
 
-/** The tables, or the revision of the key that says `keys`. 0: no job is stored yet, and no write is planned. */
+/** Returns the tables, or the revision of the key that says `keys`. 0 means no job is stored, and none will be now. */
 export async function findHome(access: PostgresAccess, willWrite: boolean): Promise<SqlJobStore | number> {
   const { store } = access
   const read = async (): Promise<KeyValue | undefined> => (await store.range({ key: homeKey })).kvs[0]
@@ -57,13 +56,13 @@ export async function findHome(access: PostgresAccess, willWrite: boolean): Prom
   }
 }
 
-/** `undefined`: there are none, and this process may not create them. */
+/** Returns `undefined` if the tables are missing, and this process may not create them. */
 async function openTables(access: PostgresAccess): Promise<SqlJobStore | undefined> {
   try {
     return await openPostgresJobs(access)
   } catch (error) {
-    const isBarred = isAlthingError(error, 'incompatible-peer') || isAlthingError(error, 'permission-denied')
-    if (!isBarred || access.needsTables === true) throw error
+    const isDenied = isAlthingError(error, 'incompatible-peer') || isAlthingError(error, 'permission-denied')
+    if (!isDenied || access.needsTables === true) throw error
   }
   const calls = new JobCalls(access, JSON)
   const isMissing = await calls
@@ -72,50 +71,48 @@ async function openTables(access: PostgresAccess): Promise<SqlJobStore | undefin
   return isMissing === true ? undefined : await openPostgresJobs(access)
 }
 
-/** A delivery cannot move, and must not run twice for that. */
+/** An active job prevents the move, because its delivery cannot be copied and it would run twice. */
 async function hasActiveJobs(jobs: JobStore): Promise<boolean> {
   for (const queue of await jobs.queues()) if ((await jobs.status(queue)).counts.active > 0) return true
   return false
 }
 
-/** Resolves with the next stage. */
+/** Copies all queues to the tables. Resolves with the next stage. */
 async function move(access: PostgresAccess, tables: JobStore, revision: number): Promise<Stage> {
   const from = jobsInKeys(access)
   if (await hasActiveJobs(from)) return 'keys'
   for (const queue of await from.queues()) {
     const compare = [writtenAt(homeKey, revision), isPresent(`${prefixOf(queue)}head`)]
     for await (const command of copyOfQueue(from, queue)) {
-      // Refused with `job` where another process has copied these.
+      // The step is refused with `job` if another process has copied these jobs, which is fine.
       const [reply] = await tables.run([{ commands: [command], txn: { compare, then: [] } }])
       if (reply?.refused === 'error') throw reply.error
       if (reply?.refused === 'compare') break
     }
     const before = await from.status(queue)
     const after = await tables.status(queue)
-    const [kept, copied] = [before, after].map(({ counts }) =>
-      Object.values(counts).reduce((a, b) => a + b),
-    ) as [number, number]
-    if (copied < kept && (await access.store.txn({ compare })).succeeded)
-      throw refusal(
-        'corrupt',
-        `only ${copied} of the ${kept} jobs of the queue ${queue} were copied to the PostgreSQL job tables`,
-      )
+    const inKeys = jobCount(before)
+    const copied = jobCount(after)
+    const message = `only ${copied} of the ${inKeys} jobs of the queue ${queue} were copied to the PostgreSQL job tables`
+    if (copied < inKeys && (await access.store.txn({ compare })).succeeded) throw refusal('corrupt', message)
     await access.store.txn({ compare, then: deleteModelKeys(queue) })
   }
   return undefined
 }
 
+const jobCount = ({ counts }: QueueStatus): number => Object.values(counts).reduce((a, b) => a + b)
+
 export const hasMoved = (error: unknown): boolean =>
   isAlthingError(error) && error.details?.['key'] === homeKey
 
-/** With `revision`, calls fail once the key has another: see {@link hasMoved}. */
+/** Opens the jobs in store keys. With `revision`, calls fail once `homeKey` has changed: see {@link hasMoved}. */
 export function jobsInKeys({ store, world }: PostgresAccess, revision?: () => number): JobStore {
-  // The tables answer for the keys of their jobs, with empty values.
+  // Skips the empty keys that the server emulates for jobs in the tables.
   const isStored = ({ key, value }: KeyValue): boolean => value.length > 0 || !jobKeyPattern.test(key)
   const txn: Store['txn'] = async ({ compare = [], then }, options) => {
     const guard = revision === undefined ? [] : [writtenAt(homeKey, revision())]
     const reply = await store.txn({ compare: [...compare, ...guard], then }, options)
-    // A write that fails is followed by a read.
+    // Only a read needs this error. A write whose conditions fail is followed by a read.
     if (!reply.succeeded && compare.length === 0)
       throw refusal('unavailable', 'jobs are being migrated to their PostgreSQL tables; retry shortly', {
         key: homeKey,

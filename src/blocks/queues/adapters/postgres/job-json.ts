@@ -1,9 +1,10 @@
+// Decodes the jobs in PostgreSQL's replies.
 import { type StoredJob, type StoredState, storedStates } from '../../../../core/contracts/job-store.ts'
 
-/** As `jobJson` writes it. */
+/** A job as `jobJson` in `sql/tables.ts` writes it. Its small fields are joined by slashes. */
 export type JobJson = readonly [fields: string, body: string, note: string]
 
-/** By their stored numbers. */
+/** The job states, by the numbers under which they are stored. */
 export const states: readonly (StoredState | undefined)[] = [undefined, ...storedStates, 'waiting']
 
 export function jobOf([text, body, note]: JobJson): StoredJob {
@@ -25,7 +26,7 @@ export function jobOf([text, body, note]: JobJson): StoredJob {
   }
 }
 
-/** As `run_plain_jobs` writes them. Numbers are joined by commas. */
+/** Claimed jobs as `run_plain_jobs` writes them. Numbers are joined by commas. */
 export type ClaimColumns = [
   delivery: number,
   version: number,
@@ -66,7 +67,7 @@ export interface JsonCodec {
   parse(text: string): unknown
 }
 
-/** For a database whose encoding is not UTF-8: a character beyond ASCII is stored as DEL and four hexadecimal digits. */
+/** For a database that is not in UTF-8. It stores a character beyond ASCII as DEL and four hexadecimal digits. */
 export const asciiJson: JsonCodec = {
   stringify: (value) =>
     JSON.stringify(value).replace(

@@ -1,3 +1,4 @@
+// The migrations that create and upgrade the job tables and functions. The SQL itself is in `sql/`.
 import { functions, type MigrationSeries } from '../../../../engines/postgres/migration-sql.ts'
 import { hasFunction, hasRelation } from '../../../../engines/postgres/sql/catalog.ts'
 import { commitTriggers } from '../../../../engines/postgres/sql/commit-triggers.ts'
@@ -22,18 +23,18 @@ import { staging } from './sql/staging.ts'
 import { storeKeys } from './sql/store-keys.ts'
 import { tables, terms } from './sql/tables.ts'
 
-/** An upgraded schema has these comments, and a new one must equal it. */
+/** An upgraded schema has these comments, and a new schema must be equal to it. */
 const comments = ['apply_steps', 'save_queue', 'pick_in_turns', 'record_lanes'].map(
   (name) => `comment on function ${name} is 'Has a shortcut for lone jobs';`,
 )
-const parts = (schema: string, marks: Marks) => [
+const functionSources = (schema: string, marks: Marks) => [
   ...[terms, bookkeeping, changing, claiming(marks), offers, running(marks), staging],
   ...[checkStagedEnd, reading].map((part) => part(marks)),
   ...[runJobs, plainCalls, singleAdd, storeKeys].map((part) => part(schema, marks)),
   ...comments,
 ]
 
-const recorded = (marks: Marks) => [
+const numberedMigrations = (marks: Marks) => [
   {
     name: 'jobs, queues and the functions that change them',
     sql: `${tables}${stagedEndTrigger(marks)}\nalter function apply_batch rename to apply_commands;`,
@@ -45,17 +46,17 @@ const sequences = (schema: string) => [
   sequenceCatchUp(schema, 'job_staged', 'seq', 'busy'),
 ]
 
-/** Numbered apart from the store's migrations, since a program refuses a store whose version it does not know. */
+/** These migrations are numbered apart from the store's, since a program refuses a store version it does not know. */
 export const jobSchema: MigrationSeries = {
   table: 'job_migrations',
   migrations: ({ schema }) => [
-    ...recorded(withMarks(schema)),
+    ...numberedMigrations(withMarks(schema)),
     // Running calls lock the tables in different orders, so each is altered alone. Older functions work after each step.
     { name: 'jobs with notes', isApplied: hasRelation(schema, 'jobs_with_notes'), sql: notedDeliveries },
     { name: 'eras of queues', isApplied: hasFunction(schema, 'queue_row'), sql: queueColumns },
     { name: 'eras of sessions', isApplied: hasFunction(schema, 'session_row'), sql: sessionColumns },
     { name: 'writers of staged jobs', isApplied: hasFunction(schema, 'has_staged'), sql: stagedColumns },
-    functions(schema, 'apply_call', parts(schema, withMarks(schema))),
+    functions(schema, 'apply_call', functionSources(schema, withMarks(schema))),
     ...sequences(schema),
     commitTriggers(schema, {
       table: 'job_staged',
@@ -65,13 +66,13 @@ export const jobSchema: MigrationSeries = {
     }),
   ],
   withoutMarks: ({ schema }) => [
-    ...recorded(noMarks),
+    ...numberedMigrations(noMarks),
     functionsWithoutMarks(schema, 'run_plain_jobs', [
       notedDeliveries,
       queueColumns,
       sessionColumns,
       stagedColumns,
-      ...parts(schema, noMarks),
+      ...functionSources(schema, noMarks),
     ]),
     ...sequences(schema),
   ],

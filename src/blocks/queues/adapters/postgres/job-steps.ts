@@ -1,3 +1,4 @@
+// Encodes the job store's steps as JSON for the SQL function `apply_steps`, and decodes its replies.
 import { asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
 import type {
   JobChange,
@@ -23,20 +24,21 @@ import { entriesOf } from '../../command-entries.ts'
 export const maxAtomicJobs = 50_000
 export const jobsPerPart = 1_000
 
+type ClaimAnswer = [token: number, isRated: boolean, afterMs: number | null, place?: number, noMeta?: boolean]
 export type StepAnswer =
   | unknown[]
   | { readonly refused: string; readonly lease?: number; readonly limit?: number }
-/** By `QUEUE/DELIVERY`, or the jobs of the one claim of a plain call. */
+/** The claimed jobs by `QUEUE/DELIVERY`, or those of a plain call's only claim. */
 export type ClaimedJson = Readonly<Record<string, readonly JobJson[]>> | ClaimColumns
 
-/** A step as `apply_steps` takes it. One that is refused before it is sent has no commands. */
+/** One step, checked and ready to send. A step that fails the checks is sent without commands, and gets its error. */
 export class SentStep {
   readonly bytes: number = 0
   readonly txn: object | undefined
-  /** To be locked. */
+  /** The queues that the server must lock. */
   readonly queues: string[] = []
   readonly #step: JobStep
-  /** Each command, in the parts that are sent. */
+  /** For each command, the parts into which it is split. */
   readonly #parts: readonly (readonly JobCommand[])[] = []
   readonly #error: Error | undefined
 
@@ -64,7 +66,6 @@ export class SentStep {
     }
   }
 
-  /** As it is sent. */
   get step(): JobStep {
     return this.#error === undefined ? this.#step : { commands: [] }
   }
@@ -77,15 +78,15 @@ export class SentStep {
     const range = guardedRange(this.#step)
     const bounds = range && boundsOf(range)
     const parts = this.#parts.flat()
-    // An atomic step adds every job, so none may be numbered with the id of another.
-    const named = this.#isAtomic ? parts.filter((part) => /^\d+$/m.test(idsOf(part).join('\n'))) : []
+    // An atomic step must add every job, so the server may not number one with the id that another job has chosen.
+    const withNumericIds = this.#isAtomic ? parts.filter((part) => /^\d+$/m.test(idsOf(part).join('\n'))) : []
     return {
       commands: parts.map((part) => ({
         ...(this.#isAtomic ? part : (heldEnds(part) ?? part)),
         queue: queues.indexOf(part.queue) + 1,
         reserved:
           part.type === 'add' && part.jobs[0]?.id === undefined
-            ? named.filter(({ queue }) => queue === part.queue).flatMap(idsOf)
+            ? withNumericIds.filter(({ queue }) => queue === part.queue).flatMap(idsOf)
             : undefined,
       })),
       isAtomic: this.#isAtomic || undefined,
@@ -101,13 +102,11 @@ export class SentStep {
       if (refused === 'keys' || refused === 'job' || refused === 'compare') return { refused }
       return { refused: 'error', error: refusalError(refused, lease ?? limit) }
     }
-    let at = 0
+    let nextAnswer = 0
     const replies = this.#step.commands.map((command, i): JobReply => {
-      if (command.type !== 'add') return replyOf(command, answer[at++], claimed)
-      return {
-        type: 'add',
-        ids: (this.#parts[i] ?? []).flatMap((part) => addedIds(part, answer[at++] as string[])),
-      }
+      if (command.type !== 'add') return replyOf(command, answer[nextAnswer++], claimed)
+      const ids = (this.#parts[i] ?? []).flatMap((part) => addedIds(part, answer[nextAnswer++] as string[]))
+      return { type: 'add', ids }
     })
     return { replies }
   }
@@ -115,7 +114,7 @@ export class SentStep {
 
 const idsOf = (command: JobCommand): (string | undefined)[] => entriesOf(command).map(({ id }) => id)
 
-/** Roughly the size of the entries. Throws `too-large`. */
+/** Returns the approximate size of the entries. Throws `too-large`. */
 export function checkedBytes(queue: string, entries: readonly (JobToAdd | JobChange)[]): number {
   const maxId = limits.keyBytesMax - jobKey('fence', queue, '').length
   let sum = 0
@@ -142,7 +141,7 @@ function tooLarge(what: string, size: number, unit: string, limit: number): Erro
   return refusal('too-large', `${what} has ${size} ${unit}, but at most ${limit} are allowed here`, { limit })
 }
 
-/** One statement adds jobs with distinct ids, or jobs without ids. */
+/** Splits an add into parts, since one statement adds either jobs with distinct ids, or jobs without ids. */
 function partsOf(command: JobCommand): JobCommand[] {
   if (command.type !== 'add') return [command]
   const parts: JobCommand[] = []
@@ -161,18 +160,13 @@ function partsOf(command: JobCommand): JobCommand[] {
   return parts
 }
 
-/** The short form of a command that only ends held jobs. */
+/** Returns the short form of a command that only completes or removes jobs that its worker holds. */
 function heldEnds(command: JobCommand): object | undefined {
   if (command.type !== 'change') return undefined
   const type = heldEndState(command.changes)
-  const short = ({ id, ifDelivery, ifVersion = -1, event, body, note }: JobChange): unknown[] => [
-    id,
-    ifDelivery,
-    ifVersion,
-    event,
-    body,
-    note,
-  ]
+  const short = ({ id, ifDelivery, ifVersion = -1, event, body, note }: JobChange): unknown[] => {
+    return [id, ifDelivery, ifVersion, event, body, note]
+  }
   return type && { type, changes: command.changes.map(short) }
 }
 
@@ -183,7 +177,7 @@ function addedIds(part: JobCommand, answer: readonly string[]): readonly (string
   return ids.map((id) => (taken.has(id) ? undefined : id))
 }
 
-/** The answer is null where there was nothing to do. */
+/** Decodes a command's answer, which is null if there was nothing to do. */
 function replyOf(
   command: Exclude<JobCommand, { type: 'add' }>,
   answer: unknown,
@@ -191,24 +185,17 @@ function replyOf(
 ): JobReply {
   const { type, queue } = command
   if (type === 'change') {
-    const [tick, some] = (answer ?? [0, []]) as [number, number[] | null]
-    const done = some && new Set(some)
-    const versionOf = ({ state }: JobChange, n: number): number => (state === 'removed' ? 0 : tick + n)
-    return {
-      type,
-      versions: command.changes.map((change, i) =>
-        done?.has(i + 1) === false ? undefined : versionOf(change, i + 1),
-      ),
+    const [tick, appliedNumbers] = (answer ?? [0, []]) as [number, number[] | null]
+    // Changes count from 1, and null means that all were applied.
+    const applied = appliedNumbers && new Set(appliedNumbers)
+    const versionOf = ({ state }: JobChange, i: number): number | undefined => {
+      if (applied?.has(i + 1) === false) return undefined
+      return state === 'removed' ? 0 : tick + i + 1
     }
+    return { type, versions: command.changes.map(versionOf) }
   }
   if (type === 'claim') {
-    const [token, isRated, afterMs, place = 0, hasNoMeta] = (answer ?? [0, false, null]) as [
-      number,
-      boolean,
-      number | null,
-      number?,
-      boolean?,
-    ]
+    const [token, isRated, afterMs, place = 0, hasNoMeta] = (answer ?? [0, false, null]) as ClaimAnswer
     const stored = Array.isArray(claimed)
       ? jobsOfColumns(claimed, command.worker)
       : (claimed[`${queue}/${token}`] ?? []).map(jobOf)

@@ -1,4 +1,4 @@
-// The client's side of `sql/plain-calls.ts` and `sql/direct-start.ts`.
+// Prepares the calls of PostgreSQL's fast paths: `sql/plain-calls.ts`, `sql/single-add.ts` and `sql/direct-start.ts`.
 import type { JobChange, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { hexOf } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
@@ -8,7 +8,7 @@ import { jobsPerPart } from './job-steps.ts'
 import { offersMark } from './sql/offers.ts'
 import { queueOfKey } from './sql/store-keys.ts'
 
-/** The arguments of `run_plain_jobs` behind the queue. `undefined` unless it can take the steps. */
+/** Returns the arguments of `run_plain_jobs` after the queue's name, or `undefined` if it cannot take the steps. */
 export function plainValues(steps: readonly JobStep[]): unknown[] | undefined {
   const call = usualCall(steps)
   if (call === undefined) return undefined
@@ -26,7 +26,7 @@ export function plainValues(steps: readonly JobStep[]): unknown[] | undefined {
   ]
 }
 
-/** The arguments of `add_job` behind the queue. `undefined` unless the steps only add one plain job. */
+/** Returns the arguments of `add_job` after the queue's name, or `undefined` unless the steps add one plain job. */
 export function singleAddValues(steps: readonly JobStep[]): unknown[] | undefined {
   const step = steps.length === 1 ? steps[0] : undefined
   const command = step?.commands.length === 1 ? step.commands[0] : undefined
@@ -43,18 +43,19 @@ function guardValues(step: JobStep | undefined): unknown[] {
 }
 
 function endValues(ends: readonly JobChange[] | undefined): unknown[] {
-  const kept = ends?.[0]?.state === 'completed' ? ends : undefined
+  const completions = ends?.[0]?.state === 'completed' ? ends : undefined
   return [
     ends?.map(({ id }) => id),
     ends && `{${ends.map(({ ifDelivery }) => ifDelivery).join()}}`,
     ends && `{${ends.map(({ ifVersion }) => ifVersion ?? 'null').join()}}`,
     ends?.map(({ event }) => event),
-    kept?.map(({ body }) => body),
-    kept?.map(({ note }) => note),
+    completions?.map(({ body }) => body),
+    completions?.map(({ note }) => note),
   ]
 }
 
-/** Whether the steps of one queue add a keyed job with a transaction and then claim, as a workflow's start does. A worker may remove one job first. */
+// Whether the steps of one queue add a keyed job with a transaction and then claim, as a workflow's start does. A
+// worker may remove one job first.
 export function isDirectStart(steps: readonly JobStep[]): boolean {
   const txn = steps.at(-2)?.txn
   // The server applies the transaction before the removal, so it must not depend on a job.

@@ -5,7 +5,7 @@ import {
   type JobQuery,
   type JobStep,
   type JobStepReply,
-  type QueueNotice,
+  type JobStore,
   type QueueStatus,
   type StoredJob,
   type StoredJobPage,
@@ -23,14 +23,18 @@ import { asciiJson, type JobJson, jobOf } from './job-json.ts'
 import { jobSchema } from './job-schema.ts'
 import { maxAtomicJobs } from './job-steps.ts'
 import { QueueNotices } from './queue-notices.ts'
+import type { Address } from './sql/offers.ts'
 import { is } from './sql/tables.ts'
 import { StagedNotices } from './staged-notices.ts'
 import { StagedJobs } from './staged-jobs.ts'
 
-/** So that the largest jobs still fit one answer. */
+/** The server's status. For an unknown queue, it has only the two required fields. */
+type RawStatus = Pick<QueueStatus, 'nowMs' | 'lastToken'> & { readonly counts?: readonly number[] }
+
+/** With this many ids per read, even the largest jobs fit into one reply. */
 const idsPerRead = 100
 
-/** Creates or updates the tables where the store may do that. */
+/** Opens the job store on PostgreSQL's tables. It first creates or updates them, if the store may do that. */
 export async function openPostgresJobs(access: PostgresAccess): Promise<SqlJobStore> {
   const { schema } = access.place
   const { id, encoding, plain, offers } = await access.prepare(
@@ -50,7 +54,7 @@ function setsRate(command: JobCommand): boolean {
   return command.type === 'configure' && (command.limits?.rate ?? command.limits?.perKey?.rate) !== undefined
 }
 
-/** Jobs in tables of their own, changed by functions in the server. Start reading at `sql/running.ts`. */
+/** The job store on PostgreSQL. Functions in the server do the work: start reading those at `sql/running.ts`. */
 class PostgresJobs implements SqlJobStore {
   readonly atomicJobsMax = maxAtomicJobs
   readonly isBesideKeys = true
@@ -73,11 +77,11 @@ class PostgresJobs implements SqlJobStore {
     const run = (): Promise<readonly JobStepReply[]> => this.#calls.run(steps, options)
     if (!steps.some(({ commands }) => commands.some(setsRate))) return run()
     const queues = steps.flatMap(({ commands }) => commands.filter(setsRate).map(({ queue }) => queue))
-    // Without it, the new rate only applies later.
+    // If this fails, the new rate only takes effect later.
     return this.#dateStartsBack(queues, options).then(run, run)
   }
 
-  /** Starts are rounded up to a twentieth of their rate's window, which may be far longer than the next rate's. */
+  /** Moves future starts back to now. They were rounded up to a twentieth of the old rate's window, however long. */
   #dateStartsBack(queues: readonly string[], options?: CallOptions): Promise<unknown> {
     const { schema } = this.#calls
     const text = `with early as (delete from ${schema}.job_starts
@@ -107,22 +111,16 @@ class PostgresJobs implements SqlJobStore {
     if (query.cursor !== undefined && !/^-?\d{1,16}:-?\d{1,16}$/.test(query.cursor))
       throw invalidArgument('cursor', query.cursor, 'the cursor of an earlier page')
     const priority = query.state === 'waiting' ? query.priority : undefined
-    const [rows, cursor] = (await this.#calls.read(queue, 'list', { ...query, priority }, options)) as [
-      JobJson[],
-      string?,
-    ]
+    const page = await this.#calls.read(queue, 'list', { ...query, priority }, options)
+    const [rows, cursor] = page as [JobJson[], string?]
     return { jobs: rows.map(jobOf), cursor }
   }
 
   async status(queue: string, options?: CallOptions): Promise<QueueStatus> {
-    const found = (await this.#calls.read(queue, 'status', {}, options)) as Pick<
-      QueueStatus,
-      'nowMs' | 'lastToken'
-    > & { readonly counts?: readonly number[] }
+    const found = (await this.#calls.read(queue, 'status', {}, options)) as RawStatus
     const count = (state: keyof typeof is): number => found.counts?.[is[state] - 1] ?? 0
-    const counts = Object.fromEntries(
-      storedStates.map((state) => [state, count(state)]),
-    ) as QueueStatus['counts']
+    const entries = storedStates.map((state) => [state, count(state)])
+    const counts = Object.fromEntries(entries) as QueueStatus['counts']
     return {
       prioritized: 0,
       retrying: { waiting: 0, delayed: 0 },
@@ -153,25 +151,15 @@ class PostgresJobs implements SqlJobStore {
   }
 
   events(queue: string, options: JobEventsOptions): AsyncIterable<JobEventBatch> {
-    return followEvents(
-      { world: this.#access.world, calls: this.#calls, notices: this.#notices },
-      queue,
-      options,
-    )
+    const { world } = this.#access
+    return followEvents({ world, calls: this.#calls, notices: this.#notices }, queue, options)
   }
 
-  listen(
-    queue: string,
-    hear: (notice: QueueNotice, isInitial?: boolean) => void,
-    worker?: string,
-  ): () => void {
-    return this.#notices.listen(
-      queue,
-      worker === undefined ? ['all'] : ['workers', `offers/${worker}`],
-      (kind, isInitial) => {
-        if (kind !== 'events') hear(kind, isInitial)
-      },
-    )
+  listen(...[queue, onNotice, worker]: Parameters<JobStore['listen']>): () => void {
+    const addresses: Address[] = worker === undefined ? ['all'] : ['workers', `offers/${worker}`]
+    return this.#notices.listen(queue, addresses, (kind, isInitial) => {
+      if (kind !== 'events') onNotice(kind, isInitial)
+    })
   }
 
   async close(): Promise<void> {

@@ -11,34 +11,36 @@ import { grouped } from '../../../../core/base/grouped.ts'
 const kinds = ['work', 'taken', 'events'] as const
 type Kind = (typeof kinds)[number]
 
-interface Hearer {
+interface Subscriber {
   readonly queue: string
-  /** It hears only its own share of the queue's notifications. */
+  /** True if it listens only on channels of its own, and not on the one for all of the queue's notifications. */
   readonly isAddressed: boolean
   readonly listeners: readonly ServerListener[]
   readonly hear: (kind: Kind, isInitial?: boolean) => void
+  /** The three counters of the last message, in the order of `kinds`. */
   marks: readonly string[]
 }
 
-/** A pooler in transaction mode passes no notification on, so polls are frequent until one has arrived. */
+/** A pooler in transaction mode passes no notification on, so polls are frequent until a notification has arrived. */
 const pollMs = { notified: 1_000, alone: 50 }
 const maxUnannounced = 3
 const decoder = new TextDecoder()
 
-/** Tells of changes to queues. Notifications and polls both give `QUEUE/WORK/TAKEN/EVENTS` with three counters, or `QUEUE` for an offer, an end or staged jobs. */
+// Tells subscribers of changes to queues, by `LISTEN` and by polling. Both give messages of one form:
+// `QUEUE/WORK/TAKEN/EVENTS` with three counters, or just `QUEUE` for an offer, a job's end or staged jobs.
 export class QueueNotices {
   readonly #access: PostgresAccess
   readonly #calls: JobCalls
   /** The process notifies itself on this channel, to find out whether notifications arrive. */
   readonly #ownChannel: string
   readonly #probe: ServerListener
-  readonly #hearers = new Set<Hearer>()
+  readonly #subscribers = new Set<Subscriber>()
   #polling: AbortController | undefined
   #isClosed = false
-  #isNotified = false
-  /** Polls that found new work since the last notification. */
+  #doNotificationsWork = false
+  /** The number of polls that have found new work since the last notification. */
   #unannounced = 0
-  /** Polls since the last change. A shared poll slows down with each. */
+  /** The number of polls since the last change. A poll that is shared with the store slows down with each. */
   #idlePolls = 0
 
   constructor(access: PostgresAccess, calls: JobCalls) {
@@ -48,40 +50,35 @@ export class QueueNotices {
     this.#probe = this.#listenerOn(this.#ownChannel, () => this.#notifySelf())
   }
 
-  /** Begins with every kind. Returns what stops it. */
-  listen(queue: string, addresses: readonly Address[], hear: Hearer['hear']): () => void {
+  /** Subscribes, beginning with a notice of every kind. Returns a function that unsubscribes. */
+  listen(queue: string, addresses: readonly Address[], hear: Subscriber['hear']): () => void {
     let connects = 0
-    const tellAll = (isInitial: boolean): void => {
-      for (const kind of kinds) if (this.#hearers.has(hearer)) hear(kind, isInitial)
+    const notifyAllKinds = (isInitial: boolean): void => {
+      for (const kind of kinds) if (this.#subscribers.has(subscriber)) hear(kind, isInitial)
     }
     const listeners = addresses.map((address, i) =>
       this.#listenerOn(
         this.#channel(queue, address),
-        () => (i === 0 ? tellAll(++connects === 1) : hear('work')),
+        () => (i === 0 ? notifyAllKinds(++connects === 1) : hear('work')),
         (message) => {
-          for (const kind of newsIn(message, hearer)) hear(kind)
+          for (const kind of changedKinds(message, subscriber)) hear(kind)
         },
       ),
     )
-    const hearer: Hearer = {
-      queue,
-      isAddressed: !addresses.includes('all'),
-      listeners,
-      hear,
-      marks: ['', '0'],
-    }
-    this.#hearers.add(hearer)
+    const isAddressed = !addresses.includes('all')
+    const subscriber: Subscriber = { queue, isAddressed, listeners, hear, marks: ['', '0'] }
+    this.#subscribers.add(subscriber)
     if (!this.#isClosed) for (const listener of listeners) listener.start()
     if (this.#polling === undefined && !this.#isClosed) {
       this.#polling = new AbortController()
       this.#probe.start()
       void this.#poll(this.#polling.signal)
     }
-    if (!this.#isNotified && !hearer.isAddressed) queueMicrotask(() => tellAll(true))
+    if (!this.#doNotificationsWork && !subscriber.isAddressed) queueMicrotask(() => notifyAllKinds(true))
     return () => {
-      if (!this.#hearers.delete(hearer)) return
+      if (!this.#subscribers.delete(subscriber)) return
       for (const listener of listeners) listener.stop()
-      if (this.#hearers.size === 0) this.#stop()
+      if (this.#subscribers.size === 0) this.#stop()
     }
   }
 
@@ -89,14 +86,14 @@ export class QueueNotices {
   close(): void {
     this.#isClosed = true
     this.#stop()
-    for (const { hear } of this.#hearers) hear('events')
+    for (const { hear } of this.#subscribers) hear('events')
   }
 
   get #listeners(): ServerListener[] {
-    return [this.#probe, ...[...this.#hearers].flatMap(({ listeners }) => listeners)]
+    return [this.#probe, ...[...this.#subscribers].flatMap(({ listeners }) => listeners)]
   }
 
-  /** As `notify_queue` names it. */
+  /** Returns the channel's name, as the SQL function `notify_queue` computes it. */
   #channel(queue: string, address: Address): string {
     const { name, channel } = this.#access.place
     if (!this.#calls.hasOffers) return `${channel}:jobs`
@@ -108,12 +105,12 @@ export class QueueNotices {
     return new ServerListener(world, (events) => connection.listenTo(channel, events), {
       listening,
       heard: (message) => {
-        this.#isNotified = connection.keepsSession
+        this.#doNotificationsWork = connection.keepsSession
         this.#unannounced = 0
         heard?.(decoder.decode(message))
       },
       broken: () => {
-        this.#isNotified = false
+        this.#doNotificationsWork = false
       },
     })
   }
@@ -126,7 +123,7 @@ export class QueueNotices {
     for (const listener of this.#listeners) listener.stop()
     this.#polling?.abort()
     this.#polling = undefined
-    this.#isNotified = false
+    this.#doNotificationsWork = false
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
@@ -134,16 +131,16 @@ export class QueueNotices {
     const name = `${this.#calls.schema}.poll_queues`
     for (;;) {
       const aloneMs = poll?.pauseMs(pollMs.alone * 1.25 ** this.#idlePolls++) ?? pollMs.alone
-      await pause(world, this.#isNotified ? pollMs.notified : aloneMs, signal)
+      await pause(world, this.#doNotificationsWork ? pollMs.notified : aloneMs, signal)
       if (signal.aborted) return
       try {
-        const queues = new Set(Array.from(this.#hearers, ({ queue }) => queue))
+        const queues = new Set(Array.from(this.#subscribers, ({ queue }) => queue))
         const pollAlone = () => this.#calls.select(`${name}($1)`, [[...queues]])
         const found = await (poll?.call(name, [[...queues]]).catch(pollAlone) ?? pollAlone())
-        const hasNewWork = this.#tellPolled(found as string[])
-        if (!this.#isNotified) continue
+        const hasNewWork = this.#dispatchPolled(found as string[])
+        if (!this.#doNotificationsWork) continue
         if (this.#unannounced >= maxUnannounced) {
-          this.#isNotified = false
+          this.#doNotificationsWork = false
           for (const listener of this.#listeners) listener.distrust()
         } else if (hasNewWork && ++this.#unannounced === maxUnannounced) this.#notifySelf()
       } catch (error) {
@@ -153,28 +150,28 @@ export class QueueNotices {
     }
   }
 
-  /** Returns whether a counter of work has moved. */
-  #tellPolled(messages: readonly string[]): boolean {
+  /** Passes a poll's messages to the subscribers. Returns whether a counter of work has moved. */
+  #dispatchPolled(messages: readonly string[]): boolean {
     const byQueue = grouped(messages, (message) => message.split('/')[0])
     let hasNewWork = false
-    for (const hearer of this.#hearers)
-      for (const message of byQueue.get(hearer.queue) ?? []) {
-        const isStaged = message === hearer.queue
-        const news = newsIn(message, hearer)
-        if (news.length > 0) this.#idlePolls = 0
-        hasNewWork ||= !isStaged && news.includes('work')
-        const isForOthers = hearer.isAddressed && this.#isNotified && !isStaged
-        for (const kind of news) if (!isForOthers || kind === 'taken') hearer.hear(kind)
+    for (const subscriber of this.#subscribers)
+      for (const message of byQueue.get(subscriber.queue) ?? []) {
+        const isStaged = message === subscriber.queue
+        const changed = changedKinds(message, subscriber)
+        if (changed.length > 0) this.#idlePolls = 0
+        hasNewWork ||= !isStaged && changed.includes('work')
+        const isForOthers = subscriber.isAddressed && this.#doNotificationsWork && !isStaged
+        for (const kind of changed) if (!isForOthers || kind === 'taken') subscriber.hear(kind)
       }
     return hasNewWork
   }
 }
 
-function newsIn(message: string, hearer: Hearer): Kind[] {
+function changedKinds(message: string, subscriber: Subscriber): Kind[] {
   const [queue, ...marks] = message.split('/')
-  if (queue !== hearer.queue) return []
+  if (queue !== subscriber.queue) return []
   if (marks.length === 0) return ['work', 'events']
-  const news = kinds.filter((_, i) => marks[i] !== hearer.marks[i])
-  hearer.marks = marks
-  return news
+  const changed = kinds.filter((_, i) => marks[i] !== subscriber.marks[i])
+  subscriber.marks = marks
+  return changed
 }

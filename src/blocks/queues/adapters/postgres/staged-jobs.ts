@@ -14,7 +14,7 @@ import type { StagedNotices } from './staged-notices.ts'
 const noSuchSchema = '3F000'
 const noSuchTable = '42P01'
 
-/** The request in `$1`, with the copies of the dead letters whose ids it takes: see `dead-letter-copy.ts`. */
+/** SQL for the request in `$1`, plus copies of the dead letters whose ids it takes: see `dead-letter-copy.ts`. */
 const withDeadLetters = (
   schema: string,
 ): string => `(select jsonb_set(r, '{entries}', r->'entries' || coalesce((
@@ -25,7 +25,8 @@ const withDeadLetters = (
     where name = (select number from ${schema}.job_queues where name = r->>'queue') || '/' || (e->>'id') offset 0) j
   where j.state = ${is.dead}), '[]')) from (select $1::text::jsonb) given(r))`
 
-/** See `sql/staging.ts`. Errors of the database pass unchanged, so the user's retry of a serialization failure still works. */
+// Adds and completes jobs inside a user's SQL transaction, which writes them to a staging table (`sql/staging.ts`).
+// Errors of the database pass unchanged, so the user's retry of a serialization failure still works.
 export class StagedJobs implements SqlJobs {
   readonly #calls: JobCalls
   readonly #store: string
@@ -48,15 +49,9 @@ export class StagedJobs implements SqlJobs {
 
   async end(transaction: SqlTransaction, queue: string, change: SqlJobEnd): Promise<StagedEnd> {
     const id = await this.#stage(transaction, queue, [change], change.id)
-    const question = `${this.#calls.schema}.is_end_committed($1, $2, $3)`
-    return {
-      isCommitted: async () =>
-        (await this.#calls.select(question, [
-          id,
-          Buffer.from(jobKey('fence', queue, change.id)),
-          change.ifDelivery,
-        ])) === true,
-    }
+    const expression = `${this.#calls.schema}.is_end_committed($1, $2, $3)`
+    const values = [id, Buffer.from(jobKey('fence', queue, change.id)), change.ifDelivery]
+    return { isCommitted: async () => (await this.#calls.select(expression, values)) === true }
   }
 
   async readKey(transaction: SqlTransaction, key: string): Promise<Uint8Array | undefined> {

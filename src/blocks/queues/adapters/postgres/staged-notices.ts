@@ -9,14 +9,15 @@ interface Staged {
   /** The id of the user's transaction. */
   readonly writer: string
   readonly queue: string
-  /** The job that it ends, if it adds none. */
+  /** The job that the transaction completes, if it adds none. */
   readonly ended: string | undefined
 }
 
 const pauseMs = { min: 2, max: 250 }
 const maxStaged = 1_000
 
-/** Wakes workers once a user's transaction is over. Libraries do not report their commits, so it asks the server. Workers' polls find what it misses. */
+// Wakes workers once a user's SQL transaction is over. Database libraries do not report their commits, so this asks
+// the server, at growing intervals. Workers' polls find any job that it misses.
 export class StagedNotices {
   readonly #world: World
   readonly #calls: JobCalls
@@ -38,7 +39,7 @@ export class StagedNotices {
     this.#schedule()
   }
 
-  /** For a program that closes right after its commit. */
+  /** Announces at once, for a program that closes right after its commit. */
   async flush(): Promise<void> {
     if (this.#staged.size > 0) await settledWithin(this.#world, this.#announce(), secondConnectionMs)
   }
@@ -58,20 +59,17 @@ export class StagedNotices {
   }
 
   async #announce(): Promise<void> {
-    const asked = [...this.#staged]
+    const announced = [...this.#staged]
     this.#isAsking = true
-    const open = await this.#calls
+    const openWriters = await this.#calls
       .select(`${this.#calls.schema}.announce_staged($1)`, [JSON.stringify([...this.#staged.values()])])
       .catch((error: unknown) => {
-        if (!this.#isClosed)
-          reportFailure(
-            this.#world,
-            'could not notify workers of a transaction; they will find its jobs by polling',
-            error,
-          )
+        const message = 'could not notify workers of a transaction; they will find its jobs by polling'
+        if (!this.#isClosed) reportFailure(this.#world, message, error)
         return []
       })
-    for (const [key, { writer }] of asked) if (!(open as string[]).includes(writer)) this.#staged.delete(key)
+    for (const [key, { writer }] of announced)
+      if (!(openWriters as string[]).includes(writer)) this.#staged.delete(key)
     this.#isAsking = false
     this.#dueMs = Infinity
     this.#schedule()

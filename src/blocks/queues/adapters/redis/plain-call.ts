@@ -1,4 +1,4 @@
-// The client's side of `scripts/plain-calls.ts`.
+// Encodes and decodes the calls of Redis's fast path, `scripts/plain-calls.ts`.
 import type { JobChange, JobStep } from '../../../../core/contracts/job-store.ts'
 import { storeLimits } from '../../../../core/contracts/store.ts'
 import { boundArgs } from '../../../../engines/redis/command-args.ts'
@@ -10,10 +10,8 @@ import type { RawStepReply } from './replies.ts'
 const loneSurrogate = /\p{Surrogate}/u
 const noAdd = ['', '', '', '']
 
-/**
- * The script's arguments from the queue on. `undefined` unless the steps are at most the end of one job, an add of one, and
- * a claim that can take it, and unless the general form would accept them.
- */
+// Returns the script's arguments, starting with the queue. The steps may end one job, add one, and make a claim that
+// can take it. Returns `undefined` for any other steps, and for those that the general script would refuse.
 export function plainArgs(steps: readonly JobStep[], maxClaim: number): RedisArgument[] | undefined {
   const { end, add, claim } = usualCall(steps) ?? {}
   const queue = (end ?? add ?? claim)?.queue
@@ -26,7 +24,7 @@ export function plainArgs(steps: readonly JobStep[], maxClaim: number): RedisArg
   return [queue, ...added, claim?.worker ?? '', String(Math.min(claim?.most ?? 0, maxClaim)), ...ended]
 }
 
-/** The general form of a plain call's answer. */
+/** Converts a plain call's answer to the replies that the general script gives. */
 export function plainReplies(steps: readonly JobStep[], answer: Buffer | 1): RawStepReply[] {
   return steps.map(({ commands: [command] }) => {
     if (answer === 1 || command?.type === 'add') return [0, [-1]]

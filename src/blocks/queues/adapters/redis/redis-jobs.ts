@@ -27,12 +27,16 @@ import { eventsOf, jobsOf, type RawStatus, type RawStepReply, statusOf, stepRepl
 import { readScript } from './scripts/read.ts'
 import { maxAtomicJobs, stepArgs, stepBatches, type StepsCall } from './steps.ts'
 
-/** Of one script: the whole server waits for it. */
+/** The most jobs that one script reads. The whole server waits while it runs. */
 const maxPageJobs = 10_000
 
+/** A number beyond all entries of the event log. */
+const noEntry = Number.MAX_SAFE_INTEGER
+
+/** The numbers of the log's newest entry and of the newest one that was trimmed, and the entries that were read. */
 type RawEvents = [newest: number, forgotten: number, ...entries: [number, Buffer][]]
 
-/** The queue contract as scripts, on the connection of the store. */
+/** The job store on Redis. Lua scripts (`scripts/`) do the work, on the store's connection. Pub/sub wakes workers. */
 export class RedisJobs implements JobStore {
   readonly atomicJobsMax = maxAtomicJobs
   readonly isBesideKeys = true
@@ -45,10 +49,8 @@ export class RedisJobs implements JobStore {
     const { world, connection, factory, place, timeoutMs } = options
     this.#options = options
     this.#calls = new Calls(world, connection, timeoutMs)
-    this.#runs = new BatchQueue(this.#calls, stepBatches(place, world.random, options.reserveShare), {
-      isMutation: true,
-      maxSent: 1,
-    })
+    const batches = stepBatches(place, world.random, options.reserveShare)
+    this.#runs = new BatchQueue(this.#calls, batches, { isMutation: true, maxSent: 1 })
     this.#channels = new Channels(world, factory)
     if (connection.closing.aborted) this.#close()
     else connection.closing.addEventListener('abort', this.#close)
@@ -62,8 +64,9 @@ export class RedisJobs implements JobStore {
     const sent = encoded.filter((each) => Array.isArray(each))
     const raw = await this.#runs.submit([String(sent.length), ...flattened(sent, (args) => args)], options)
     let next = 0
-    return encoded.map((each, i) =>
-      Array.isArray(each) ? this.#replyOf(steps[i], raw[next++]) : { refused: 'error', error: each },
+    // A step that could not be encoded was not sent, and gets its error.
+    return encoded.map((args, i) =>
+      Array.isArray(args) ? this.#replyOf(steps[i], raw[next++]) : { refused: 'error', error: args },
     )
   }
 
@@ -74,8 +77,8 @@ export class RedisJobs implements JobStore {
   ): Promise<(StoredJob | undefined)[]> {
     const found = new Map<string, StoredJob>()
     for (let next = 0; next < ids.length; ) {
-      const some = ids.slice(next, next + maxPageJobs)
-      const [count, jobs] = await this.#read<[number, Buffer]>('get', queue, some, options)
+      const page = ids.slice(next, next + maxPageJobs)
+      const [count, jobs] = await this.#read<[number, Buffer]>('get', queue, page, options)
       for (const job of jobsOf(jobs)) found.set(job.id, job)
       next += count
     }
@@ -113,14 +116,19 @@ export class RedisJobs implements JobStore {
     try {
       yield* endOf === undefined
         ? this.#allEvents(queue, after, signal)
-        : this.#end(queue, endOf, after, signal)
+        : this.#endEvents(queue, endOf, after, signal)
     } catch (error) {
       if (signal?.aborted !== true) throw error
     }
   }
 
-  /** Reads once an end is announced. */
-  async *#end(queue: string, id: string, after?: string, signal?: AbortSignal): AsyncIterable<JobEventBatch> {
+  /** Streams only the end of one job. It reads when an end is announced. */
+  async *#endEvents(
+    queue: string,
+    id: string,
+    after?: string,
+    signal?: AbortSignal,
+  ): AsyncIterable<JobEventBatch> {
     let woken = createDeferred<void>()
     let wasAnnounced = after !== undefined
     const listen = (name: string, isPolled = false): (() => void) =>
@@ -129,13 +137,18 @@ export class RedisJobs implements JobStore {
         if (isPolled || message !== undefined) woken.resolve()
       })
     const stops = [listen('ends'), listen(`ends/${id}`, true)]
-    const [entry = Number.MAX_SAFE_INTEGER, seen = 0] = after?.split('-').map(Number) ?? []
+    const [entry = noEntry, seen = 0] = after?.split('-').map(Number) ?? []
     try {
       for (let from = entry + Math.sign(seen), isFirst = true; ; isFirst = false) {
         woken = createDeferred()
         const query = { id, from, wasAnnounced }
         wasAnnounced = false
-        const [newest, forgotten, found] = await this.#insist<RawEvents>('ending', queue, query, signal)
+        const [newest, forgotten, found] = await this.#readPatiently<RawEvents>(
+          'ending',
+          queue,
+          query,
+          signal,
+        )
         if (isFirst) yield { kind: 'watching', position: after ?? `${newest + 1}-0` }
         if (found !== undefined) yield { kind: 'events', events: eventsOf(...found) }
         else if (from <= forgotten) yield { kind: 'missed', position: `${forgotten + 1}-0` }
@@ -151,17 +164,22 @@ export class RedisJobs implements JobStore {
     let woken = createDeferred<void>()
     const stop = this.#channels.listen(this.#channel(queue, 'events'), () => woken.resolve())
     try {
-      const [newestAtStart, forgottenAtStart] = await this.#insist<RawEvents>(
+      const [newestAtStart, forgottenAtStart] = await this.#readPatiently<RawEvents>(
         'events',
         queue,
-        Number.MAX_SAFE_INTEGER,
+        noEntry,
         signal,
       )
       const position = after === '0-0' ? `${forgottenAtStart + 1}-0` : (after ?? `${newestAtStart + 1}-0`)
       yield { kind: 'watching', position }
       for (let [from = 0, seen = 0] = position.split('-').map(Number); ; seen = 0) {
         woken = createDeferred()
-        const [newest, forgotten, ...entries] = await this.#insist<RawEvents>('events', queue, from, signal)
+        const [newest, forgotten, ...entries] = await this.#readPatiently<RawEvents>(
+          'events',
+          queue,
+          from,
+          signal,
+        )
         if (from <= forgotten) yield { kind: 'missed', position: `${forgotten + 1}-0` }
         const events = entries.flatMap(([entry, bytes]) =>
           eventsOf(entry, bytes).slice(entry === from ? seen : 0),
@@ -207,16 +225,16 @@ export class RedisJobs implements JobStore {
     return reply
   }
 
-  /** Outlasts an outage, as a watch does. */
-  async #insist<Reply>(
+  /** Reads, and retries through an outage as a watch does. */
+  async #readPatiently<Reply>(
     name: string,
     queue: string,
-    argument: unknown,
-    signal: AbortSignal | undefined,
+    query: unknown,
+    signal?: AbortSignal,
   ): Promise<Reply> {
     for (;;) {
       try {
-        return await this.#read(name, queue, argument, { signal })
+        return await this.#read(name, queue, query, { signal })
       } catch (error) {
         if (!isAlthingError(error, 'timeout') && !mayPass(asAlthingError(error))) throw error
       }

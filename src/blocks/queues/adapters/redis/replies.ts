@@ -1,3 +1,4 @@
+// Decodes the replies of the job store's Lua scripts: jobs, events, step results and a queue's status.
 import { refusal } from '../../../../core/contracts/errors.ts'
 import {
   type ClaimedJob,
@@ -31,7 +32,7 @@ class Unpacker {
     return this.#at < this.#bytes.length
   }
 
-  /** Returns where the skipped bytes begin. */
+  /** Advances, and returns the offset at which the skipped bytes begin. */
   skip(bytes: number): number {
     this.#at += bytes
     return this.#at - bytes
@@ -60,33 +61,33 @@ class Unpacker {
   }
 }
 
-/** Of `shown` in `scripts/layout.ts`. With the name of their queue, the jobs have fences. */
+/** Decodes jobs as `shown` in `scripts/layout.ts` packs them. With the name of their queue, the jobs get fences. */
 export function jobsOf(bytes: Buffer, queue?: string): StoredJob[] {
   const jobs: StoredJob[] = []
-  for (const from = new Unpacker(bytes); from.hasMore; ) {
-    const id = from.terminated()
-    const token = from.double()
-    const worker = from.terminated()
+  for (const reader = new Unpacker(bytes); reader.hasMore; ) {
+    const id = reader.terminated()
+    const token = reader.double()
+    const worker = reader.terminated()
     const job = {
       id,
       worker,
-      key: from.terminated(),
-      state: from.state(),
-      priority: from.integer(),
-      attempts: from.double(),
-      version: from.double(),
-      order: from.double(),
-      atMs: from.double(),
-      delivery: from.double(),
-      uniqueUntilMs: from.double(),
+      key: reader.terminated(),
+      state: reader.state(),
+      priority: reader.integer(),
+      attempts: reader.double(),
+      version: reader.double(),
+      order: reader.double(),
+      atMs: reader.double(),
+      delivery: reader.double(),
+      uniqueUntilMs: reader.double(),
       body: '',
       note: '',
     }
-    const bodyBytes = from.integer()
-    const noteBytes = from.integer()
-    from.skip(2)
-    job.body = from.text(bodyBytes)
-    job.note = from.text(noteBytes)
+    const bodyBytes = reader.integer()
+    const noteBytes = reader.integer()
+    reader.skip(2)
+    job.body = reader.text(bodyBytes)
+    job.note = reader.text(noteBytes)
     if (job.state !== 'active') job.delivery = 0
     if (queue !== undefined) Object.assign(job, { fence: { key: jobFenceKey(queue, worker, id), token } })
     jobs.push(job)
@@ -94,17 +95,17 @@ export function jobsOf(bytes: Buffer, queue?: string): StoredJob[] {
   return jobs
 }
 
-/** A position names an entry, and how many of its events are behind. That of its last event is the start of the next number. */
+/** Decodes a log entry. An event's position is `ENTRY-COUNT`, but the last event's is the start of the next entry. */
 export function eventsOf(entry: number, bytes: Buffer): StoredJobEvent[] {
   const events: StoredJobEvent[] = []
-  for (const from = new Unpacker(bytes); from.hasMore; )
+  for (const reader = new Unpacker(bytes); reader.hasMore; )
     events.push({
-      id: from.terminated(),
-      from: from.state(),
-      to: from.state(),
-      attempts: from.double(),
-      text: from.terminated(),
-      position: from.hasMore ? `${entry}-${events.length + 1}` : `${entry + 1}-0`,
+      id: reader.terminated(),
+      from: reader.state(),
+      to: reader.state(),
+      attempts: reader.double(),
+      text: reader.terminated(),
+      position: reader.hasMore ? `${entry}-${events.length + 1}` : `${entry + 1}-0`,
     })
   return events
 }
@@ -115,14 +116,10 @@ export function stepReplyOf({ commands }: JobStep, [head, ...rest]: RawStepReply
   if (head === 0) return { replies: commands.map((command, i) => replyOf(command, rest[i])) }
   const name = head.toString()
   if (name === 'keys' || name === 'job' || name === 'compare') return { refused: name }
-  const error =
-    name === 'malformed'
-      ? refusal(
-          'invalid-argument',
-          'a job contains a string with a lone surrogate; strings must be well-formed Unicode',
-        )
-      : refusalOf(name, ...(rest as [number?, number?]))
-  return { refused: 'error', error }
+  if (name !== 'malformed')
+    return { refused: 'error', error: refusalOf(name, ...(rest as [number?, number?])) }
+  const message = 'a job contains a string with a lone surrogate; strings must be well-formed Unicode'
+  return { refused: 'error', error: refusal('invalid-argument', message) }
 }
 
 function replyOf(command: JobCommand, raw: unknown): JobReply {
@@ -137,13 +134,8 @@ function replyOf(command: JobCommand, raw: unknown): JobReply {
   if (type !== 'claim') return { type }
   const [bytes, afterMs, isRated, place = 0] = raw as [Buffer, number, number, number?]
   const jobs = jobsOf(bytes, command.queue) as ClaimedJob[]
-  return {
-    type,
-    jobs,
-    retryAfterMs: unlessNegative(afterMs),
-    isRated: isRated === 1,
-    idle: idlePlaces[place],
-  }
+  const idle = idlePlaces[place]
+  return { type, jobs, retryAfterMs: unlessNegative(afterMs), isRated: isRated === 1, idle }
 }
 
 function unlessNegative(number: number): number | undefined {

@@ -1,3 +1,4 @@
+// Encodes the job store's steps as arguments of the Lua scripts in `scripts/run.ts`.
 import { flattened } from '../../../../core/base/flattened.ts'
 import { type AlthingError, asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
 import type { JobChange, JobCommand, JobStep } from '../../../../core/contracts/job-store.ts'
@@ -19,10 +20,10 @@ import { entriesOf } from '../../command-entries.ts'
 
 const unmovedKeys = keysUnder(queueReserve.unmoved)
 
-/** The server does nothing else during a step. */
+/** The limit for one atomic step, during which the server does nothing else. */
 export const maxAtomicJobs = 50_000
 
-/** A call in the general form, or one that has `plainArgs`. */
+/** A call's arguments for the general script, or a call for the fast path, with the result of `plainArgs`. */
 export type StepsCall = RedisArgument[] | PlainCall
 
 interface PlainCall {
@@ -30,7 +31,7 @@ interface PlainCall {
   readonly args: readonly RedisArgument[]
 }
 
-/** Calls that wait together, under a number by which the server knows a repeat. */
+/** Sends the calls that wait together as one batch, under a number by which the server recognizes a retry. */
 export function stepBatches(
   place: Place,
   random: Random,
@@ -44,17 +45,14 @@ export function stepBatches(
     callOf: (calls, number) => {
       const mustRemember = isUnanswered
       isUnanswered = true
-      const only = calls.length === 1 && !mustRemember ? calls[0] : undefined
-      if (only !== undefined && !Array.isArray(only))
-        return { script: plainScript, session, args: [String(number), ...only.args] }
+      const loneCall = calls.length === 1 && !mustRemember ? calls[0] : undefined
+      if (loneCall !== undefined && !Array.isArray(loneCall))
+        return { script: plainScript, session, args: [String(number), ...loneCall.args] }
       const general = flattened(calls, (call) => generalForm(call, reserveShare))
-      return {
-        script: runScript,
-        session,
-        args: [place.channel, String(number), flag(mustRemember), ...general],
-      }
+      const args = [place.channel, String(number), flag(mustRemember), ...general]
+      return { script: runScript, session, args }
     },
-    // The repeat of a plain call gets the plain answer from the session.
+    // The retry of a plain call goes to the general script, but gets the plain answer that the session has stored.
     repliesOf: (answer, [first]) => {
       isUnanswered = false
       if (Array.isArray(answer)) return answer as RawStepReply[][]
@@ -63,7 +61,7 @@ export function stepBatches(
   }
 }
 
-/** The commands as JSON; the share of the reserve and flags; the range; the transaction. Or why the step cannot be sent. */
+/** Encodes a step's commands, reserve share and flags, key range and txn. Returns an error for an invalid step. */
 export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgument[] | AlthingError {
   const { commands, isAtomic = false } = step
   const unlessKeysIn = guardedRange(step)
@@ -86,10 +84,8 @@ export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgume
 function generalForm(call: StepsCall, reserveShare: ReserveShare): RedisArgument[] {
   if (Array.isArray(call)) return call
   const { steps } = call
-  return [
-    String(steps.length),
-    ...flattened(steps, (step) => stepArgs(step, reserveShare) as RedisArgument[]),
-  ]
+  const args = flattened(steps, (step) => stepArgs(step, reserveShare) as RedisArgument[])
+  return [String(steps.length), ...args]
 }
 
 function sentForm(command: JobCommand): object {
@@ -120,23 +116,17 @@ function tooLarge(what: string, limit: number): AlthingError {
   return refusal('too-large', `${what}, but at most ${limit} are allowed`, { limit })
 }
 
-/** How much of a full server's reserve the step may use. `undefined`: it only frees room. */
+/** Returns how much of a full server's reserve the step may use, or `undefined` if the step only frees room. */
 function shareOf({ commands, txn }: JobStep, reserveShare: ReserveShare): number | undefined {
   const has = (type: JobCommand['type']): boolean => commands.some((command) => command.type === type)
   const changes = (test: (change: JobChange) => boolean): boolean =>
     commands.some((command) => command.type === 'change' && command.changes.some(test))
   const puts = txn?.then.some(({ op }) => op === 'put') === true
   if (has('claim')) return reserveShares.start
-  if (
-    !puts &&
-    !has('add') &&
-    !has('emit') &&
-    !has('configure') &&
-    !changes(({ state }) => state !== 'removed')
-  )
-    return undefined
+  const addsData = puts || has('add') || has('emit') || has('configure')
+  if (!addsData && !changes(({ state }) => state !== 'removed')) return undefined
   if (changes(({ ifDelivery }) => ifDelivery !== undefined)) return reserveShares.finish
-  // Jobs that take the place of keys are not new work.
+  // Jobs that move in from store keys, such as the inbox, are not new work.
   if (has('add'))
     return txn?.then.some(({ key }) => unmovedKeys.test(key)) === true
       ? reserveShares.move

@@ -1,3 +1,5 @@
+// // The contracts between the queue model (`../../model`) and the store that holds its keys. The model is pure: one
+// evaluation reads a view of the keys, and returns the transaction to commit.
 import { textFromBytes } from '../../../../core/base/bytes.ts'
 import type { CallOptions, Compare, KeyValue, Operation, Store } from '../../../../core/contracts/store.ts'
 import type { World } from '../../../../core/contracts/world.ts'
@@ -17,9 +19,9 @@ export interface KeyView {
 export interface Effects {
   readonly compare: readonly Compare[]
   readonly then: readonly Operation[]
-  /** A caller's own writes may name a key of the model. */
+  /** True if a caller's own writes may name a key of the model. */
   readonly mayOverlap?: boolean
-  /** The prefix of a queue whose head gets deferred writes. */
+  /** The prefix of a queue with writes that did not fit: see `deferred-writes.ts`. */
   readonly defersIn?: string
 }
 
@@ -28,10 +30,10 @@ export interface CommitLimits {
   readonly txnBytesMax: number
 }
 
-/** Where the model's keys are. It may call `evaluate` many times, and only the last result counts. */
+/** Gives the model access to its keys. It may call `evaluate` many times, and only the last result counts. */
 export interface Backend {
   readonly limits: CommitLimits
-  /** Evaluates and commits, again and again until the compares hold. Effects without writes are a linearizable read. */
+  /** Evaluates and commits, until the conditions hold. Effects without writes make a linearizable read. */
   commit<Result extends Effects>(
     evaluate: (view: KeyView) => Result,
     options: CallOptions,

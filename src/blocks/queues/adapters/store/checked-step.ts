@@ -14,51 +14,40 @@ import {
 import { validateKeyRange, validateMutation } from '../../../../core/model/validate.ts'
 import { entriesOf } from '../../command-entries.ts'
 
-/** A step that is well formed, or an empty one with the reason for its refusal. */
+/** A step that is well formed, or an empty one with the error for which it was refused. */
 export interface CheckedStep extends JobStep {
   readonly error?: AlthingError
 }
 
-/** Of the built-in engines. Elsewhere the size of a transaction is the limit. */
+/** The limit of the built-in engines. On others, the size of a transaction is the limit. */
 export const maxAtomicJobs = 10_000
 
 const segment = /^[ -.0-~]+$/
 const commandTypes = ['add', 'change', 'claim', 'trim', 'configure', 'emit', 'drop']
 const givenStates: readonly unknown[] = [undefined, ...storedStates.filter((state) => state !== 'active')]
 
-/** A node runs the steps of any client, so nothing may reach the keys that they cannot hold. */
+/** Validates a step. A node runs the steps of any client, so no value may pass that the model's keys cannot hold. */
 export function checkedStep({ commands, isAtomic, txn, unlessKeysIn, orKeysIn }: JobStep): CheckedStep {
   try {
     if (txn !== undefined) validateMutation({ type: 'txn', compare: txn.compare, then: txn.then, else: [] })
     if (unlessKeysIn !== undefined) validateKeyRange(unlessKeysIn, 'unlessKeysIn')
     if (orKeysIn !== undefined) validateKeyRange(orKeysIn, 'orKeysIn')
-    const isWhole = isAtomic === true || txn !== undefined
-    if (isWhole && commands.some(({ type }) => type === 'claim'))
-      throw invalidArgument(
-        'type',
-        'claim',
-        'a command that is allowed in an atomic queue operation: jobs cannot be claimed in one',
-      )
+    const isAllOrNothing = isAtomic === true || txn !== undefined
+    const expected = 'a command that is allowed in an atomic queue operation: jobs cannot be claimed in one'
+    if (isAllOrNothing && commands.some(({ type }) => type === 'claim'))
+      throw invalidArgument('type', 'claim', expected)
     const jobs = commands.reduce((sum, command) => sum + checkCommand(command), 0)
-    if (jobs <= maxAtomicJobs || !isWhole) return { commands, isAtomic, txn, unlessKeysIn, orKeysIn }
-    throw refusal(
-      'too-large',
-      `one atomic queue operation has ${jobs} jobs, but at most ${maxAtomicJobs} are allowed`,
-      {
-        limit: maxAtomicJobs,
-      },
-    )
+    if (jobs <= maxAtomicJobs || !isAllOrNothing) return { commands, isAtomic, txn, unlessKeysIn, orKeysIn }
+    const message = `one atomic queue operation has ${jobs} jobs, but at most ${maxAtomicJobs} are allowed`
+    throw refusal('too-large', message, { limit: maxAtomicJobs })
   } catch (error) {
-    return {
-      commands: [],
-      error: isAlthingError(error)
-        ? error
-        : refusal('invalid-argument', 'a queue operation sent to the store is malformed'),
-    }
+    if (isAlthingError(error)) return { commands: [], error }
+    const message = 'a queue operation sent to the store is malformed'
+    return { commands: [], error: refusal('invalid-argument', message) }
   }
 }
 
-/** Returns how many jobs it names. */
+/** Throws `invalid-argument`, or returns how many jobs the command names. */
 function checkCommand(command: JobCommand): number {
   const { type } = command
   if (!commandTypes.includes(type)) throw invalidArgument('type', type, `one of ${commandTypes.join(', ')}`)

@@ -1,3 +1,4 @@
+// The job store of a built-in cluster's client. The leader runs the queue model, on its own replica of the keys.
 import { callCluster } from '../../../../cluster/client/call.ts'
 import type { ClientParts } from '../../../../cluster/client/client-adapters.ts'
 import type { EndpointPool } from '../../../../cluster/client/endpoint-pool.ts'
@@ -13,49 +14,52 @@ import { clientEvaluator, type Evaluator, StoreJobs } from './store-jobs.ts'
 import { entriesOf } from '../../command-entries.ts'
 
 type JobCall = [caller: string, sequence: number, isRepeat: boolean, steps: unknown, wallMs: number]
+const isRepeatAt = 2
+const wallMsAt = 4
 
-/** For so long a client evaluates by itself, after the leader could not. */
-const askAgainMs = 2_000
+/** After the leader has declined, the client runs the model itself for this long. */
+const retryLeaderMs = 2_000
 
 export function openClusterJobs(client: ClientParts, store: Store, pool: EndpointPool): JobStore {
-  const own = clientEvaluator(store, client.world)
-  return new StoreJobs(store, client.world, new LeaderEvaluator(client, pool, own))
+  const inClient = clientEvaluator(store, client.world)
+  return new StoreJobs(store, client.world, new LeaderEvaluator(client, pool, inClient))
 }
 
-/** Sends steps to the leader. If the leader refuses to run them, it evaluates them here, on the same keys. */
+/** Sends steps to the leader. If the leader declines to run them, this runs them in the client, on the same keys. */
 class LeaderEvaluator implements Evaluator {
   readonly clock: Evaluator['clock']
   readonly read: Evaluator['read']
   atomicJobsMax = maxAtomicJobs
   readonly #client: ClientParts
   readonly #pool: EndpointPool
-  readonly #own: Evaluator
+  readonly #inClient: Evaluator
+  /** Caller ids with no call in flight. The leader keeps one receipt for each id: see `receipts.ts`. */
   readonly #idleCallers: string[] = []
   #sequence = 0
-  #askAtMs = -Infinity
+  #retryLeaderAtMs = -Infinity
 
-  constructor(client: ClientParts, pool: EndpointPool, own: Evaluator) {
-    this.clock = own.clock
-    this.read = own.read
+  constructor(client: ClientParts, pool: EndpointPool, inClient: Evaluator) {
+    this.clock = inClient.clock
+    this.read = inClient.read
     this.#client = client
     this.#pool = pool
-    this.#own = own
+    this.#inClient = inClient
   }
 
   async run(steps: readonly JobStep[], options: CallOptions = {}): Promise<readonly JobStepReply[]> {
     const { clock } = this.#client.world
     const { timeoutMs = this.#client.timeoutMs } = options
-    if (clock.monotonicMs() >= this.#askAtMs && bytesOf(steps) <= bulkLimits.txnBytesMax) {
-      const replies = await this.#ask(steps, options, Math.min(timeoutMs, receiptKeptMs / 2))
-      this.atomicJobsMax = replies === undefined ? this.#own.atomicJobsMax : maxAtomicJobs
+    if (clock.monotonicMs() >= this.#retryLeaderAtMs && bytesOf(steps) <= bulkLimits.txnBytesMax) {
+      const replies = await this.#runOnLeader(steps, options, Math.min(timeoutMs, receiptKeptMs / 2))
+      this.atomicJobsMax = replies === undefined ? this.#inClient.atomicJobsMax : maxAtomicJobs
       if (replies !== undefined) return replies
-      this.#askAtMs = clock.monotonicMs() + askAgainMs
+      this.#retryLeaderAtMs = clock.monotonicMs() + retryLeaderMs
     }
-    return await this.#own.run(steps, options)
+    return await this.#inClient.run(steps, options)
   }
 
-  /** `undefined`: the cluster does not evaluate, and nothing was changed. */
-  async #ask(
+  /** Returns `undefined` if the cluster does not run queue steps. Nothing was changed then. */
+  async #runOnLeader(
     steps: readonly JobStep[],
     options: CallOptions,
     timeoutMs: number,
@@ -63,9 +67,10 @@ class LeaderEvaluator implements Evaluator {
     const { world } = this.#client
     const caller = this.#idleCallers.pop() ?? randomId(world, 12)
     const body: JobCall = [caller, ++this.#sequence, false, steps, world.clock.wallMs()]
+    // Runs before each retry. Once an attempt may have taken effect, the call is marked as a repeat.
     const noticed = ({ outcome }: AlthingError): void => {
-      body[4] = world.clock.wallMs()
-      body[2] ||= outcome !== 'none'
+      body[wallMsAt] = world.clock.wallMs()
+      body[isRepeatAt] ||= outcome !== 'none'
     }
     const isFinishing = steps.some(finishesWork)
     try {
@@ -73,8 +78,8 @@ class LeaderEvaluator implements Evaluator {
       return await callCluster(world, this.#pool, { ...request, isFinishing, isNewWork: () => !isFinishing })
     } catch (error) {
       if (!isAlthingError(error)) throw error
-      if (error.code !== 'incompatible-peer') throw body[2] ? withOutcome(error, 'unknown') : error
-      if (!body[2]) return undefined
+      if (error.code !== 'incompatible-peer') throw body[isRepeatAt] ? withOutcome(error, 'unknown') : error
+      if (!body[isRepeatAt]) return undefined
       throw lostReply(error)
     } finally {
       this.#idleCallers.push(caller)
@@ -82,7 +87,7 @@ class LeaderEvaluator implements Evaluator {
   }
 }
 
-/** A busy node sheds only new jobs. A job that moves in from the inbox, and so deletes a key, was accepted before. */
+/** A busy node sheds only new jobs. A job that moves in from the inbox, and so deletes a key, is not new. */
 function finishesWork({ commands, txn }: JobStep): boolean {
   return commands.some(({ type }) => type !== 'add') || txn?.then[0]?.op === 'delete'
 }
@@ -92,7 +97,7 @@ function decode(body: unknown): JobStepReply[] {
   return (body as JobStepReply[]).map(withError)
 }
 
-/** About what a frame must hold. */
+/** Estimates the size of the request. */
 function bytesOf(steps: readonly JobStep[]): number {
   const sizeOf = (text = ''): number => (text.length < 64 ? text.length : Buffer.byteLength(text))
   let bytes = 0

@@ -1,6 +1,12 @@
 import { prefixRange } from '../../../../core/base/bytes.ts'
 import { isPresent, writtenAt } from '../../../../core/block/key-operations.ts'
-import type { JobCommand, JobReply, JobStep, JobStepReply } from '../../../../core/contracts/job-store.ts'
+import type {
+  JobCommand,
+  JobReply,
+  JobStep,
+  JobStepReply,
+  JobToAdd,
+} from '../../../../core/contracts/job-store.ts'
 import type { Compare, KeyRange, Operation } from '../../../../core/contracts/store.ts'
 import { isInRange, rangeEnd } from '../../../../core/model/key-space.ts'
 import { evaluateCompares } from '../../../../core/model/txn.ts'
@@ -14,14 +20,14 @@ import { type CommitLimits, type Effects, type KeyView, mapOf } from './backend.
 import type { CheckedStep } from './checked-step.ts'
 import { deferring } from './deferred-writes.ts'
 
-/** How far a call has come: the replies to its steps, to the commands of the next step, and to the jobs of the next command. */
+/** A call's progress: the replies to its finished steps, the next step's commands, and the next command's jobs. */
 export interface Progress {
   readonly steps: JobStepReply[]
   readonly commands: JobReply[]
   readonly jobs: (string | number | undefined)[]
 }
 
-/** The last commit, by queue. */
+/** The decoded records of the last commit, by queue, which the next plan may reuse. */
 export interface LastCommit {
   readonly revision: number
   readonly queues: Map<string, Carried | undefined>
@@ -31,12 +37,13 @@ export interface LastCommit {
 const maxJobWrites = 16
 /** Larger commits would hold up the event loop. Only an atomic step makes one. */
 const maxUsual: Room = { writes: 4_096, chars: 1024 * 1024 }
-/** Keeps the answer to a call with many claims within a frame. */
+/** The reply to a claim once the call has claimed so much that more would not fit into a network frame. */
 const claimLater = { type: 'claim', jobs: [], retryAfterMs: 0, isRated: false } as const
 
-/** Runs steps on the model until one transaction is full. A step that is not atomic may go on in the next. */
+// Plans one store transaction. It runs job store steps on the queue model (`../../model`) and collects their writes,
+// until the transaction is full. A step that is not atomic may continue in the next transaction.
 export class CommitPlan {
-  /** Steps that it has begun or continued. */
+  /** The number of steps that this plan has begun or continued. */
   stepCount = 0
   readonly #view: KeyView
   readonly #map: OrderedMap
@@ -44,13 +51,14 @@ export class CommitPlan {
   readonly #maxSteps: number
   readonly #last: LastCommit | undefined
   readonly #maxOperations: number
+  /** The size of an empty transaction. `#room` is how much of that is left. */
   readonly #size: Room
   readonly #room: Room
   readonly #queues = new Map<string, QueueState>()
   readonly #compare: Compare[] = []
   readonly #then: Operation[] = []
-  /** The key of a job that was added by a step that ends no delivery. */
-  #newWork: string | undefined
+  /** The key of the first job that was added by a step that ends no delivery. */
+  #newJobKey: string | undefined
   #isEmpty = true
   #isClosed = false
 
@@ -69,25 +77,26 @@ export class CommitPlan {
     this.#room = { ...this.#size }
   }
 
-  /** Takes as much of a call as fits, and notes it in `progress`. True if that was all. */
+  /** Runs as much of a call as fits, and records that in `progress`. Returns true if the whole call has run. */
   take(steps: readonly CheckedStep[], progress: Progress): boolean {
     for (const step of steps.slice(progress.steps.length)) {
       if (this.stepCount >= this.#maxSteps || !this.#mayJoin(step)) return false
       this.stepCount += 1
       const { error } = step
-      const reply = error === undefined ? this.#step(step, progress) : ({ refused: 'error', error } as const)
+      const reply =
+        error === undefined ? this.#runStep(step, progress) : ({ refused: 'error', error } as const)
       if (reply === undefined) return false
       progress.steps.push(reply)
     }
     return true
   }
 
-  /** The prefix of a queue with deferred writes. They must commit first, so this plan is void. */
+  /** The prefix of a queue with deferred writes. They must commit first, so this plan is then void. */
   get unfinished(): string | undefined {
     return [...this.#queues.values()].find(({ head }) => head.deferred !== undefined)?.draft.prefix
   }
 
-  /** Ends the plan. */
+  /** Ends the plan, and returns its transaction. */
   effects(): Effects {
     const compare = this.#compare
     const then: Operation[] = []
@@ -97,16 +106,17 @@ export class CommitPlan {
       if (queue.endedFence !== undefined) compare.push(isPresent(queue.endedFence))
       appendWrites(queue, then)
     }
-    // A full store tells new work by the first write, and the end of work by the fence; see `store-reserve.ts`.
-    const first = then.findIndex(({ key }) => (this.#newWork ? key === this.#newWork : key.endsWith('/head')))
+    // A full store recognizes new work by the first write, and finished work by the fence: see `store-reserve.ts`.
+    const first = then.findIndex(({ key }) =>
+      this.#newJobKey ? key === this.#newJobKey : key.endsWith('/head'),
+    )
     if (first > 0) then.unshift(...then.splice(first, 1))
     const mayOverlap = this.#then.some((each) => 'end' in each || each.key.startsWith('/althing/queue'))
     const effects = { compare, then: then.concat(this.#then), mayOverlap }
     const surplus = effects.then.length - this.#maxOperations
     const [queue] = this.#queues.values()
-    return surplus > 0 && queue?.endedFence !== undefined
-      ? deferring(effects, surplus, queue, this.#view)
-      : effects
+    if (surplus <= 0 || queue?.endedFence === undefined) return effects
+    return deferring(effects, surplus, queue, this.#view)
   }
 
   committed(revision: number): LastCommit {
@@ -117,37 +127,35 @@ export class CommitPlan {
   }
 
   #queue(name: string): QueueState {
-    let queue = this.#queues.get(name)
-    if (queue === undefined)
-      this.#queues.set(
-        name,
-        (queue = new QueueState(this.#map, name, this.#readTime, this.#room, this.#takeCarried(name))),
-      )
+    const known = this.#queues.get(name)
+    if (known !== undefined) return known
+    const queue = new QueueState(this.#map, name, this.#readTime, this.#room, this.#takeCarried(name))
+    this.#queues.set(name, queue)
     return queue
   }
 
-  /** An evaluation changes these records, and may never commit. So only one gets them. */
+  /** Only one plan may get the last commit's records, since it changes them and may never commit. */
   #takeCarried(name: string): Carried | undefined {
     const carried = this.#last?.queues.get(name)
     this.#last?.queues.delete(name)
-    return carried && this.#view.get(`${prefixOf(name)}head`)?.modRevision === this.#last?.revision
-      ? carried
-      : undefined
+    const isCurrent = carried && this.#view.get(`${prefixOf(name)}head`)?.modRevision === this.#last?.revision
+    return isCurrent ? carried : undefined
   }
 
   #fits(writes: number, chars: number): boolean {
     return this.#isEmpty || (!this.#isClosed && writes < this.#room.writes && chars < this.#room.chars)
   }
 
-  /** The store judges compares before a transaction, and lets it write a key once. So a step waits for the commit of the keys that it names. */
+  // Whether the step fits, and names no key that the plan writes. The store checks conditions before a transaction,
+  // and lets it write each key only once.
   #mayJoin({ txn, unlessKeysIn, orKeysIn }: JobStep): boolean {
     if (!this.#fits(Math.max(txn?.then.length ?? 0, txn?.compare.length ?? 0), 0)) return false
-    if (unlessKeysIn !== undefined && this.#writes(unlessKeysIn)) return false
-    if (orKeysIn !== undefined && this.#writes(orKeysIn)) return false
-    return txn === undefined || ![...txn.compare, ...txn.then].some((range) => this.#writes(range))
+    if (unlessKeysIn !== undefined && this.#writesIn(unlessKeysIn)) return false
+    if (orKeysIn !== undefined && this.#writesIn(orKeysIn)) return false
+    return txn === undefined || ![...txn.compare, ...txn.then].some((range) => this.#writesIn(range))
   }
 
-  #writes(range: KeyRange): boolean {
+  #writesIn(range: KeyRange): boolean {
     const { key } = range
     for (const { draft } of this.#queues.values())
       if (key.startsWith(draft.prefix) && draft.writes.has(key.slice(draft.prefix.length))) return true
@@ -158,28 +166,28 @@ export class CommitPlan {
     return range !== undefined && this.#view.scan(range.key, rangeEnd(range), 1).length > 0
   }
 
-  #step(step: JobStep, progress: Progress): JobStepReply | undefined {
+  #runStep(step: JobStep, progress: Progress): JobStepReply | undefined {
     const { commands, txn, unlessKeysIn, orKeysIn } = step
     const isBegun = progress.commands.length + progress.jobs.length > 0
     if (!isBegun && (this.#hasKeys(unlessKeysIn) || this.#hasKeys(orKeysIn))) return { refused: 'keys' }
     const named = step.isAtomic === true || txn !== undefined ? new Map<string, Set<string>>() : undefined
-    // All checks run, so that a remote view learns of all their keys at once.
-    const holds = txn?.compare.map((compare) => evaluateCompares(this.#view, [compare]))
+    // All checks run, so that a remote view learns all the keys to fetch at once.
+    const conditionResults = txn?.compare.map((compare) => evaluateCompares(this.#view, [compare]))
     if (named !== undefined && commands.flatMap((command) => this.#check(command, named)).includes(false))
       return { refused: 'job' }
-    if (holds?.includes(false) === true) return { refused: 'compare' }
+    if (conditionResults?.includes(false) === true) return { refused: 'compare' }
     if (txn !== undefined) this.#include(txn)
-    const newWork = this.#newWork
+    const newJobKey = this.#newJobKey
     for (const command of commands.slice(progress.commands.length)) {
       const reply =
         command.type === 'claim' && claimedChars(progress) > maxUsual.chars
           ? claimLater
-          : this.#command(command, progress.jobs, named?.get(command.queue))
+          : this.#runCommand(command, progress.jobs, named?.get(command.queue))
       if (reply === undefined) return undefined
       progress.commands.push(reply)
       this.#isEmpty = false
     }
-    if (named !== undefined && commands.some(endsDelivery)) this.#newWork = newWork
+    if (named !== undefined && commands.some(endsDelivery)) this.#newJobKey = newJobKey
     return { replies: progress.commands.splice(0) }
   }
 
@@ -191,7 +199,7 @@ export class CommitPlan {
     this.#isEmpty = false
   }
 
-  /** For each job of an atomic step's command: whether it is as expected. Notes the ids in `named`, by queue. */
+  /** Checks the precondition of each job in an atomic step's command. Adds the ids to `named`, by queue. */
   #check(command: JobCommand, named: Map<string, Set<string>>): boolean[] {
     const queue = this.#queue(command.queue)
     const ids = named.get(command.queue) ?? new Set()
@@ -205,8 +213,8 @@ export class CommitPlan {
     )
   }
 
-  /** `undefined`: it goes on in the next commit. That never happens in an atomic step, which has `named`. */
-  #command(
+  /** Returns `undefined` if the command continues in the next commit. Never so in an atomic step, which has `named`. */
+  #runCommand(
     command: JobCommand,
     done: Progress['jobs'],
     named: Set<string> | undefined,
@@ -218,17 +226,13 @@ export class CommitPlan {
     queue.isDropped = false
     switch (type) {
       case 'add':
-        return this.#each(command.jobs, done, isAtomic, (job) => {
-          const id = add(queue, job, named)
-          if (id !== undefined) this.#newWork ??= `${queue.draft.prefix}job/${id}`
-          return id
-        })
-          ? { type, ids: done.splice(0) as (string | undefined)[] }
-          : undefined
+        if (!this.#applyWhileFits(command.jobs, done, isAtomic, (job) => this.#add(queue, job, named)))
+          return undefined
+        return { type, ids: done.splice(0) as (string | undefined)[] }
       case 'change':
-        return this.#each(command.changes, done, isAtomic, (each) => change(queue, each))
-          ? { type, versions: done.splice(0) as (number | undefined)[] }
-          : undefined
+        if (!this.#applyWhileFits(command.changes, done, isAtomic, (given) => change(queue, given)))
+          return undefined
+        return { type, versions: done.splice(0) as (number | undefined)[] }
       case 'claim':
         return claim(queue, command)
       case 'trim':
@@ -246,6 +250,12 @@ export class CommitPlan {
     }
   }
 
+  #add(queue: QueueState, job: JobToAdd, named: Set<string> | undefined): string | undefined {
+    const id = add(queue, job, named)
+    if (id !== undefined) this.#newJobKey ??= `${queue.draft.prefix}job/${id}`
+    return id
+  }
+
   #mayBegin(command: JobCommand): boolean {
     // The events before a drop must reach the store's history.
     if (command.type === 'drop') return this.#isEmpty
@@ -254,7 +264,7 @@ export class CommitPlan {
     return this.#fits(Math.min(this.#size.writes * 0.75, maxJobWrites + command.most), this.#size.chars / 4)
   }
 
-  #each<Item extends { readonly body?: string; readonly note?: string; readonly event?: string }>(
+  #applyWhileFits<Item extends { readonly body?: string; readonly note?: string; readonly event?: string }>(
     items: readonly Item[],
     done: Progress['jobs'],
     isAtomic: boolean,
@@ -266,7 +276,7 @@ export class CommitPlan {
       if (!isAtomic && !this.#fits(0, chars)) return false
       const result = apply(item)
       done.push(result)
-      // This bounds the reads too.
+      // A skipped job takes room too, which bounds the reads.
       if (result === undefined) this.#room.writes -= 1
       this.#isEmpty = false
     }

@@ -1,4 +1,5 @@
-// The end of a job writes about ten keys. Where `atEnd` leaves no room for them, they commit inside the head, and a second transaction puts them in place.
+// The end of a job writes about ten keys. If the user's `atEnd` writes leave no room for them, they are deferred:
+// they commit inside the queue's head record, and a second transaction puts them in place.
 import { textFromBytes } from '../../../../core/base/bytes.ts'
 import { deleteKey, writtenAt } from '../../../../core/block/key-operations.ts'
 import type { Operation } from '../../../../core/contracts/store.ts'
@@ -6,13 +7,13 @@ import type { QueueState } from '../../model/queue-state.ts'
 import type { Head } from '../../model/records.ts'
 import { type Effects, type KeyView, textOf } from './backend.ts'
 
-/** So that the second transaction always fits. */
+/** With at most this many deferred writes, the second transaction always fits. */
 const maxDeferred = 32
 
 const put = (key: string, text: string): Operation => ({ op: 'put', key, value: Buffer.from(text) })
 const sizeOf = (each: Operation): number => (each.op === 'put' ? each.value.length : 0)
 
-/** Moves the `count` smallest writes of a finished queue into its head, if it has so many that can wait. */
+/** Moves the `count` smallest writes of a queue into its head, if that many can wait. Returns the new effects. */
 export function deferring(
   effects: Effects,
   count: number,
@@ -20,7 +21,7 @@ export function deferring(
   view: KeyView,
 ): Effects {
   const { prefix } = draft
-  // Other transactions compare fences, and the absence of jobs.
+  // Fences and new jobs cannot wait, because other transactions compare them.
   const canWait = ({ key }: Operation): boolean => {
     const name = key.startsWith(prefix) ? key.slice(prefix.length) : ''
     if (!draft.writes.has(name)) return /^after\/(due\/ended|awaited)\//.test(name)
@@ -31,21 +32,16 @@ export function deferring(
     .sort((a, b) => sizeOf(a) - sizeOf(b))
     .slice(0, count)
   if (later.length < count || count > maxDeferred) return effects
-  const deferred = Object.fromEntries(
-    later.map((each) => [
-      each.key.slice(prefix.length),
-      each.op === 'put' ? textFromBytes(each.value) : null,
-    ]),
-  )
+  const valueOf = (write: Operation) => (write.op === 'put' ? textFromBytes(write.value) : null)
+  const deferred = Object.fromEntries(later.map((write) => [write.key.slice(prefix.length), valueOf(write)]))
+  const putHead = put(`${prefix}head`, JSON.stringify({ ...head, deferred }))
   const then = effects.then
-    .filter((each) => !later.includes(each))
-    .map((each) =>
-      each.key === `${prefix}head` ? put(each.key, JSON.stringify({ ...head, deferred })) : each,
-    )
+    .filter((write) => !later.includes(write))
+    .map((write) => (write.key === putHead.key ? putHead : write))
   return { ...effects, then, defersIn: prefix }
 }
 
-/** The second transaction. It is empty if another process has made it. */
+/** Returns the second transaction. It is empty if another process has committed it. */
 export function deferredWrites(view: KeyView, prefix: string): Effects {
   const stored = view.get(`${prefix}head`)
   const { deferred, ...head } = JSON.parse(stored === undefined ? '{}' : textOf(stored)) as Head

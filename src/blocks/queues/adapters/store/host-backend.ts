@@ -15,7 +15,7 @@ import type { CheckedStep } from './checked-step.ts'
 import { ticketsIn, maxTurn } from './remote-backend.ts'
 import { entriesOf } from '../../command-entries.ts'
 
-/** A queue batches writes of its own, and cannot know the operator's limits. Only a put into an inbox is the user's. */
+/** Whether the user wrote this. The queue batches its own writes, without knowing the operator's limits. */
 function isOfUser({ op, key }: Compare | Operation): boolean {
   return !/^\/althing\/(queues|bullmq)\//.test(key) || (op === 'put' && key.split('/')[4] === 'inbox')
 }
@@ -28,23 +28,25 @@ export function withinLimits(
   if (requestLimits === undefined) return steps
   return steps.map((step) => {
     const { compare = [], then = [] } = step.txn ?? {}
-    const singles = [...then]
+    const singleWrites = [...then]
     for (const command of step.commands) {
       for (const { id = '', body = '', note = '' } of entriesOf(command))
         for (const text of [body, note])
-          singles.push({ op: 'put', key: `${prefixOf(command.queue)}job/${id}`, value: Buffer.from(text) })
+          singleWrites.push({
+            op: 'put',
+            key: `${prefixOf(command.queue)}job/${id}`,
+            value: Buffer.from(text),
+          })
     }
-    let error = checkRequest(
-      { compare: compare.filter(isOfUser), then: then.filter(isOfUser), else: [] },
-      requestLimits,
-    )
-    for (const single of singles)
+    const usersPart = { compare: compare.filter(isOfUser), then: then.filter(isOfUser), else: [] }
+    let error = checkRequest(usersPart, requestLimits)
+    for (const single of singleWrites)
       error ??= checkRequest({ compare: [], then: [single], else: [] }, requestLimits)
     return error === undefined ? step : { commands: [], error }
   })
 }
 
-/** Evaluates on the replica that leads a store, and commits bulk transactions. */
+/** Runs the queue model where the keys are: on the replica that leads the store. It commits bulk transactions. */
 export class HostBackend implements Backend {
   readonly limits = bulkLimits
   readonly #host: StoreHost
@@ -71,7 +73,7 @@ export class HostBackend implements Backend {
   ): Promise<{ result: Result; revision: number }> {
     const { model } = this.#host
     for (let hasYielded = false; ; ) {
-      // A commit proves that this replica was current. Without one, the read barrier must.
+      // A commit proves that this replica was current. If nothing is written, a read barrier must prove it.
       let result = evaluate(model)
       if (result.then.length === 0) result = await this.read(evaluate, options)
       if (result.then.length === 0) return { result, revision: 0 }
@@ -97,7 +99,7 @@ export class HostBackend implements Backend {
     return unwrapReply(reply, 'txn').reply
   }
 
-  /** A client that evaluates for itself would never win a race against this. */
+  /** Waits for the clients that run the model themselves and hold tickets. They would never win a race otherwise. */
   async #yieldTo(tickets: readonly string[], options: CallOptions): Promise<void> {
     const { model } = this.#host
     const { revision } = model

@@ -7,7 +7,7 @@ import { SteadyClock } from './steady-clock.ts'
 import { StepRunner } from './step-runner.ts'
 import { type Evaluator, StoreJobs } from './store-jobs.ts'
 
-/** Returns what opens the jobs of a store in this process. All that it opens share their commits. */
+/** Returns a function that opens the job store of an in-process engine. All handles share their commits. */
 export function localJobs(store: LocalStore, world: World): () => JobStore {
   const backend = new HostBackend(store.host, world)
   const runner = new StepRunner(world, backend, new SteadyClock(world.clock))

@@ -1,4 +1,5 @@
-// Events and notices, from watches of the keys that each commit writes.
+// Streams a queue's events and worker notices, for jobs kept in store keys. It watches the `news/` keys that each
+// commit of the queue writes.
 import { prefixRange } from '../../../../core/base/bytes.ts'
 import { keepWatching } from '../../../../core/block/keep-watching.ts'
 import { invalidArgument, isAlthingError } from '../../../../core/contracts/errors.ts'
@@ -10,7 +11,7 @@ import { textOf, type JobWorld } from './backend.ts'
 
 const notices = ['work', 'taken'] as const
 
-/** A position is a revision, and how many of its events have been seen. */
+/** Streams all events. A position is a revision, and how many of its events have been seen. */
 export async function* followEvents(
   store: Store,
   queue: string,
@@ -42,7 +43,7 @@ export async function* followEvents(
   }
 }
 
-/** Watches only the job's own key, and reads the events of the commit that ended it. If they are gone or deferred, it follows all events instead. */
+/** Streams one job's end by watching only its key. If that commit's events are gone or deferred, it follows all. */
 export async function* followEnd(
   store: Store,
   { queue, id }: { readonly queue: string; readonly id: string },
@@ -97,18 +98,18 @@ function eventsIn(changes: readonly WatchEvent[], first: number | undefined, see
   return events
 }
 
-/** Ends when the signal fires or the store closes. */
+/** Passes on the notices for all workers, or for one. It ends when the signal fires or the store closes. */
 export function followNotices(
   { store, world }: { readonly store: Store; readonly world: JobWorld },
   { queue, worker }: { readonly queue: string; readonly worker: string | undefined },
-  hear: (notice: QueueNotice) => void,
+  onNotice: (notice: QueueNotice) => void,
   signal: AbortSignal,
 ): void {
   const { clock, timers, random, logger = { log() {} } } = world
   const follow = (
     range: KeyRange,
     kinds: readonly QueueNotice[],
-    tells: (kv: KeyValue, kind: QueueNotice) => boolean = ({ key }, kind) => key.endsWith(kind),
+    isNotice: (kv: KeyValue, kind: QueueNotice) => boolean = ({ key }, kind) => key.endsWith(kind),
   ): void =>
     void keepWatching({
       store,
@@ -118,12 +119,10 @@ export function followNotices(
       failure: 'could not watch a queue; retrying',
       subject: { queue },
       onBatch: (batch) => {
+        const announces = (event: WatchEvent, kind: QueueNotice) =>
+          event.type === 'delete' || isNotice(event.kv, kind)
         for (const kind of kinds)
-          if (
-            batch.kind !== 'events' ||
-            batch.events.some((each) => each.type === 'delete' || tells(each.kv, kind))
-          )
-            hear(kind)
+          if (batch.kind !== 'events' || batch.events.some((event) => announces(event, kind))) onNotice(kind)
       },
     })
   const prefix = prefixOf(queue)

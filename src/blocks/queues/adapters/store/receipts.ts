@@ -1,4 +1,5 @@
-// A leader commits each caller's progress together with its effects, so a call that is sent again takes effect once, also under another leader.
+// Makes queue calls on a cluster take effect once. The leader commits a receipt, which records a call's progress,
+// together with the call's effects. A retry then resumes from the receipt, also under another leader.
 import { type ErrorJson, errorFromJson, AlthingError } from '../../../../core/contracts/errors.ts'
 import type { ClaimedJob, JobReply, JobStep, JobStepReply } from '../../../../core/contracts/job-store.ts'
 import { type KeyValue, storeLimits } from '../../../../core/contracts/store.ts'
@@ -10,31 +11,34 @@ import type { Progress } from './commit-plan.ts'
 export const jobMethod = 17
 
 export const receiptsPrefix = '/althing/queue-calls/'
-/** A receipt is kept for at least this long, and a call is sent again for half of it. */
+/** A receipt is kept for at least this long, and a call is retried for half of that time. */
 export const receiptKeptMs = 240_000
 
+/** Identifies a call. */
 export interface Stamp {
-  /** Has one call at a time. */
+  /** A random id that has one call in flight at a time. */
   readonly caller: string
   readonly sequence: number
-  /** It gets a receipt even if it changes nothing, because its first copy may still be on the way. */
+  /** A retry gets a receipt even if it changes nothing, because the first attempt may still arrive. */
   readonly isRepeat: boolean
 }
 
-/** Of a claimed job, only the id and the delivery are kept. */
+/** Encodes a call's progress. Of a claimed job, only the id and the delivery are kept. */
 export function encodeReceipt({ sequence }: Stamp, { steps, commands, jobs }: Progress): Uint8Array {
-  const short = (reply: JobReply): object =>
+  const shortened = (reply: JobReply): object =>
     reply.type === 'claim'
       ? { ...reply, jobs: reply.jobs.map(({ id, delivery }) => ({ id, delivery })) }
       : reply
-  const kept = steps.map((step) => (step.refused === undefined ? { replies: step.replies.map(short) } : step))
+  const kept = steps.map((step) =>
+    step.refused === undefined ? { replies: step.replies.map(shortened) } : step,
+  )
   const value = Buffer.from(
-    `${sequence} ${JSON.stringify({ steps: kept, commands: commands.map(short), jobs })}`,
+    `${sequence} ${JSON.stringify({ steps: kept, commands: commands.map(shortened), jobs })}`,
   )
   return value.length > storeLimits.valueBytesMax / 2 ? Buffer.from(`${sequence} `) : value
 }
 
-/** How far an earlier copy of this call has come. `undefined`: the receipt is of an earlier call. */
+/** Returns the progress of an earlier attempt of this call, or `undefined` if the receipt is of an earlier call. */
 export function progressIn(
   receipt: KeyValue,
   { stamp, steps }: { readonly stamp: Stamp; readonly steps: readonly JobStep[] },
@@ -50,7 +54,7 @@ export function progressIn(
     return { steps: steps.map(() => ({ refused: 'error', error })), commands: [], jobs: [] }
   }
   const kept = JSON.parse(json) as Progress
-  const whole = (replies: readonly JobReply[], step: number): JobReply[] =>
+  const restored = (replies: readonly JobReply[], step: number): JobReply[] =>
     replies.map((reply, index) => {
       if (reply.type === 'add') return { ...reply, ids: withoutNull(reply.ids) }
       if (reply.type === 'change') return { ...reply, versions: withoutNull(reply.versions) }
@@ -60,9 +64,9 @@ export function progressIn(
     })
   return {
     steps: kept.steps.map((step, index) =>
-      step.refused === undefined ? { replies: whole(step.replies, index) } : withError(step),
+      step.refused === undefined ? { replies: restored(step.replies, index) } : withError(step),
     ),
-    commands: whole(kept.commands, kept.steps.length),
+    commands: restored(kept.commands, kept.steps.length),
     jobs: withoutNull(kept.jobs),
   }
 }
@@ -72,7 +76,7 @@ export function lostReply(cause?: unknown): AlthingError {
   return new AlthingError('unavailable', message, { outcome: 'unknown', cause })
 }
 
-/** Of a reply that has travelled as plain data. */
+/** Restores the error of a reply that was sent or stored as plain data. */
 export function withError(reply: JobStepReply): JobStepReply {
   return reply.refused === 'error'
     ? { ...reply, error: errorFromJson(reply.error as unknown as ErrorJson) }

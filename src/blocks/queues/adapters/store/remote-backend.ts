@@ -11,10 +11,9 @@ export const maxTurn = { ms: 200, looks: 10 }
 const maxTickets = 8
 const headKey = /^\/althing\/queues\/[^/]+\/head$/
 
-/**
- * Evaluates in the client, on any store. Of clients that race for a queue, the one with the fewest reads would always win. So a loser draws a ticket under `turns/`,
- * and all take turns while there are tickets. Tickets only make it fair: the compares make it safe.
- */
+// Runs the queue model in the client, on any store, with optimistic transactions. Among clients that race for a
+// queue, the one with the fewest reads would always win. So a loser draws a ticket, a key under `turns/`, and all
+// clients take turns while there are tickets. Tickets only make it fair: the conditions make it safe.
 export class RemoteBackend implements Backend {
   readonly limits: CommitLimits
   readonly #store: KeyStore
@@ -31,14 +30,14 @@ export class RemoteBackend implements Backend {
     evaluate: (view: KeyView) => Result,
     options: CallOptions,
   ): Promise<{ result: Result; revision: number }> {
-    const look = (view: KeyView): { result: Result; isContended: boolean } => {
+    const evaluateWithTickets = (view: KeyView): { result: Result; isContended: boolean } => {
       const result = evaluate(view)
       return { result, isContended: ticketsIn(view, result).length > 0 }
     }
     let tickets: string[] = []
     try {
       for (;;) {
-        const { result, isContended } = await readRemotely(this.#store, look, options)
+        const { result, isContended } = await readRemotely(this.#store, evaluateWithTickets, options)
         if (result.then.length === 0) return { result, revision: 0 }
         if (!isContended || tickets.length > 0) {
           const fits = result.then.length + tickets.length <= this.limits.txnOperationsMax
@@ -48,24 +47,22 @@ export class RemoteBackend implements Backend {
           if (succeeded) return { result, revision }
         }
         const id = (this.#id ??= randomId(this.#world))
-        const lines = turnsOf(result)
-        tickets = [...new Set([...tickets, ...lines.map((turns) => turns + id)])]
-        // If this fails, the next read or commit tells why, and with the right outcome.
-        await this.#awaitTurn(lines, id, options).catch(() => {})
+        const prefixes = ticketPrefixes(result)
+        tickets = [...new Set([...tickets, ...prefixes.map((turns) => turns + id)])]
+        // If this fails, the next read or commit reports the reason, and with the right outcome.
+        await this.#awaitTurn(prefixes, id, options).catch(() => {})
       }
     } finally {
       if (tickets.length > 0) await this.#store.txn({ then: tickets.map(deleteKey) }, options).catch(() => {})
     }
   }
 
-  async #awaitTurn(lines: readonly string[], id: string, options: CallOptions): Promise<void> {
+  /** Draws a ticket for each queue, and polls until it is the oldest. It deletes the ticket of a stalled client. */
+  async #awaitTurn(prefixes: readonly string[], id: string, options: CallOptions): Promise<void> {
     const { clock } = this.#world
-    const reads = lines.map((turns) => ({ op: 'range', ...prefixRange(turns) }) as const)
-    let writes: Effects['then'] = lines.map((turns) => ({
-      op: 'put',
-      key: turns + id,
-      value: new Uint8Array(),
-    }))
+    const reads = prefixes.map((turns) => ({ op: 'range', ...prefixRange(turns) }) as const)
+    const empty = new Uint8Array()
+    let writes: Effects['then'] = prefixes.map((turns) => ({ op: 'put', key: turns + id, value: empty }))
     for (let turn = { revision: 0, sinceMs: 0, looks: 0 }; ; turn.looks++) {
       const { replies } = await this.#store.txn({ then: [...writes, ...reads] }, options)
       const drawn = replies
@@ -82,14 +79,14 @@ export class RemoteBackend implements Backend {
   }
 }
 
-/** Of the queues that these effects read. */
+/** Returns the keys of the tickets for the queues that these effects read. */
 export function ticketsIn(view: KeyView, effects: Effects): string[] {
-  return turnsOf(effects).flatMap((turns) =>
+  return ticketPrefixes(effects).flatMap((turns) =>
     view.scan(turns, prefixRange(turns).end, maxTickets).map(({ key }) => key),
   )
 }
 
-function turnsOf({ compare }: Effects): string[] {
+function ticketPrefixes({ compare }: Effects): string[] {
   return compare
     .filter(({ key }) => headKey.test(key))
     .slice(0, maxTickets)

@@ -8,12 +8,13 @@ import {
 import { modelKinds, queuesRoot } from '../../model/layout.ts'
 import type { KeyStore, KeyView } from './backend.ts'
 
-/** A round trip costs more than this many pages of an index. */
+/** A scan reads at least this many pages of an index, which costs less than another round trip. */
 const minScan = 4
 const modelKey = new RegExp(`^${queuesRoot}[^/]+/(${modelKinds.join('|')})`)
 const isHead = ({ key }: RangeRequest): boolean => key.endsWith('/head')
 
-/** Evaluates on one revision of a store. Each run names the keys that it lacks, and they are fetched together for the next. */
+// Runs the synchronous queue model against a remote store, at one revision. A key that is not fetched yet reads as
+// absent, and is noted. The noted keys are then fetched together, and the model runs again, until it lacks none.
 export async function readRemotely<Result>(
   store: KeyStore,
   evaluate: (view: KeyView) => Result,
@@ -41,7 +42,7 @@ class RemoteView implements KeyView {
   readonly #store: KeyStore
   readonly #options: CallOptions | undefined
   readonly #keys = new Map<string, KeyValue | undefined>()
-  /** By their ends. */
+  /** The fetched ranges, by their end keys. */
   readonly #ranges = new Map<string | null, Fetched[]>()
   readonly #missing = new Map<string, RangeRequest>()
   #revision: number | undefined
@@ -68,8 +69,8 @@ class RemoteView implements KeyView {
       const found = kvs.filter(({ key }) => key >= from)
       if (!more || found.length >= limit) return found.slice(0, limit)
     }
-    const asked = limit > 2 ** 30 ? 0 : Math.max(limit, minScan)
-    this.#missing.set(`${from}\u0100${end}`, { key: from, end, order, limit: asked, skipCount: true })
+    const fetchLimit = limit > 2 ** 30 ? 0 : Math.max(limit, minScan)
+    this.#missing.set(`${from}\u0100${end}`, { key: from, end, order, limit: fetchLimit, skipCount: true })
     return []
   }
 
@@ -87,17 +88,17 @@ class RemoteView implements KeyView {
       for (const [index, reply] of replies.entries()) {
         if (reply.op !== 'range') continue
         const fetched = { request: part[index] as RangeRequest, kvs: reply.kvs, more: reply.more }
-        this.#keep(reply.more ? await this.#completed(fetched) : fetched)
+        this.#cache(reply.more ? await this.#completed(fetched) : fetched)
       }
     }
   }
 
-  /** No head guards a caller's own keys, so on another shard they may be newer than the revision. */
+  /** Returns no revision for a caller's own keys on shards: no head guards them, so they may be newer. */
   #revisionOf({ key }: RangeRequest): number | undefined {
     return this.#store.capabilities.sharded === true && !modelKey.test(key) ? undefined : this.#revision
   }
 
-  /** Reads on where the bound on a reply's bytes has cut it. */
+  /** Reads the rest of a range that the limit on a reply's size has cut short. */
   async #completed({ request, kvs, more }: Fetched): Promise<Fetched> {
     while (more && kvs.length < (request.limit || Infinity)) {
       const last = kvs.at(-1)?.key
@@ -113,7 +114,7 @@ class RemoteView implements KeyView {
     return { request, kvs, more }
   }
 
-  #keep(fetched: Fetched): void {
+  #cache(fetched: Fetched): void {
     const { key, end } = fetched.request
     if (end === undefined) this.#keys.set(key, fetched.kvs[0])
     else this.#ranges.set(end, [fetched, ...(this.#ranges.get(end) ?? [])])

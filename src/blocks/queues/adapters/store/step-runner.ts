@@ -17,22 +17,23 @@ interface Call {
   readonly settle: Settle<readonly JobStepReply[]>
   readonly endMs: number
   progress: Progress
-  /** Some of it is committed. */
+  /** True once a part of the call is committed. */
   hasWritten: boolean
-  /** `progress` includes what the caller's receipt had at this revision. */
+  /** `progress` includes all that the caller's receipt had at this revision. */
   revision: number
 }
 
+/** One evaluation: its transaction, and the progress that each call will have made once that commits. */
 interface Round extends Effects {
   readonly plan?: CommitPlan
   readonly reached: ReadonlyMap<Call, Progress>
 }
 
 const maxCalls = 10_000
-/** Of a call without a timeout, which may need many commits. Each has the store's own. */
+/** The time limit of a call without a timeout, which may need many commits. Each commit has the store's own limit. */
 const maxCallMs = 60_000
 
-/** A single step can be the cause of these. */
+/** The errors that a single step can cause. */
 const stepErrors = [
   'no-space',
   'too-large',
@@ -42,7 +43,8 @@ const stepErrors = [
   'corrupt',
 ]
 
-/** Commits the steps of all callers in order, one transaction at a time. Calls that arrive meanwhile share the next. */
+// Runs job store calls on the queue model, and commits their steps in order, one transaction at a time. Calls that
+// arrive meanwhile share the next transaction. A large call may span several.
 export class StepRunner {
   readonly clock: QueueClock
   readonly #world: JobWorld
@@ -53,11 +55,11 @@ export class StepRunner {
   #inFlight = new Map<Call, Progress>()
   #plan: CommitPlan | undefined
   #last: LastCommit | undefined
-  /** Halved after a refusal, until the step that causes it is alone. */
+  /** The most steps in a transaction. It is halved after a rejection, until the step that causes it is alone. */
   #maxSteps = Infinity
   #isRunning = false
 
-  /** With `engineClock`, it runs where the keys are, and that clock is the one that counts. */
+  /** Pass `engineClock` if this runs inside the engine, whose clock is the one that counts. */
   constructor(world: JobWorld, backend: Backend, engineClock?: QueueClock) {
     this.#isEngine = engineClock !== undefined
     this.clock = engineClock ?? new SteadyClock(world.clock)
@@ -79,15 +81,8 @@ export class StepRunner {
       call.hasWritten || this.#inFlight.has(call) ? 'unknown' : 'none'
     const abandoned = (): void => void this.#calls.delete(call)
     return withDeadline(this.#world, options, { timeoutMs, outcome, abandoned }, (settle) => {
-      call = {
-        steps,
-        stamp,
-        settle,
-        revision: 0,
-        endMs,
-        progress: { steps: [], commands: [], jobs: [] },
-        hasWritten: false,
-      }
+      const progress = { steps: [], commands: [], jobs: [] }
+      call = { steps, stamp, settle, revision: 0, endMs, progress, hasWritten: false }
       this.#calls.add(call)
       if (!this.#isRunning) void this.#drain()
     })
@@ -100,14 +95,13 @@ export class StepRunner {
       const endMs = calls.reduce((latest, call) => Math.max(latest, call.endMs), -Infinity)
       const timeoutMs = endMs === Infinity ? undefined : Math.max(1, endMs - this.#world.clock.monotonicMs())
       try {
-        const { result, revision } = await this.#backend.commit((view) => this.#evaluate(view, calls), {
-          timeoutMs,
-        })
+        const evaluate = (view: KeyView): Round => this.#evaluate(view, calls)
+        const { result, revision } = await this.#backend.commit(evaluate, { timeoutMs })
         const last = result.plan?.committed(revision)
         const { defersIn } = result
-        // An outside server can lose writes, and then repeats their revisions.
+        // Only the engine may reuse records: an external server can lose writes, and then repeats their revisions.
         this.#last = this.#isEngine && defersIn === undefined ? last : undefined
-        // If this fails, the next call of any process makes them.
+        // If this fails, the next call of any process commits the deferred writes.
         if (defersIn !== undefined)
           await this.#backend.commit((view) => deferredWrites(view, defersIn), { timeoutMs }).catch(() => {})
         for (const [call, progress] of result.reached) {
@@ -136,8 +130,9 @@ export class StepRunner {
     try {
       for (const call of calls) {
         if (!this.#calls.has(call)) continue
-        // Two copies of a call share no commit: the second must find the receipt of the first.
-        if (call.stamp !== undefined && callers.size === callers.add(call.stamp.caller).size) break
+        // Two attempts of one call share no commit, because the second must find the receipt of the first.
+        if (call.stamp !== undefined && callers.has(call.stamp.caller)) break
+        if (call.stamp !== undefined) callers.add(call.stamp.caller)
         resume(call, view, readTime)
         const { steps, commands, jobs } = call.progress
         const progress = { steps: [...steps], commands: [...commands], jobs: [...jobs] }
@@ -162,27 +157,28 @@ export class StepRunner {
     call.settle.resolve(progress.steps)
   }
 
+  /** Handles a failed commit. If one step may be to blame, it narrows the search, and then fails only that step. */
   #failed(error: AlthingError, calls: readonly Call[]): void {
     const stepCount = this.#plan?.stepCount ?? 0
-    const first = [...this.#inFlight.keys()].find(
+    const firstUnfinished = [...this.#inFlight.keys()].find(
       ({ progress, steps }) => progress.steps.length < steps.length,
     )
-    if (first === undefined || error.outcome === 'unknown' || !stepErrors.includes(error.code)) {
-      for (const call of first === undefined ? calls : this.#inFlight.keys()) {
+    if (firstUnfinished === undefined || error.outcome === 'unknown' || !stepErrors.includes(error.code)) {
+      for (const call of firstUnfinished === undefined ? calls : this.#inFlight.keys()) {
         this.#calls.delete(call)
         call.settle.reject(withOutcome(error, call.hasWritten ? 'unknown' : (error.outcome ?? 'none')))
       }
     } else if (stepCount > 1) this.#maxSteps = Math.floor(stepCount / 2)
     else {
-      const { steps, commands, jobs } = first.progress
-      const outcome = first.hasWritten && commands.length + jobs.length > 0 ? 'unknown' : 'none'
+      const { steps, commands, jobs } = firstUnfinished.progress
+      const outcome = firstUnfinished.hasWritten && commands.length + jobs.length > 0 ? 'unknown' : 'none'
       const reply = { refused: 'error', error: withOutcome(error, outcome) } as const
-      this.#advance(first, { steps: [...steps, reply], commands: [], jobs: [] })
+      this.#advance(firstUnfinished, { steps: [...steps, reply], commands: [], jobs: [] })
     }
   }
 }
 
-/** Goes on from where another copy of the call has come. */
+/** Continues from the receipt that another attempt of the call has left. */
 function resume(call: Call, view: KeyView, readTime: ReadTime): void {
   const { stamp, steps } = call
   const receipt = stamp && view.get(receiptsPrefix + stamp.caller)

@@ -24,13 +24,13 @@ import { readRemotely } from './remote-view.ts'
 import type { QueueClock } from './steady-clock.ts'
 import { StepRunner } from './step-runner.ts'
 
-/** Runs the model: in the client, or where an engine has the keys. */
+/** Runs the queue model (`../../model`): either in the client, or inside the engine that has the keys. */
 export interface Evaluator extends Pick<JobStore, 'atomicJobsMax' | 'run'> {
   readonly clock: QueueClock
   readonly read: <Result>(evaluate: (view: KeyView) => Result, options?: CallOptions) => Promise<Result>
 }
 
-/** A job with a key writes about five keys, and its queue three. */
+/** Returns how many jobs fit into a transaction. A job with a key writes about five store keys, and its queue three. */
 export function atomicJobsIn(operations: number): number {
   return Math.max(1, Math.floor((operations - 3) / 5))
 }
@@ -45,7 +45,7 @@ export function clientEvaluator(store: KeyStore, world: JobWorld): Evaluator {
   }
 }
 
-/** The queue contract on the keys of a store. */
+/** The job store for engines that keep jobs in ordinary store keys. Its evaluator runs the writes and reads. */
 export class StoreJobs implements JobStore {
   readonly #store: Store
   readonly #world: JobWorld
@@ -92,13 +92,13 @@ export class StoreJobs implements JobStore {
     this.#assertOpen()
     const names: string[] = []
     for (let range = prefixRange(queuesRoot); ; ) {
-      const [found] = (
-        await this.#store.range({ ...range, limit: 1, skipCount: true, keysOnly: true }, options)
-      ).kvs
+      const firstKey = { ...range, limit: 1, skipCount: true, keysOnly: true }
+      const [found] = (await this.#store.range(firstKey, options)).kvs
       if (found === undefined) return names.sort()
       const [name = '', kind] = found.key.slice(queuesRoot.length).split('/')
       const head = `${prefixOf(name)}head`
       if (found.key === head) names.push(name)
+      // Skip ahead to this queue's head, or past the queue.
       const next = found.key < head ? head : prefixRange(prefixOf(name)).end
       range = { ...range, key: kind === undefined ? `${found.key}\0` : next }
     }
@@ -122,10 +122,10 @@ export class StoreJobs implements JobStore {
     }
   }
 
-  listen(queue: string, hear: (notice: QueueNotice) => void, worker?: string): () => void {
+  listen(queue: string, onNotice: (notice: QueueNotice) => void, worker?: string): () => void {
     const { signal, stop } = this.#newWatch()
     if (!this.#isClosed)
-      followNotices({ store: this.#store, world: this.#world }, { queue, worker }, hear, signal)
+      followNotices({ store: this.#store, world: this.#world }, { queue, worker }, onNotice, signal)
     return stop
   }
 
@@ -156,7 +156,7 @@ export class StoreJobs implements JobStore {
       const state = new QueueState(mapOf(view), queue, readTime)
       return [read(state, view), state.head] as const
     }, options)
-    // Their writer may have died, and others wait for its events. Any step makes them.
+    // The writer of these deferred writes may have died, and others wait for its events. Any step commits them.
     if (deferred !== undefined) this.run([{ commands: [{ queue, type: 'configure' }] }]).catch(() => {})
     return result
   }

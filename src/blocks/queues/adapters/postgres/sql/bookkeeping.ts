@@ -1,16 +1,18 @@
+// The bookkeeping of PostgreSQL's job store. `tables.ts` defines its terms. `q` is always the queue's locked row.
 import { isEnd } from './offers.ts'
 import { is, never } from './tables.ts'
 
 export const eventBytesKept = 16 * 1024 * 1024
 export const eventBytesCleared = 256 * 1024
 
-/** Aggregates rows into `job_move[]`. The plain ones, which touch no lane, rate or special count, become one move; each other row is the move `own`. */
+// SQL that aggregates changed rows into `job_move[]`. Rows that satisfy `isPlain` touch no lane, rate or special
+// count, and become a single move. Each other row becomes the move whose fields are `own`.
 export const movesOf = (isPlain: string, was: number, state: number, own: string): string => `array_append(
     array_agg(row(${own}, 1, rank, seq)::job_move) filter (where not (${isPlain})),
     row(${was}, ${state}, null, false, false, false, false, true, false,
       count(*) filter (where ${isPlain}), min(rank) filter (where ${isPlain}), min(seq) filter (where ${isPlain}))::job_move)`
 
-/** All that follows from jobs changing their states: counts, heads, lanes, rates, notices and events. */
+/** The functions that record what follows from jobs changing state: counts, heads, lanes, rates, notices and events. */
 export const bookkeeping = `
 -- Each is ID/FROM/TO/ATTEMPTS/TEXT.
 create function record_events(inout q job_queues, p_events text[]) language plpgsql as $$

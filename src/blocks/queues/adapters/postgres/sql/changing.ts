@@ -1,12 +1,14 @@
-// Joins say `name = any(array[x])`, which can only be a lookup. For `name = x`, a plan from when the table was small may scan it.
+// The SQL functions for all job commands but `claim`. `tables.ts` defines their terms. Joins say `name =
+// any(array[x])`, which can only be an index lookup. For `name = x`, a plan from when the table was small may scan
+// it.
 import { movesOf } from './bookkeeping.ts'
 import { is, never } from './tables.ts'
 
-/** Each entry `c` of a JSON array. */
+/** SQL that reads each entry of a JSON array as a row `c`. */
 export const entries = (json: string): string =>
   `jsonb_populate_recordset(null::job_entry, ${json}) with ordinality c`
 
-/** Whether the job `j` keeps `c` from being added. */
+/** SQL for whether the stored job `j` keeps the entry `c` from being added. */
 export const isInTheWay = (now: string): string =>
   `not (c."replacesEnded" is true and (j.state = ${is.dead} or has_ended(j.state) and j.unique_until_ms <= ${now}))`
 
@@ -14,7 +16,7 @@ const isAsExpected = `(c."ifVersion" is null or c."ifVersion" = j.version)
   and (c."ifDelivery" is null or c."ifDelivery" = j.delivery and j.state = ${is.active})
   and (c."ifState" is null or is_among(j.state, c."ifState"))`
 
-/** A trim passes over so many unique jobs. The next one goes on from there. */
+/** A trim stops after skipping this many jobs whose ids are still reserved. The next trim continues from there. */
 const maxSpared = 1_000
 
 const whenDue = `case c.place when 'front-when-due' then -1 when 'back-when-due' then 1 end`
@@ -24,7 +26,8 @@ const returnChanged = `if v_done is null then return (q, 'null'::text); end if;
   return (record_moves(q, v_moves, v_events, p_now),
     concat('[', v_tick, ',', case when cardinality(v_done) < jsonb_array_length(p_changes) then to_json(v_done) else 'null' end, ']'));`
 
-/** `change_jobs` at half the cost, for workers that end their own jobs well. A change is `[id, ifDelivery, ifVersion, event, body, note]`. */
+// `change_jobs` at half the cost, for workers that complete or remove their own jobs. A change is `[id, ifDelivery,
+// ifVersion, event, body, note]`.
 const endHeld = (name: string, state: number, statement: string): string => `
 create function ${name}(q job_queues, p_changes jsonb, p_now bigint) returns job_outcome language plpgsql as $$
 declare
@@ -47,7 +50,7 @@ end $$;`
 const completion = `update jobs set line = line_of(q.number, ${is.completed}), state = ${is.completed}, rank = p_now, at_ms = p_now, seq = v_tick + n,
       version = v_tick + n, delivery = 0, worker = '', body = coalesce(c->>4, body), note = coalesce(c->>5, note) from`
 
-/** The commands but `claim`. Each takes the row of its locked queue, and returns it with the reply as JSON. */
+/** Each function takes the row of its locked queue, and returns it with the reply as JSON. */
 export const changing = `
 create function forget_ended(inout q job_queues, p_names text[]) language plpgsql as $$
 declare

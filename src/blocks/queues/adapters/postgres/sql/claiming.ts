@@ -1,8 +1,9 @@
+// The SQL functions for the `claim` command. `tables.ts` defines their terms. `q` is the queue's locked row.
 import { usingMarks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { movesOf } from './bookkeeping.ts'
 import { is, jobTexts, never, maxReplyBytes, waitingJobs } from './tables.ts'
 
-/** Bounds the time for which one claim holds its queue. Where more is left, the worker is told to ask again. */
+/** Bounds the jobs, and so the time, for which one claim locks its queue. If more are left, the worker claims again. */
 const maxWork = 1_000
 
 const fromHead = (state: number): string =>

@@ -1,3 +1,4 @@
+// A fast path for starting a workflow on an idle queue: one call adds a keyed job and claims it.
 import { storeLimits } from '../../../../../core/contracts/store.ts'
 import type { Marks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { enter } from './plain-calls.ts'
@@ -16,10 +17,8 @@ const removal = `
         q.completed := q.completed + 1;
       end if;`
 
-/**
- * The start of `apply_steps` for the calls that `isDirectStart` accepts. If the claim is sure to get the new job, the job is
- * inserted as active and never joins a lane. Otherwise nothing changes, and the general code runs.
- */
+// The start of `apply_steps` for the calls that `isDirectStart` accepts. If the claim is sure to get the new job, the
+// job is inserted as active and never joins a lane. Otherwise nothing changes, and the general code runs.
 export const directStart = (marks: Marks): string => `
   if p_steps->-1 ? 'isDirectStart' then <<direct>> declare
     v_job jsonb := p_steps#>'{-2,commands,0,jobs,0}';

@@ -1,5 +1,6 @@
-// While another transaction holds an old snapshot, PostgreSQL keeps every version of a row and every index entry. So the keys
-// of a queue's and a session's row end in an `era` that grows, and lookups start at the newest. Staged jobs are found from a mark.
+// Keeps often-updated rows fast. While another transaction holds an old snapshot, PostgreSQL keeps every version of a
+// row and every index entry. So the keys of a queue's and a session's row end in an `era` that grows, and lookups
+// start at the newest. Lookups of staged jobs start at the queue's mark, `staged_from`.
 import { never } from './tables.ts'
 
 const writesPerEra = 32
@@ -13,7 +14,7 @@ export const nextWrite = `writes = writes + 1, era = writes / ${writesPerEra}`
 export const sequenceEra = `p_sequence / ${writesPerEra}`
 export const nextSequence = `sequence = p_sequence, era = ${sequenceEra}`
 
-/** The expression keeps the planner from choosing the primary key. */
+/** SQL that selects a queue's staged jobs. The `|| '/'` keeps the planner from choosing the primary key. */
 export const stagedIn = (queue: string, from: string, qualifier = ''): string =>
   `from ${qualifier}job_staged where queue || '/' = ${queue} || '/' and writer >= ${from}`
 export const markOf = (queue: string): string => `coalesce((select staged_from from queue_row(${queue})), 0)`

@@ -3,12 +3,11 @@ import { is } from './tables.ts'
 
 const time = (ms: string): string => `to_timestamp((${ms})::float8 / 1000)`
 
-/**
- * A public interface: see `docs/engines/postgres-workflows.md`. Columns may be added at the end, and never change.
- *
- * It comes with the views of runs, and uses their `run_jsonb`. A view on the tables themselves would keep `pg_restore --clean`
- * of an older dump from dropping them. So it reads them through a function, which the planner inlines.
- */
+// The SQL view `queue_jobs`, a public interface: see `docs/engines/postgres-workflows.md`. Columns may be added at
+// the end, and never change. It is installed with the views of workflow runs, and uses their `run_jsonb`.
+//
+// A view on the tables themselves would keep `pg_restore --clean` of an older dump from dropping them. So the view
+// reads them through a function, which the planner inlines.
 export const jobView = (schema: string): string => {
   const [note, header] = ['j.note', `split_part(j.body, chr(10), 1)`].map(
     (text) => `${schema}.job_jsonb(${text})`,

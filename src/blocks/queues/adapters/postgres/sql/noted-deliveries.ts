@@ -12,7 +12,8 @@ import type { Marks } from '../../../../../engines/postgres/sql/without-marks.ts
  */
 export const notedDeliveries = `create unique index if not exists jobs_with_notes on jobs (rtrim(name), delivery) where delivery <> 0 and note <> '';`
 
-/** Runs during the user's commit, and keeps the delivery from ending otherwise until that is visible. The row lock detects an outdated snapshot. */
+// The trigger that runs during the user's commit. It keeps the delivery from ending in another way until the commit
+// is visible. Its row lock detects an outdated snapshot.
 export const checkStagedEnd = (marks: Marks): string => `
   create or replace function check_staged_end() returns trigger language plpgsql ${marks.triggerRights} ${entrySettings} as $$
   declare

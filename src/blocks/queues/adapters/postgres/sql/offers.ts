@@ -1,11 +1,11 @@
-// Addressed notifications. Each queue has channels of its own, beside the common one. A client
-// hears that one if the schema had no offers when it connected.
+// The SQL that wakes one idle worker instead of all: an offer. Each queue has notification channels of its own. A
+// client listens on the common channel only if the schema had no offers when it connected.
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { maxOffers } from '../../../model/idle-workers.ts'
 import { queuesPrefix } from '../../../queue-keys.ts'
 import { is, waitingJobs } from './tables.ts'
 
-/** `all` gets the queue's counters after each change that is announced, and `workers` only those that concern every worker. */
+/** A queue's channels. `all` gets its counters after each announced change, and `workers` if all workers must know. */
 export type Address = 'all' | 'workers' | `offers/${string}` | `ends/${string}`
 /** Follows the worker's name in a plain call that wants offers. */
 export const offersMark = '/'

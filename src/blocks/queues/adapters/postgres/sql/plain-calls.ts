@@ -1,3 +1,4 @@
+// PostgreSQL's fast path for the most common call. `tables.ts` defines the terms. `q` is the queue's locked row.
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { type Marks, usingMarks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { isSession, nextSequence, nextWrite, stagedIn } from './hot-rows.ts'
@@ -6,7 +7,7 @@ import { is, never, maxReplyBytes } from './tables.ts'
 
 const waiting = `q.counts[${is.waiting}]`
 
-/** Counts jobs into a state. The first of them has this rank and seq. */
+/** SQL that adds `count` jobs to a state's count and head. The first of the jobs has this rank and seq. */
 export const enter = (state: number, count: string, rank: string, seq: string): string => `
     if q.counts[${state}] = 0 or (${rank}, ${seq}) < (q.head_rank[${state}], q.head_seq[${state}]) then
       q.head_rank[${state}] := ${rank};
@@ -156,10 +157,8 @@ begin
   answer := concat('[', v_reply, '],', coalesce(v_claimed, '{}'));
 end $$;`
 
-/**
- * `run_jobs` for the usual call: it ends, adds and claims jobs of one queue that has no limits and no waiting keys. It expects all of that to succeed.
- * Otherwise it rolls back and answers with empty text, and the client calls `run_jobs`.
- */
+// `run_jobs` for a call that ends, adds and claims jobs of one queue without limits or waiting keyed jobs. It expects
+// all of that to succeed. Otherwise it rolls back and answers with empty text, and the client calls `run_jobs`.
 export const plainCalls = (schema: string, marks: Marks): string => `
 create function suffixed(ids text[], suffix text) returns text[] language sql stable as $$
   select string_to_array(array_to_string(ids, suffix || E'\\n') || suffix, E'\\n')

@@ -7,7 +7,7 @@ const eventBytesRead = 512 * 1024
 /** After a read of its events, every change of the queue is notified for at least this long. */
 export const followedMs = 10_000
 
-/** The rows of one state between two bounds, each in its direction. */
+/** SQL for one page of a state's rows between the bounds `v_low` and `v_high`, in this direction. */
 const page = (direction: 'asc' | 'desc'): string => {
   const bounds =
     direction === 'asc'
@@ -21,7 +21,7 @@ const page = (direction: 'asc' | 'desc'): string => {
   return `select * from (${of('v_state')} union all select * from ${of(`${is.keyed}`)} keyed where v_state = ${is.waiting}) merged ${order} offset v_offset`
 }
 
-/** Reads take no lock, unless they find staged jobs. The stable functions see one snapshot. */
+/** The SQL functions that read jobs, status and events. They see one snapshot, and lock only for staged jobs. */
 export const reading = usingMarks`
 create function list_jobs(q job_queues, p_query jsonb) returns text language plpgsql stable as $$
 declare

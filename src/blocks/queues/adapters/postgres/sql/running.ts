@@ -13,12 +13,12 @@ failed limits meta spared is_paused held_until_ms dropped_ms events_from events_
     /\s/,
   )
 
-/**
- * One call. It takes the store's lock if it has a `txn`, then an advisory lock for each queue, so a queue's calls run one after the other.
- *
- * It does not hold a queue while the disk syncs: it commits without waiting, then waits in a second transaction. So clients share syncs. Whoever answers
- * from a queue without writing first waits for that queue's last writer, so no answer rests on a commit that a crash could undo.
- */
+// The SQL functions that run one write call of the job store. `tables.ts` defines their terms. A call takes the
+// store's lock if it has a `txn`, then an advisory lock for each queue, so a queue's calls run one after the other.
+//
+// A call does not hold a queue while the disk syncs: it commits without waiting, then waits in a second transaction.
+// So clients share syncs. A call that only reads first waits for the sync of the queue's last writer, so no answer
+// rests on a commit that a crash could undo.
 export const running = usingMarks`
 create function queue_marks(q job_queues) returns text language sql stable as $$
   select concat_ws('/', q.name, q.work_notices, q.taken_notices, q.events_end)
@@ -210,7 +210,7 @@ begin
 end $$;
 `
 
-/** A procedure that commits can have no settings, so it names the schema. */
+/** The entry point. A procedure that commits cannot set its `search_path`, so it names the schema. */
 export const runJobs = (schema: string, marks: Marks): string => `
 create procedure run_jobs(p_client uuid, p_sequence bigint, p_is_in_doubt boolean, p_has_txn boolean, p_names text[], p_steps jsonb, inout answer text)
 language plpgsql as $$

@@ -10,10 +10,8 @@ const waiting = `counts[${is.waiting}]`
 const isFirst = `${waiting} = 0 or head_rank[${is.waiting}] > 0`
 const byIndex = `${byIndexHere}, set_config('plan_cache_mode', 'force_generic_plan', true)`
 
-/**
- * `run_plain_jobs` for a call that only adds one job, as a web request does. PL/pgSQL sets up each expression again in every
- * transaction, so this uses few statements and calls no function unless somebody must be notified.
- */
+// The fast path for a call that only adds one job, as a web request does. PL/pgSQL sets up each expression again in
+// every transaction, so this uses few statements, and calls no function unless a worker must be notified.
 export const singleAdd = (schema: string, marks: Marks): string => `
   create function announce_add(p_name text) returns void language plpgsql ${entrySettings} as $$
   declare q job_queues := (select k from queue_row(p_name) k);

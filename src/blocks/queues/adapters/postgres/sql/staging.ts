@@ -12,10 +12,9 @@ export const foreignState = 'AL002'
 export const stale = (path: string): string =>
   `raise sqlstate '${staleState}' using message = format('the job %s has ended, or has gone to another worker', ${path})`
 
-/**
- * A user's transaction only inserts into `job_staged`, so it locks nothing while it is open. Every call and read of a queue takes its committed rows in
- * first: to all observers they took effect at the commit.
- */
+// The SQL for jobs that a user's transaction adds or completes. That transaction only inserts into `job_staged`, so
+// it locks nothing while it is open. Every call and read of a queue first applies the committed rows. So to all
+// observers, they took effect at the commit.
 export const staging = `
 create function job_name(p_path text) returns text language plpgsql stable as $$
 begin

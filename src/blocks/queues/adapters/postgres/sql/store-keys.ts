@@ -1,10 +1,11 @@
+// Emulates store keys for the jobs in PostgreSQL's tables, so that store transactions can compare a job's fence.
 import { hexOf } from '../../../../../engines/postgres/command-json.ts'
 import { jobKeyPattern } from '../../../../../engines/postgres/key-bounds.ts'
 import { comparesHold, rangeReply } from '../../../../../engines/postgres/sql/reading.ts'
 import { queuesPrefix } from '../../../queue-keys.ts'
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 
-/** A read-only key of the store: `fence` exists during a delivery, and `job` while the job does. */
+/** Returns an emulated, read-only key. `fence` exists during a delivery, and `job` while the job does. */
 export const jobKey = (kind: 'fence' | 'job', queue: string, id: string): string =>
   `${queuesPrefix}${queue}/${kind}/${id}`
 
@@ -13,7 +14,7 @@ export const queueOfKey = (key: string): string | undefined => jobKeyPattern.exe
 /** `jobKeyPattern` for a key in hexadecimal, where 2f is the slash. */
 const hexPattern = `^${hexOf(queuesPrefix)}([^2].|2[^f])+(${hexOf('/job/')}|${hexOf('/fence/')})`
 
-/** Teaches the store's functions these keys. All other keys are unaffected. */
+/** Extends the store's SQL functions with these keys. All other keys are unaffected. */
 export const storeKeys = (schema: string): string => `
 create function job_key(p_key bytea) returns setof keys language plpgsql stable rows 1 ${entrySettings} as $$
 declare

@@ -1,6 +1,9 @@
+// // The tables of PostgreSQL's job store. A line is the sorted jobs of one queue in one state, and its head is where
+// a scan of it starts. A lane is the jobs of one key. A queue's tick is the counter behind its versions and
+// positions.
 import { grantLikeKeys, oftenVacuumed } from '../../../../../engines/postgres/sql/block-terms.ts'
 
-/** States as they are stored. `none` is that of a job before it is added and after it is removed; `keyed` is `waiting` with a key. */
+/** The stored states. A job is `none` before it is added and after it is removed. `keyed` is `waiting` with a key. */
 export const is = {
   none: 0,
   waiting: 1,
@@ -13,10 +16,10 @@ export const is = {
   keyed: 8,
 } as const
 
-/** Of the queue `q`, with and without a key. */
+/** SQL for the number of waiting jobs of the queue `q`, with and without a key. */
 export const waitingJobs = `q.counts[${is.waiting}] + q.counts[${is.keyed}]`
 
-/** Beyond every time, rank and place. */
+/** A number beyond every time, rank and position. */
 export const never = Number.MAX_SAFE_INTEGER
 
 /** No two indexes of `jobs` share a column, so a query has one plan whatever the statistics say. */
@@ -164,7 +167,7 @@ begin
 end $$;
 `
 
-/** The row `j` as three texts, for `jobOf`. */
+/** SQL for the row `j` as three texts, which `jobOf` decodes. */
 export const jobTexts = `array[concat_ws('/', j.name, coalesce(j.lane, '/'), j.worker, j.state, j.version, j.place, j.priority, j.attempts,
   j.at_ms, j.delivery, j.unique_until_ms), j.body, j.note]`
 export const jobJson = `to_json(${jobTexts})::text`

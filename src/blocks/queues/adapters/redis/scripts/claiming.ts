@@ -1,6 +1,6 @@
 import { idling } from './offers.ts'
 
-/** Defines the command `claim`. */
+/** The Lua for the command `claim`. `q` is a loaded queue: `layout.ts` describes it and its keys. */
 export const claiming = String.raw`${idling}
 -- The session keeps a copy of the claimed jobs, which must fit into the reserve of a full server.
 local claimedMax, claimedBytesMax, dueMax = 1000, 524288, 1000

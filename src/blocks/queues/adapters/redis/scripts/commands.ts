@@ -1,6 +1,7 @@
 import { eventFormat, isChosenId } from './layout.ts'
 
-/** The commands of the queue contract. Each takes the queue and the command as JSON has it, and returns what `replies.ts` reads. */
+// The Lua for the commands `add` and `change`. Each command takes a loaded queue `q` (see `layout.ts`) and its own
+// decoded JSON, and returns a reply that `replies.ts` reads.
 export const commands = String.raw`
 local commands = {}
 
@@ -167,7 +168,7 @@ function commands.change(q, command)
 end
 `
 
-/** Defines `trim`, `configure`, `emit` and `drop`. */
+/** The Lua for the commands `trim`, `configure`, `emit` and `drop`. */
 export const upkeep = String.raw`
 local sparedMax = 1000
 

@@ -1,5 +1,6 @@
-// Decoding and encoding a queue's head is the costliest part of an add. So an add writes its counters first, as doubles, and
-// the next add reads them at fixed offsets and copies the rest. The result is ordinary MessagePack for every other reader.
+// Speeds up adds on Redis. Decoding and encoding a queue's head, its MessagePack record of counters, is the costliest
+// part of an add. So an add writes its counters first, as doubles, and the next add reads them at fixed offsets and
+// copies the rest. The result is ordinary MessagePack for every other reader.
 
 /** Marks this order of fields: `cmsgpack` never writes so small a map with a length of 32 bits. */
 const map32 = 0xdf
@@ -19,7 +20,7 @@ const counters = [
 const names = counters.map(({ name }) => name).join(', ')
 const inHead = fields.map((name) => `head.${name}`).join(', ')
 
-/** Lua that declares the counters, and reads them from `stored`. They are nil if that is. */
+/** Lua that declares the counters, and reads them from the head in `stored`. Without a head, they are nil. */
 export const readingCounters = `
   local size, ${names}, rest
   if stored and string.byte(stored) == ${map32} then

@@ -2,7 +2,8 @@ import { maxOffers } from '../../../model/idle-workers.ts'
 import { queuesPrefix } from '../../../queue-keys.ts'
 
 /**
- * Addressed notices. `head.idle` is the idle list, oldest first, and absent while it is empty. The channels are:
+ * The Lua that wakes one idle worker instead of all: an offer.
+ * `head.idle` is the idle list, oldest first, and absent while it is empty. The channels are:
  *
  *     offers/WORKER   an offer
  *     offers          `taken`, for workers that do not hear `notices`
@@ -28,7 +29,7 @@ local function announceEnds(q)
 end
 `
 
-/** Defines `setIdle`, which returns an index of `idlePlaces`. */
+/** Defines `setIdle`, which puts a worker on the idle list or takes it off, and returns an index of `idlePlaces`. */
 export const idling = String.raw`
 local function setIdle(q, worker, isIdle)
   if q.isNew then return 0 end

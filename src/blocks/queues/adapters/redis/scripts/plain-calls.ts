@@ -1,5 +1,6 @@
-// The calls of a producer and a worker whose queue is nearly empty. Each writes what the general path would, before the
-// script has created that path's functions. In any unusual case it changes nothing, and rewrites ARGV in the general form.
+// The Lua of Redis's fast path, for a producer or worker whose queue is nearly empty. It writes what the general path
+// would, before the script has spent time on creating that path's functions. In any unusual case it changes nothing,
+// and rewrites ARGV for the general path. `layout.ts` describes the keys.
 import { type StoredState, storedStates } from '../../../../../core/contracts/job-store.ts'
 import { reserveShares } from '../../../../../core/contracts/store-reserve.ts'
 import { sessionMs } from '../../../../../engines/redis/scripts/writing.ts'
@@ -12,10 +13,10 @@ const delayed = codeOf('delayed')
 const active = codeOf('active')
 const completed = codeOf('completed')
 const removed = storedStates.length + 1
-/** Beyond the limit of events, so that the general path trims many at once. */
+/** The fast path lets the event log exceed its limit by this much, so the general path trims many events at once. */
 const eventBytesSlack = 16 * 1024
 
-/** Declares `stored`, the queue's head. It is false on a replica, and in another store. */
+/** Lua that declares `stored`, the queue's head. That is false on a replica, and in another store. */
 const entering = `
   local name = ARGV[3]
   local prefix, sequence = string.sub(META, 1, -5) .. 'queues/' .. name .. '/', tonumber(ARGV[2])
@@ -26,7 +27,7 @@ const clock = `
   local time = call('TIME')
   local now = time[1] * 1000 + math.floor(time[2] / 1000)`
 
-/** The first write, which fails if the memory is full. It is undone if the batch is a repeat, or late. */
+/** Lua that stores the answer in the session. This first write fails if memory is full, and is undone for a retry. */
 const remembering = (answer: string): string => `
   local session = redis.pcall('SET', KEYS[11], cmsgpack.pack(sequence, ${answer}), 'PX', '${sessionMs}', 'GET')
   if type(session) == 'table' then return end
@@ -35,7 +36,7 @@ const remembering = (answer: string): string => `
     return
   end`
 
-/** Adds one job that has only an id and a body. -> 1 */
+/** Adds one job that has only an id and a body. Returns 1. */
 const plainAdd = `${entering}${readingCounters}
   local id, body = ARGV[4], ARGV[5]
   -- The general path makes offers.
@@ -76,7 +77,7 @@ const checking = `${entering}${clock}
     if isKept then stamp, endVersion = stamp + 1, stamp + 1 end
   end`
 
-/** An added job starts at once, and never enters the waiting list. */
+/** Chooses the job to start. An added job starts at once, and never enters the waiting list. */
 const choosing = String.raw`
   local id, order, uniqueUntil, bodyBytes, noteBytes, whenDue, texts, first, record, _
   if added then
@@ -147,7 +148,7 @@ const storing = `
   if ended and redis.pcall('PUBSUB', 'NUMSUB', prefix .. 'ends')[2] ~= 0 then redis.pcall('PUBLISH', prefix .. 'ends/' .. ended, '') end
   return answer`
 
-/** Ends one job, adds one, and claims the only waiting one. -> The end's version as a double, and the claimed job as `shown` has it. */
+/** Ends one job, adds one, and claims the only waiting one. Returns the end's version and the packed, claimed job. */
 const plainTurn = `${checking}${choosing}${remembering('answer')}${ending}${starting}${storing}`
 
 const fallingThrough = `

@@ -1,3 +1,4 @@
+// The Lua script for all reads of the job store on Redis. `q` is a loaded queue: `layout.ts` describes its keys.
 import { script } from '../../../../../engines/redis/script.ts'
 import { prelude, scanning, timekeeping } from '../../../../../engines/redis/scripts/prelude.ts'
 import { reading } from '../../../../../engines/redis/scripts/reading.ts'

@@ -1,3 +1,4 @@
+// The Lua scripts for all writes of the job store on Redis. `q` is a loaded queue: `layout.ts` describes its keys.
 import { script } from '../../../../../engines/redis/script.ts'
 import { prelude, scanning, timekeeping } from '../../../../../engines/redis/scripts/prelude.ts'
 import { reading } from '../../../../../engines/redis/scripts/reading.ts'
@@ -149,13 +150,12 @@ return answer
 
 const general = [timekeeping, room, begin, layout, rates, turns, commands, offers, main]
 
-/**
- * The waiting calls of one client. As in the store's own batches, a repeat is answered from the session, and after much work the script answers only the first calls.
- *
- * KEYS[11]: the session. ARGV: store, channel, batch, whether to remember a batch that changes nothing, and for each call the number of steps and the steps of `steps.ts`.
- * -> for each step of each call { 0, replies... } or a refusal
- */
+// Runs a batch of one client's calls. A retried batch is answered from the client's session. After much work, the
+// script answers only the first calls. It returns `{ 0, replies... }` or a refusal for each step of each call.
+//
+// KEYS[11] is the session. ARGV has the store, the channel, the batch number, whether to remember a batch that
+// changes nothing, and for each call the number of steps and the steps as `steps.ts` encodes them.
 export const runScript = script('runJobs', prelude, ...general)
 
-/** A batch of one of the {@link plainCalls}. -> its answer, or as {@link runScript} */
+/** Runs one of the {@link plainCalls}, and returns its answer. If that declines, it runs like {@link runScript}. */
 export const plainScript = script('plainJobs', prelude, plainCalls, ...general)

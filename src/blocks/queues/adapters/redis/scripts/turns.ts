@@ -1,4 +1,5 @@
-/** Sliding windows of starts: `{ pending, time, count, time, count, ... }`, where a time is the end of a twentieth of the window. */
+// The Lua for rate limits. A sliding window of job starts is `{ pending, time, count, time, count, ... }`, where each
+// time is the end of a twentieth of the window. Pending starts count, but do not age yet.
 export const rates = String.raw`
 -- When the next start is allowed.
 local function freeAt(starts, rate)
@@ -32,7 +33,7 @@ end
 `
 
 /**
- * Which key goes next. A claim never walks over keys that cannot start a job.
+ * The Lua that decides which job key goes next. A claim never walks over keys that cannot start a job.
  *
  *     keys      hash   key -> its active and retrying jobs, its starts, and its member of one of these:
  *     turns     zset   (priority of its first job, turn, key)
