@@ -230,7 +230,12 @@ export class Activity {
     const limits = { maxAttempts: options.attempts ?? Infinity, refusedSinceMs: work.refusedSinceMs }
     const ownHint = retryHintOf(error)
     return {
-      ...{ run: runFacts(record), step, work, isCompensation, options, lateCommit },
+      run: runFacts(record),
+      step,
+      work,
+      isCompensation,
+      options,
+      lateCommit,
       parkAfter: this.#deps.definition.options.parkAfter,
       hint: refusalWait(world, refused, limits) ?? retryHintFor(error),
       isHintInferred: ownHint.reason === undefined && ownHint.isDoubtful === undefined,

@@ -38,22 +38,22 @@ interface ChildStart extends Pick<ChildOptions<never>, 'id' | 'key' | 'tags' | '
   readonly input: unknown
 }
 
-/** An open run has the child's id: one to join, or the child that this one replaces. */
+/** An open run has the child's id: one to join, or the earlier child that this one replaces. The step polls it. */
 interface IdInUse {
   readonly checkInMs: number
 }
 
 const idCheckMs = 30_000
-/** A run tells only its own parent of its end. Others look again after a share of the time that they have waited. */
+/** A run tells only its own parent of its end. So a step that joins it polls, at a share of the time waited so far. */
 const joinChecks = { minMs: 250, maxMs: 300_000, share: 0.1 }
 
-/** A fan-out starts or cancels this many children at a time, so other runs' commits never wait behind more. */
-const maxCalls = 128
+/** A fan-out starts or cancels this many children at a time, so that other runs' commits never wait behind more. */
+const maxConcurrentCalls = 128
 
 export class Children {
   readonly #deps: Deps
   readonly #starting = new WeakMap<StepRecord, Promise<IdInUse | void>>()
-  /** What makes each step that waits for an id look again, with the path of that id. */
+  /** For each step that polls an id: a function that makes it poll now, and the path of that id. */
   readonly #checks = new Map<() => void, string | undefined>()
   #slots: Slots | undefined
 
@@ -96,7 +96,7 @@ export class Children {
     })
   }
 
-  /** Asks the child to undo itself, unless it has ended or is past its point of no return. */
+  /** Asks the child to roll back, unless it has ended or is past its point of no return. */
   async cancel(step: StepRecord): Promise<void> {
     const { journal, scheduler } = this.#deps
     const { lifecycle } = journal
@@ -104,11 +104,11 @@ export class Children {
     if (child === undefined || child.state === 'cancelled' || child.state === 'ended') return
     const cancelling = async (): Promise<void> => {
       await this.#starting.get(step)
-      // Otherwise a replay would not know the reason, and take the child's rollback for a failure.
+      // The reason is stored first. Otherwise a replay would take the child's rollback for a failure.
       await journal.save()
-      const rollsBack = await this.#inTurn(() => cancelChild(journal.parts, child))
+      const rollsBack = await this.#withinCallLimit(() => cancelChild(journal.parts, child))
       if (rollsBack !== undefined) return lifecycle.moveChild(step, { state: 'cancelled', rollsBack })
-      const end = await this.#inTurn(() => journal.parts.runs.signal(journal.path, child.mail))
+      const end = await this.#withinCallLimit(() => journal.parts.runs.signal(journal.path, child.mail))
       if (end === undefined) return lifecycle.moveChild(step, { state: 'ended', rollsBack: true })
       lifecycle.moveChild(step, { state: 'cancelled', rollsBack: end.error !== undefined })
     }
@@ -146,16 +146,12 @@ export class Children {
     const child = step.child as Child
     await scheduler.save()
     if (step.state !== 'open' || parent.status.state !== 'running') return
-    const family = {
-      parent: {
-        path: journal.path,
-        mail: child.mail,
-        key: shareKeyOf(parent, definition.options.perKey),
-      },
-      lineage: lineageOf(parent, step),
-    }
+    const key = shareKeyOf(parent, definition.options.perKey)
+    const family = { parent: { path: journal.path, mail: child.mail, key }, lineage: lineageOf(parent, step) }
     try {
-      const result = await this.#inTurn(() => this.#store(step, updated(record, { origin: family })))
+      const result = await this.#withinCallLimit(() =>
+        this.#commitStart(step, updated(record, { origin: family })),
+      )
       if (typeof result === 'object') return 'checkInMs' in result ? result : this.#join(step, result)
       lifecycle.moveChild(step, { state: result === undefined ? 'started' : 'ended' })
       if (result === undefined) return
@@ -168,31 +164,31 @@ export class Children {
     }
   }
 
-  async #inTurn<T>(call: () => Promise<T>): Promise<T> {
+  async #withinCallLimit<T>(call: () => Promise<T>): Promise<T> {
     const { journal, scheduler } = this.#deps
-    const slots = (this.#slots ??= new Slots(maxCalls))
+    const slots = (this.#slots ??= new Slots(maxConcurrentCalls))
     const { taskOver } = scheduler
-    const turn = slots.enter()
+    const slot = slots.enter()
     try {
-      if (turn !== undefined) await turn
-      if (turn !== undefined && taskOver.fired !== undefined) throw taskOver.fired.reason
+      if (slot !== undefined) await slot
+      if (slot !== undefined && taskOver.fired !== undefined) throw taskOver.fired.reason
       return await journal.throughOutage(call)
     } finally {
       slots.leave()
     }
   }
 
-  /** Takes the outcome of a run that something else has started, once it has one. */
+  /** Takes the outcome of a run that something else has started, or returns when to poll again. */
   #join(step: StepRecord, other: RunRecord): IdInUse | void {
     const { lifecycle, record, world } = this.#deps.journal
     if (step.state !== 'open') return
-    // After a resume, the step that started a failed run is about to resume it.
+    // After a resume, the step that started a failed run is about to resume it, so that failure is not final.
     const isOwner = ({ state, child }: StepRecord): boolean =>
       state === 'open' && child !== undefined && child.mail === other.origin.parent?.mail
     if (!hasEnded(other) || (other.status.state !== 'completed' && record.steps.some(isOwner))) {
       const { minMs, maxMs, share } = joinChecks
       const pauseMs = Math.max(minMs, Math.ceil(share * (world.clock.wallMs() - step.atMs)))
-      // Once the run has expired, its id is free and the child would start.
+      // Poll before the run expires. Its id would then be free, and the child would start.
       return { checkInMs: Math.min(pauseMs, maxMs, other.retention.keepMs / 2) }
     }
     const { name, id } = placeOf((step.child as Child).path)
@@ -203,25 +199,26 @@ export class Children {
   }
 
   /**
-   * Starts or resumes the child. Returns its result if it completed while its parent had ended, or the run to join.
-   * Throws `conflict`.
+   * Starts or resumes the child, and then returns `undefined`. It may instead return the result of a child that has
+   * completed while its parent had ended, when to poll again, or another run to join. Throws `conflict`.
    */
-  async #store(step: StepRecord, record: RunRecord): Promise<string | IdInUse | RunRecord | undefined> {
+  async #commitStart(step: StepRecord, record: RunRecord): Promise<string | IdInUse | RunRecord | undefined> {
     const { path, mail } = step.child as Child
     const { parts, path: parentPath, record: parent, job } = this.#deps.journal
-    // The child may have run and been forgotten since a crash, and then only its end is left.
+    // Since a crash, the child may have run and expired. Only the message of its end then shows that.
     const guards: RunCommit = { expect: [{ is: 'no-signal', path: parentPath, id: mail }], fence: job.fence }
-    // After a restore, a run repeats its children with the same keys. After a resume, those may have been compensated.
+    // After a restore from backup, a child must get the same keys again. After a resume it must not: they may have
+    // been compensated.
     const { isScheduled } = parent.origin
     const seed = parent.identity.seed ?? record.identity.seed ?? ''
     const identity = derivedIdentity(digestOf(mail).slice(0, record.identity.nonce.length), seed)
     const first =
       parent.repair.resumed === undefined ? updated(record, { identity, origin: { isScheduled } }) : record
     if (await parts.runs.commit(joined(startOf(parts, path, first), guards))) return undefined
-    const found = await parts.runs.read(path)
+    const existing = await parts.runs.read(path)
     if ((await parts.runs.signal(parentPath, mail)) !== undefined) return undefined
-    if (found === undefined) throw staleToken(job.fence)
-    const other = found.record
+    if (existing === undefined) throw staleToken(job.fence)
+    const other = existing.record
     const isReplaced = other.origin.parent?.mail !== mail && this.#isFormerChild(step, other)
     if (isReplaced && !hasEnded(other)) return { checkInMs: idCheckMs }
     const { name, id } = placeOf(path)
@@ -234,18 +231,18 @@ export class Children {
     const next =
       isReplaced || startsAfresh(other)
         ? updated(record, { replay: { checkedFrom: 0 } })
-        : await resumedChild(parts, found, choicesWithin(parent.repair.choices, step.name))
-    if (!(await replaceRun(parts, found, next, guards))) throw staleToken(job.fence)
+        : await resumedChild(parts, existing, choicesWithin(parent.repair.choices, step.name))
+    if (!(await replaceRun(parts, existing, next, guards))) throw staleToken(job.fence)
     return undefined
   }
 
-  /** A restart, retry or resume runs its step again, so the new child may take its id. */
+  /** Whether the run is this step's child from before a restart, retry or resume. The new child may take its id. */
   #isFormerChild(step: StepRecord, { origin: { parent, lineage } }: RunRecord): boolean {
     if (step.replaces !== undefined && parent?.mail === step.replaces) return true
     return originOf(this.#deps.journal.record, step).isForgotten(lineage?.join('>') ?? '')
   }
 
-  /** An operator's retry starts another child, under another key. */
+  /** Chooses the child's path and message id. An operator's retry starts another child, under another key. */
   #link(step: StepRecord, { name, id }: ChildStart): void {
     const { record, lifecycle } = this.#deps.journal
     const key = stepKeyOf(record, step) + (step.attempts === 0 ? '' : `.${step.attempts + 1}`)

@@ -85,7 +85,5 @@ export function createComponents(
   const calls = new Calls({ journal, scheduler, replay, draws, task, pass, outcomes, awaited, compensations })
   const races = new Races({ journal, scheduler, replay, calls, compensations })
   const state = new PublishedState({ journal, scheduler, replay, outcomes, attempts })
-  // biome-ignore format: the interface above lists them one by one
-  return { journal, definition, attempts, failures, turns, scheduler, replay, pass, task, draws, outcomes, awaited,
-    signals, children, newActivity, compensations, calls, races, state }
+  return { ...signalDeps, ...undoDeps, turns, replay, pass, signals, compensations, calls, races, state }
 }

@@ -1,5 +1,5 @@
-// Draws the values of `workflow.random` and `workflow.uuid`. Each is a hash of the run's seed and a counter, so a replay
-// gets the same ones. A replay skips finished steps, so a step stores the counters if its code may have drawn too.
+// Draws the values of `workflow.random` and `workflow.uuid`. Each is a hash of the run's seed and a counter, so a
+// replay gets the same ones. It skips finished steps, so a step stores the counters if its code may have drawn too.
 import { createHash } from 'node:crypto'
 import { type Attempts, type DrawCounts, type StepRecord, stepNonceOf } from '../model/run-record.ts'
 import type { Components } from './components.ts'

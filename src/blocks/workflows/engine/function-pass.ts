@@ -1,4 +1,6 @@
-// docs/decisions/0204-a-call-knows-its-step.md
+// A pass is one call of a workflow's function, as the bindings for agent frameworks see it. Those use it to stream
+// output, and to avoid repeating callbacks in a replay. The pass also knows whether a call comes from the function or
+// from the code of a step (docs/decisions/0204-a-call-knows-its-step.md).
 import { Ambient } from '../../../core/base/ambient.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -8,10 +10,10 @@ import { reject } from '../../../core/retries/retry-errors.ts'
 import { limitError } from '../model/bugs.ts'
 import { patientRetries } from '../../../core/retries/retry-policy.ts'
 import { jsonText } from '../model/json-text.ts'
-import { parkedReason } from '../model/lifecycle.ts'
 import type { StepRecord } from '../model/run-record.ts'
 import type { Components } from './components.ts'
 import { nestedCall } from './replay.ts'
+import { parkedReason } from '../model/parked-work.ts'
 
 /** Where a workflow's context keeps its {@link FunctionPass}. */
 export const functionPass: unique symbol = Symbol.for('althing.functionPass')
@@ -23,7 +25,7 @@ export interface Trouble {
   readonly retryAtMs?: number | undefined
 }
 
-/** Follows a function that streams. */
+/** Observes a pass whose function streams its output. */
 export interface PassWatcher {
   /** The code of a step has returned. Its result is stored afterwards. */
   stepEnding(): Promise<void>
@@ -31,7 +33,7 @@ export interface PassWatcher {
   resting(trouble: Trouble | undefined): Promise<void>
 }
 
-/** The code of a step, or a callback without one. */
+/** The async scope of a step's code, or of a callback from `once`. `hasCalled`: that code has called the workflow. */
 interface Scope {
   readonly step: string | undefined
   hasCalled?: boolean
@@ -42,27 +44,42 @@ type Deps = Pick<Components, 'journal' | 'definition' | 'scheduler' | 'replay' |
 const scopes = new Ambient<Scope>()
 const markChars = 8
 
-/** One call of a workflow's function, from its start to the end of its task. It knows whose code is calling. */
 export class FunctionPass {
   readonly world: World
   readonly isDry: boolean
   readonly watchers = new Map<string, PassWatcher>()
-  /** The code of one of the application's steps has run. */
+  /** True once the code of one of the application's steps has run. */
   hasRunSteps = false
-  /** How many reasons there are to replay the function before any further attempt. */
-  spoiled = 0
-  /** Each recognizes the errors with which an agent framework ends its run, such as that of a guardrail. */
-  readonly verdicts = new Set<(error: unknown) => boolean>()
   /** How often each event has happened in this pass. A replay counts alike, so the numbers name steps and callbacks. */
   readonly counts = new Map<string, number>()
   readonly #deps: Deps
-  readonly #open = new Set<Scope>()
+  readonly #replayRequests = new Set<unknown>()
+  readonly #verdicts = new Set<(error: unknown) => boolean>()
+  readonly #openScopes = new Set<Scope>()
   #failure: { readonly error: unknown } | undefined
 
   constructor(deps: Deps, isDry: boolean) {
     this.#deps = deps
     this.world = deps.journal.world
     this.isDry = isDry
+  }
+
+  /** Ends this pass before any step is retried, so that the retry happens in a replay. `owner` can withdraw it. */
+  requestReplay(owner: unknown): void {
+    this.#replayRequests.add(owner)
+  }
+
+  withdrawReplay(owner: unknown): void {
+    this.#replayRequests.delete(owner)
+  }
+
+  get needsReplay(): boolean {
+    return this.#replayRequests.size > 0
+  }
+
+  /** Makes these errors fail the run if its function throws them. It would otherwise be parked, as for a bug. */
+  failRunOn(isVerdict: (error: unknown) => boolean): void {
+    this.#verdicts.add(isVerdict)
   }
 
   /** Counts the event, and returns its number, from 1. */
@@ -89,26 +106,32 @@ export class FunctionPass {
 
   #enclosingStep(): string | undefined {
     const scope = scopes.value
-    if (scope === undefined || !this.#open.has(scope)) return undefined
+    if (scope === undefined || !this.#openScopes.has(scope)) return undefined
     scope.hasCalled = true
     return scope.step
   }
 
-  /** `isLeaf`: the code is Althing's, and calls no workflow. Before Node.js 24, a scope slows every promise. */
+  /**
+   * Runs a step's code in a scope. Before Node.js 24 that slows every promise, so Althing's own code (`isLeaf`) gets
+   * none.
+   */
   inStep(step: string, isLeaf: boolean, run: () => unknown): unknown {
     this.hasRunSteps ||= !isLeaf
-    const scoped = isLeaf ? run : () => this.#within({ step }, run)
+    const scoped = isLeaf ? run : () => this.#inScope({ step }, run)
     return this.watchers.size === 0 ? scoped() : this.#watched(scoped, isLeaf)
   }
 
-  /** Calls back unless an earlier pass has done so before its last commit. A callback that calls the workflow is replayed. */
+  /**
+   * Runs the callback unless an earlier pass did so before its last commit. One that calls the workflow runs every
+   * time.
+   */
   async once<Result>(name: string, callback: () => Result): Promise<Awaited<Result> | undefined> {
     const { record, lifecycle } = this.#deps.journal
     const mark = ` ${digestOf(name).slice(0, markChars)}`
     if (record.output.reported?.includes(mark) === true) return undefined
     const scope: Scope = { step: undefined }
     try {
-      return (await this.#within(scope, callback)) as Awaited<Result>
+      return (await this.#inScope(scope, callback)) as Awaited<Result>
     } finally {
       if (scope.hasCalled !== true)
         lifecycle.note({ output: { reported: (record.output.reported ?? '') + mark } })
@@ -121,12 +144,12 @@ export class FunctionPass {
     return untilAborted(journal.lifecycle.hasNews ? scheduler.save() : scheduler.latestSave, this.over)
   }
 
-  /** Tells the engine that the function is still at work. */
+  /** Keeps the task open, because the function is still producing output. */
   touch(): void {
     this.#deps.scheduler.touch()
   }
 
-  /** The value, or what `JSON.stringify` makes of it if a step could not store it. */
+  /** Returns the value, or what `JSON.stringify` makes of it if a step could not store it. */
   storable(value: unknown): unknown {
     try {
       jsonText('result', value, Infinity, this.#deps.journal.dialect)
@@ -145,17 +168,17 @@ export class FunctionPass {
     return this.#deps.journal.job.fence.token
   }
 
-  /** No earlier pass can have had an effect. */
+  /** True if no earlier pass can have had an effect. */
   get isFirst(): boolean {
     return this.#deps.replay.beganWithoutSteps && this.#deps.journal.job.attempt === 1
   }
 
-  /** An earlier pass got further than this one is now. */
+  /** True while an earlier pass got further than this one is now. */
   get isBehind(): boolean {
     return this.#deps.replay.isBehind
   }
 
-  /** The limit for a step that must not be retried without end. */
+  /** The limit of attempts for a step that must not be retried for ever. */
   get attempts(): number {
     return this.#deps.definition.options.attempts ?? patientRetries.attempts
   }
@@ -174,13 +197,13 @@ export class FunctionPass {
     await Promise.all([...this.watchers.values()].map((watcher) => watcher.resting(trouble)))
   }
 
-  /** A step or callback may never settle, and its calls after the task's end do nothing. */
+  /** Closes all scopes. A step or callback may never settle, and its calls after the task's end do nothing. */
   endTask(): void {
-    for (const scope of this.#open) this.#close(scope)
+    for (const scope of this.#openScopes) this.#close(scope)
   }
 
   isVerdict(error: unknown): boolean {
-    return [...this.verdicts].some((isOwn) => isOwn(error))
+    return [...this.#verdicts].some((isOwn) => isOwn(error))
   }
 
   noteFailure(error: unknown): void {
@@ -190,10 +213,9 @@ export class FunctionPass {
   #trouble(): Trouble | undefined {
     const { record } = this.#deps.journal
     const errorOr = (text = ''): unknown => (this.#failure ?? { error: new Error(text) }).error
-    if (record.status.state !== 'running')
-      return record.status.reason === 'failed'
-        ? { state: 'failed', error: errorOr(record.status.error) }
-        : undefined
+    const { state, reason, error } = record.status
+    if (state !== 'running')
+      return reason === 'failed' ? { state: 'failed', error: errorOr(error) } : undefined
     const parked = parkedReason(record)
     if (parked !== undefined) return { state: 'parked', error: errorOr(parked) }
     const step = record.steps.findLast(({ state, failures }) => state === 'open' && failures > 0)
@@ -216,14 +238,14 @@ export class FunctionPass {
     }
   }
 
-  #within(scope: Scope, run: () => unknown): unknown {
+  #inScope(scope: Scope, run: () => unknown): unknown {
     const close = (): void => this.#close(scope)
     let result: unknown
-    this.#open.add(scope)
+    this.#openScopes.add(scope)
     scopes.hold()
     try {
       const returned = scopes.runHeld(scope, run)
-      // A subclass may do its work in `then`, so that is called only once.
+      // A subclass of `Promise` may do its work in `then`, so that must be called only once.
       return (result = returned instanceof Promise ? Promise.resolve(returned) : returned)
     } finally {
       if (result instanceof Promise) result.then(close, close)
@@ -232,11 +254,11 @@ export class FunctionPass {
   }
 
   #close(scope: Scope): void {
-    if (this.#open.delete(scope)) scopes.release()
+    if (this.#openScopes.delete(scope)) scopes.release()
   }
 }
 
-/** `undefined` for a test double of the context. */
+/** Returns `undefined` for a test double of the context. */
 export function passOf(workflow: object): FunctionPass | undefined {
   return (workflow as { readonly [functionPass]?: FunctionPass })[functionPass]
 }

@@ -91,14 +91,8 @@ export class FunctionRunner {
     const trial = this.dryRunnerFor(record)
     await trial.dryRun(this.components.journal.job.signal)
     const calls = trial.components.replay.reachedNames
-    return JSON.stringify([
-      calls,
-      trial.result,
-      trial.nextInput,
-      record.status.error,
-      record.output.state,
-      record.status.bug?.text,
-    ])
+    const { error, bug } = record.status
+    return JSON.stringify([calls, trial.result, trial.nextInput, error, record.output.state, bug?.text])
   }
 
   async #call(checkedInput: StoredInput | undefined): Promise<void> {

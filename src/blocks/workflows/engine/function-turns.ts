@@ -1,5 +1,6 @@
-// A workflow's function gets turns of the event loop to itself. Node.js reports unhandled rejections between two
-// immediates, so those of such a turn are the function's own, and no async hook is needed to tell.
+// Gives a workflow's function turns of the event loop to itself, and collects the errors of async helpers that it has
+// not awaited. Node.js reports unhandled rejections between two immediates, so those of such a turn are the
+// function's.
 import { housekeepingTimers } from '../../../core/block/skipped-time.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { isUsed, trackInterest } from './promise-interest.ts'
@@ -14,9 +15,8 @@ export function currentTurn(): FunctionTurns | undefined {
 
 const ignore = (): void => {}
 
-/** The turns of one call of a workflow's function, and the errors of helpers that it has not awaited yet. */
 export class FunctionTurns {
-  /** Of the run. */
+  /** The path of the run. */
   readonly path: string
   readonly #world: World
   #rejected: (readonly [Promise<unknown>, unknown])[] = []
@@ -53,7 +53,7 @@ export class FunctionTurns {
   }
 
   readonly keep = (error: unknown, promise: Promise<unknown>): void => {
-    // Tracking replaces the prototype, which a subclass needs.
+    // Tracking replaces the prototype, so it would break a subclass of `Promise`.
     if (promise.constructor !== Promise) return
     this.#rejected = this.#rejected.filter(([each]) => !isUsed(each))
     this.#rejected.push([trackInterest(promise), error])

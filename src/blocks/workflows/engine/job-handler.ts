@@ -77,7 +77,7 @@ export class JobHandler {
     const isLimited = definition.options.perKey === true && !isCancelled
     const needsTurn = isLimited && parts.world.clock.wallMs() < deadlineOf(record)
     if (record.dispatch.job === queuedJob && (await staysQueued(parts, job, record, needsTurn))) return
-    // `dispatch.job` is set if the last task was interrupted, or the run has just got its turn. A task must then run now.
+    // `dispatch.job` is set if the last task was interrupted, or the run has just got its turn. A task must then run.
     const isBetweenTasks = record.dispatch.job === undefined
     // An earlier task has taken the signal that this job announces.
     if (isBetweenTasks && signalId !== undefined && !start.hasSignal) return
@@ -87,14 +87,10 @@ export class JobHandler {
     }
 
     // The job may give way to other keys, or go to the worker that has the run in memory.
+    const { priority, worker } = record.dispatch
     const key = isBetweenTasks && !isCancelled && shareKeyOf(record, definition.options.perKey)
-    if (key && (await shares.postpones(job, queue, key, record.dispatch.priority))) return
-    if (
-      isBetweenTasks &&
-      record.dispatch.worker &&
-      (await parts.jobs.offers?.offerTo(record.dispatch.worker, queue, job))
-    )
-      return
+    if (key && (await shares.postpones(job, queue, key, priority))) return
+    if (isBetweenTasks && worker && (await parts.jobs.offers?.offerTo(worker, queue, job))) return
     await this.#loadAndRun(job, head, start)
   }
 

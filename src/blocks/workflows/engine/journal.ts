@@ -232,12 +232,8 @@ export class Journal {
         // Signals that are stored by name stay, and the new run must know which of them were taken.
         signals: { taken: inbox.reader.named.size > 0 ? record.signals.taken : undefined },
       }
-      const wake = {
-        queue: record.dispatch.queue,
-        path,
-        id: parts.jobs.newId(),
-        priority: record.dispatch.priority,
-      }
+      const { queue, priority } = record.dispatch
+      const wake = { queue, path, id: parts.jobs.newId(), priority }
       // The next run carries the unresolved effects, so they need not keep this one for longer.
       const ended = endedRecord(record, {
         ...this.lifecycle.end({ state: 'completed' }),

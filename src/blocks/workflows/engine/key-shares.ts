@@ -1,5 +1,5 @@
-// Fairness between keys after a run has begun. A busy worker puts the tasks of its busiest keys back in the queue, at a
-// lower priority (docs/decisions/0168-repairs-keep-what-was-done.md).
+// Shares a worker fairly between the keys of runs that have begun. A busy worker postpones the tasks of its busiest
+// keys: it puts their jobs back in the queue at a lower priority (docs/decisions/0168-repairs-keep-what-was-done.md).
 import { maxPriority } from '../../../core/messages/message.ts'
 import type { RunJob } from '../storage/run-jobs.ts'
 import type { RunParts } from '../commits/run-parts.ts'
@@ -7,25 +7,26 @@ import type { RunRecord } from '../model/run-record.ts'
 
 const windowMs = 60_000
 const maxKeys = 10_000
-const prefix = 'yielded-'
+const postponedPrefix = 'yielded-'
 
-/** The id that the job had before it was put back. */
-export const firstIdOf = ({ id }: RunJob): string => (id.startsWith(prefix) ? id.slice(prefix.length) : id)
+/** The id that the job had before it was postponed. */
+export const firstIdOf = ({ id }: RunJob): string =>
+  id.startsWith(postponedPrefix) ? id.slice(postponedPrefix.length) : id
 
-/** A child without a key of its own shares that of its parent. */
+/** The key by which a run shares the worker. A child without a key of its own uses that of its parent. */
 export function shareKeyOf({ dispatch, origin }: RunRecord, takesTurns = false): string | undefined {
   return (takesTurns ? dispatch.turn?.key : undefined) ?? origin.parent?.key
 }
 
 export class KeyShares {
-  /** The worker's tasks in progress. */
+  /** The number of the worker's tasks in progress. */
   running = 0
   readonly #parts: RunParts
   readonly concurrency: number
   /** How many of the running tasks wait for a resilience budget, and so occupy no slot. */
   readonly #waiting: () => number
-  readonly #tasks = new Map<string, number>()
-  #sinceMs = -Infinity
+  readonly #recentTasksByKey = new Map<string, number>()
+  #windowStartMs = -Infinity
 
   constructor(parts: RunParts, concurrency: number, waiting: () => number) {
     this.#waiting = waiting
@@ -37,19 +38,20 @@ export class KeyShares {
     return this.running - this.#waiting() >= this.concurrency
   }
 
-  /** True: a later job has taken this one's place. That happens once to a task. */
-  async postpones(job: RunJob, queue: string, key: string, own = 0): Promise<boolean> {
-    if (job.id.startsWith(prefix) || job.attempt > 1) return false
+  /** Counts the task for its key. Resolves with true if a later job has taken its place, which happens at most once. */
+  async postpones(job: RunJob, queue: string, key: string, runPriority = 0): Promise<boolean> {
+    if (job.id.startsWith(postponedPrefix) || job.attempt > 1) return false
     const { runs, world } = this.#parts
     const nowMs = world.clock.monotonicMs()
-    if (nowMs - this.#sinceMs > windowMs || this.#tasks.size >= maxKeys) {
-      this.#tasks.clear()
-      this.#sinceMs = nowMs
+    if (nowMs - this.#windowStartMs > windowMs || this.#recentTasksByKey.size >= maxKeys) {
+      this.#recentTasksByKey.clear()
+      this.#windowStartMs = nowMs
     }
-    const tasks = (this.#tasks.get(key) ?? 0) + 1
-    this.#tasks.set(key, tasks)
+    const tasks = (this.#recentTasksByKey.get(key) ?? 0) + 1
+    this.#recentTasksByKey.set(key, tasks)
+    // A key is postponed only if it could fill the worker alone, and more than half of the slots are in use.
     if (tasks <= this.concurrency || 2 * (this.running - this.#waiting()) <= this.concurrency) return false
-    const priority = Math.max(-maxPriority, own - Math.ceil(Math.log2(tasks / this.concurrency)))
-    return await runs.commit({ wake: { queue, path: job.data, id: prefix + job.id, priority } })
+    const priority = Math.max(-maxPriority, runPriority - Math.ceil(Math.log2(tasks / this.concurrency)))
+    return await runs.commit({ wake: { queue, path: job.data, id: postponedPrefix + job.id, priority } })
   }
 }

@@ -1,4 +1,4 @@
-// A run that a newer Althing began may depend on behaviour that this one lacks. Its job goes back for a newer worker.
+// A run that a newer Althing began may depend on behaviour that this one lacks. So it is left to a newer worker.
 import { digestOf } from '../../../core/block/digest.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { LeftToOthers } from '../storage/run-jobs.ts'
@@ -6,7 +6,7 @@ import type { RunParts } from '../commits/run-parts.ts'
 import { placeOf } from '../model/run-record.ts'
 import type { RunSearch } from '../storage/run-search.ts'
 
-/** The latest run of one name that a worker has put back. */
+/** The latest run of one workflow that a worker has left. */
 export interface LeftRun {
   readonly name: string
   readonly id: string
@@ -19,7 +19,7 @@ const receiptPrefix = 'left-'
 const reportEveryMs = 30_000
 const maxNames = 100
 
-/** Tells the log and `doctor`, at most twice a minute for each name. */
+/** Puts the jobs of such runs back. It tells the log and `doctor`, at most twice a minute for each workflow. */
 export class LeftRuns {
   readonly #parts: RunParts
   readonly #reportedMs = new Map<string, number>()
@@ -44,7 +44,7 @@ export class LeftRuns {
   }
 }
 
-/** Those that a worker has put back within the last minute. */
+/** The runs that some worker has left within the last minute. */
 export async function leftRuns(search: RunSearch, nowMs: number, options: CallOptions): Promise<LeftRun[]> {
   const reports = (await search.receipts(receiptPrefix, maxNames, options)) as LeftRun[]
   return reports.filter(({ atMs }) => nowMs < atMs + 2 * reportEveryMs)

@@ -5,10 +5,10 @@ import type { Journal } from './journal.ts'
 import { phaseOf } from '../model/lifecycle.ts'
 import type { RunRecord, StepRecord } from '../model/run-record.ts'
 
-/** Locks and runs, which are all checked in one commit. */
+/** The deadlock search visits at most this many locks and runs, since one commit must confirm them all. */
 const maxSearched = 64
 
-/** Rejects while another workflow holds the lock. */
+/** One attempt of `workflow.lock`. It rejects while another run holds the lock, and for good in a deadlock. */
 export async function takeLock(journal: Readonly<Journal>, key: string, attempt: number): Promise<Fence> {
   const { parts, path, job } = journal
   const lock = await parts.runs.lock(key, path, job.fence)
@@ -20,53 +20,53 @@ export async function takeLock(journal: Readonly<Journal>, key: string, attempt:
 }
 
 /**
- * Names the cycle if this wait is certain to time out. That takes workflows which wait for nothing but each other's
- * locks and ends, and none of which gives up sooner.
+ * Searches the wait-for graph for a cycle through this run, and describes it. A cycle counts only if this wait is
+ * certain to time out: its runs wait for nothing but each other's locks and ends, and none of them gives up sooner.
  */
 async function deadlockOf(
-  { parts: { runs, heldLock }, path, record: own }: Readonly<Journal>,
+  { parts: { runs, heldLock }, path, record: ownRecord }: Readonly<Journal>,
   wanted: string,
 ): Promise<string | undefined> {
   const ownEndMs = endOf(
-    own,
-    waitsOf(own)?.find(({ lock }) => lock?.key === wanted),
+    ownRecord,
+    waitsOf(ownRecord)?.find(({ lock }) => lock?.key === wanted),
   )
-  // The paths of runs and the keys of locks to look at, each with the way that led there. Only a key begins with a slash.
-  const found = new Map([[path, [] as string[]]])
+  // The nodes to visit, each with the route to it. A node is a run's path, or a lock's key, which begins with a slash.
+  const routes = new Map([[path, [] as string[]]])
   const expect: RunCondition[] = []
   let cycle: string[] | undefined
-  for (const [place, way] of found) {
-    const isLock = place.startsWith('/')
-    const trail = [...way, isLock ? `lock ${place.slice(place.lastIndexOf('/') + 1)}` : place]
+  for (const [node, route] of routes) {
+    const isLock = node.startsWith('/')
+    const trail = [...route, isLock ? `lock ${node.slice(node.lastIndexOf('/') + 1)}` : node]
     const follow = (next: string): void => {
       if (next === path) cycle ??= [...trail, path]
-      if (!found.has(next)) found.set(next, trail)
+      if (!routes.has(next)) routes.set(next, trail)
     }
-    if (found.size > maxSearched) return undefined
+    if (routes.size > maxSearched) return undefined
     if (isLock) {
-      const lock = await heldLock(place)
-      // Its holder may have taken it, but not have stored that yet.
-      if (lock === undefined || lock.holder === way.at(-1)) return undefined
+      const lock = await heldLock(node)
+      // The run that seems to wait for this lock may have taken it, and not yet have stored that.
+      if (lock === undefined || lock.holder === route.at(-1)) return undefined
       expect.push({ is: 'still-held', lock })
       follow(lock.holder)
       continue
     }
-    const run = await runs.open(place)
+    const run = await runs.open(node)
     if (run === undefined) return undefined
     const head = run.record
     const mayBeStuck = head.dispatch.job === undefined && waitsOf(head) !== undefined
-    const record = way.length === 0 ? own : mayBeStuck && (await runs.load(run))?.record
+    const record = route.length === 0 ? ownRecord : mayBeStuck && (await runs.load(run))?.record
     const waits = (record && waitsOf(record)) || []
     if (waits.length === 0 || waits.some((step) => endOf(head, step) < ownEndMs)) return undefined
     if (head.status.isFinal !== true && (head.timing.deadlineMs ?? Infinity) < ownEndMs) return undefined
-    expect.push({ is: 'unchanged', run }, { is: 'not-cancelled', path: place })
+    expect.push({ is: 'unchanged', run }, { is: 'not-cancelled', path: node })
     for (const { lock, child } of waits) follow(lock?.key ?? child?.path ?? '')
   }
   if (cycle === undefined || !(await runs.commit({ expect }))) return undefined
   return decodeURIComponent(cycle.join(' -> '))
 }
 
-/** The open steps, unless the workflow can go on without a lock or a child. */
+/** The open steps of a run that waits only for locks and children. Otherwise `undefined`. */
 function waitsOf(record: RunRecord): StepRecord[] | undefined {
   const open = record.steps.filter(({ state }) => state === 'open')
   const isStuck = open.every(({ lock, child }) => (lock?.waitMs ?? child) !== undefined)

@@ -1,5 +1,6 @@
-// A wait that has lost a race may still have a callback. That may set a flag, or only shape a value that nobody reads.
-// Replays tell the two apart (docs/decisions/0177-losers-of-promise-race.md).
+// A wait that has lost a `Promise.race` may still have a `then` callback. That may set a flag, or only shape a value
+// that nobody reads. Dry replays with and without the signal tell which
+// (docs/decisions/0177-losers-of-promise-race.md).
 import type { RunRecord, StepRecord } from '../model/run-record.ts'
 
 /** Replays a history without starting anything. Equal results mean that the function has taken the same course. */
@@ -7,7 +8,7 @@ export type CourseOf = (record: RunRecord) => Promise<string>
 
 const maxEndTrials = 8
 
-/** Whether the function takes another course if this wait gets the signal: at once, or after its sleeps. */
+/** Whether the function takes another course if this wait gets the signal, either at once or after its open sleeps. */
 export async function isNoticed(
   courseOf: CourseOf,
   record: RunRecord,
@@ -18,7 +19,7 @@ export async function isNoticed(
     .filter(({ kind, state }) => kind === 'sleep' && state === 'open')
     .sort((a, b) => (a.dueMs ?? 0) - (b.dueMs ?? 0))
   if (sleeps.length === 0) return true
-  const after = (ended: readonly StepRecord[]): Promise<string> => {
+  const courseAfter = (ended: readonly StepRecord[]): Promise<string> => {
     const firstOrder = record.steps.reduce((next, { order = -1 }) => Math.max(next, order + 1), 0)
     const steps = record.steps.map((step): StepRecord => {
       const at = ended.indexOf(step)
@@ -27,7 +28,8 @@ export async function isNoticed(
     })
     return courseOf(structuredClone({ ...record, steps }))
   }
-  for (const later of [[], sleeps]) if ((await after([wait, ...later])) !== (await after(later))) return true
+  for (const later of [[], sleeps])
+    if ((await courseAfter([wait, ...later])) !== (await courseAfter(later))) return true
   return false
 }
 
@@ -35,7 +37,7 @@ export function hasLateSignal({ lateSignal, state }: StepRecord): boolean {
   return lateSignal !== undefined && state === 'done'
 }
 
-/** The signals that losers have taken, and without which a function that has ended would have done the same. */
+/** For a function that has ended: the signals that losers have taken, and without which it would have done the same. */
 export async function unnoticedSignals(courseOf: CourseOf, record: RunRecord): Promise<string[]> {
   const course = await courseOf(structuredClone(record))
   const names = [] as string[]

@@ -1,4 +1,5 @@
-// A `signalWithStart` that a run has accepted but not read acts as if it had come just after that run's end.
+// Passes signals from an ending run to the next run of its id. A `signalWithStart` that a run has accepted but not
+// read acts as if it had come just after that run's end.
 import {
   contentOf,
   type InboxEntry,
@@ -16,7 +17,7 @@ import { hasEnded, isFailure } from '../model/run-record.ts'
 import { startingAt } from '../commits/run-start.ts'
 import { fromFlatRun } from '../model/flat-run.ts'
 
-/** Stores the record with its first signal, unless its id is running. */
+/** Returns a commit that starts the run with its first signal, unless its id is running. */
 export async function startWithSignal(
   runs: RunStore,
   { path, record }: RunHead,
@@ -66,7 +67,9 @@ export async function settleUnreadSignals(
   return hasNextRun
 }
 
-/** Call it in the job that ended the run, so that a crash in between repeats it. Each signal starts at most one run. */
+/**
+ * Starts the next run. Call it in the job that ended the last, so that a crash repeats it. A signal starts only one.
+ */
 export async function startNextRun(parts: RunParts, path: string): Promise<void> {
   const { runs, jobs, world } = parts
   const inbox = new RunInbox(parts, path)

@@ -6,7 +6,10 @@ import type { Attempt } from './attempt.ts'
 import type { Components } from './components.ts'
 import { limitError } from '../model/bugs.ts'
 
-/** Counts the whole calls of `work()` that this step outlasts, and parks the run if it never fits. Returns what stops that. */
+/**
+ * On a serverless platform, counts how often this step outlasts a whole call of `work()`, and parks the run if the
+ * step never fits into one. Returns a function that stops counting.
+ */
 export function countOverruns(
   shifts: Shifts,
   { journal: { world, lifecycle }, scheduler }: Pick<Components, 'journal' | 'scheduler'>,

@@ -1,21 +1,22 @@
-// An async function hides what becomes of its result, but V8's async stack trace follows it. If the trace from a wait
-// once reached the workflow's function and no longer does, the function has left that wait behind in a race.
+// Finds out whether a workflow's function still awaits a wait that is wrapped in an async helper. The helper hides
+// what becomes of its result, but V8's async stack trace follows it. If the trace from a wait once reached the
+// workflow's function and no longer does, the function has left that wait behind in a race.
 import { callSites } from '../../../core/base/call-sites.ts'
 import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { onlyUseOf } from './promise-interest.ts'
 
 type Gate = Deferred<() => unknown>
 
-/** Marks the end of those traces. */
+/** A trace that contains this function has reached the workflow's function. */
 export async function awaitWorkflowFunction(result: unknown): Promise<unknown> {
   return await result
 }
 
-/** The promise of a wait. It hangs on a gate, through which a probe can run in its place without settling it. */
+/** The promise of a wait. It follows a gate promise, so a probe can run in the same async chain without settling it. */
 export class ProbedWait implements Deferred<unknown> {
   #gate: Gate = createDeferred()
   readonly promise: Promise<unknown> = this.#gate.promise.then((pass) => pass())
-  /** Only an `awaited` wait is probed again. In doubt, a wait is `wanted` for good. */
+  /** Only an `awaited` wait is probed again. If in doubt, a wait stays `wanted` for good. */
   #state: 'new' | 'awaited' | 'abandoned' | 'wanted' = 'new'
   #probedAt = -1
 
@@ -25,12 +26,12 @@ export class ProbedWait implements Deferred<unknown> {
   }
 
   reject(reason: unknown): void {
-    // Any sooner, this second consumer would end the trace.
+    // This keeps the rejection handled. Attached any sooner, the second consumer would end the trace.
     this.promise.catch(() => {})
     this.resolve(Promise.reject(reason))
   }
 
-  /** `undefined`: it needs a probe, since the function has had more `outcomes` than at the last. */
+  /** Returns `undefined` if it needs a probe, because the function has got more `outcomes` since the last one. */
   isAbandoned(outcomes: number): boolean | undefined {
     if (this.#state === 'wanted' || onlyUseOf(this.promise) === undefined) return false
     return this.#state === 'abandoned' || (this.#probedAt === outcomes ? false : undefined)
@@ -42,13 +43,13 @@ export class ProbedWait implements Deferred<unknown> {
     if (use === undefined || this.#state === 'wanted') return
     const sites = await new Promise<NodeJS.CallSite[]>((answer) => {
       const next: Gate = createDeferred()
-      const look = (): Promise<unknown> => {
+      const captureTrace = (): Promise<unknown> => {
         answer(callSites())
         return next.promise.then((pass) => pass())
       }
       // Tracking wraps the resolvers of a race, so the probe takes a path to them that never settles.
-      if (use !== 'await') return void Promise.resolve().then(look).then(use[0], use[1])
-      this.#gate.resolve(look)
+      if (use !== 'await') return void Promise.resolve().then(captureTrace).then(use[0], use[1])
+      this.#gate.resolve(captureTrace)
       this.#gate = next
     })
     const isAwaited = sites.some((site) => site.getFunctionName() === awaitWorkflowFunction.name)

@@ -2,7 +2,7 @@
 // ECMAScript makes that observable: `await` reads the promise's `constructor`, while `Promise.race` reads it and then
 // calls `then` with the race's own resolvers. Tracking adds no microtask, so it cannot change a replay.
 
-/** `callbacks`: it has lost its races, but functions given to `then` would still run. */
+/** `callbacks`: the promise has lost its races, but functions given to its `then` would still run. */
 export type Interest = 'wanted' | 'callbacks' | 'none'
 
 type Callback = ((value: unknown) => unknown) | null | undefined
@@ -10,7 +10,7 @@ type Callback = ((value: unknown) => unknown) | null | undefined
 type Resolvers = readonly [resolve: NonNullable<Callback>, reject: NonNullable<Callback>]
 
 interface Uses {
-  /** Reads of `constructor` that no combinator has accounted for. */
+  /** Reads of `constructor` that no combinator such as `Promise.race` has accounted for. */
   awaits: number
   readonly races: Resolvers[]
   /** It was given to `Promise.race` or the like. An async function that returns it only calls `then`. */
@@ -18,6 +18,7 @@ interface Uses {
   readonly derived: Promise<unknown>[]
 }
 
+// These only mark promises and resolvers that the user's code owns, and that must get no visible property.
 const usesOf = new WeakMap<object, Uses>()
 const calledResolvers = new WeakSet<object>()
 
@@ -51,7 +52,9 @@ export function trackInterest<Value>(promise: Promise<Value>): Promise<Value> {
   return Object.setPrototypeOf(promise, trackedPrototype)
 }
 
-/** In doubt, it is `wanted`: so is a promise that is untracked, unused so far, or awaited by an async function. */
+/**
+ * If in doubt, it answers `wanted`: for a promise that is untracked, unused so far, or awaited by an async function.
+ */
 export function interestIn(promise: Promise<unknown>): Interest {
   const { awaits = 0, races = [], derived = [] } = usesOf.get(promise) ?? {}
   const hasLost =
@@ -72,7 +75,7 @@ export function isCombined(promise: Promise<unknown>): boolean {
   return isMember || derived.some(isCombined)
 }
 
-/** What consumes the promise, past any `then`. `undefined` unless that is exactly one thing. */
+/** The one consumer of the promise, past any `then`. `undefined` if it has none or several. */
 export function onlyUseOf(promise: Promise<unknown>): 'await' | Resolvers | undefined {
   if (useCount(promise) !== 1) return undefined
   const { races, derived } = usesOf.get(promise) as Uses

@@ -98,7 +98,7 @@ export class Replay {
     return this.#held.length > 0
   }
 
-  /** Counts a call, and returns its step name: `name`, then `name#2` and so on. Throws for a bad name or at the limit. */
+  /** Counts a call, and returns its step name: `name`, then `name#2` and so on. Throws at the limit of steps. */
   reach(name: string): string {
     const { stepName, uses } = this.#nextUse(name)
     if (this.#reached.size === maxSteps)
@@ -166,11 +166,8 @@ export class Replay {
     const { steps, output, status } = this.#run.record
     const isWait = ({ kind }: StepRecord): boolean => kind === 'sleep' || kind === 'wait'
     const endedBefore = (step: StepRecord): boolean => step.index < index && (step.endMs ?? Infinity) <= atMs
-    return (
-      status.state === 'running' &&
-      output.state === undefined &&
-      steps.every((s) => isWait(s) || endedBefore(s))
-    )
+    const hasShownNothing = status.state === 'running' && output.state === undefined
+    return hasShownNothing && steps.every((step) => isWait(step) || endedBefore(step))
   }
 
   /** Calls `begin` once the function has caught up, which may be at once. */

@@ -4,7 +4,9 @@ const maxBytes = 64 * 1024 * 1024
 /** Estimates of the objects behind a run, and behind each of its steps and signals. */
 const overhead = { run: 16 * 1024, item: 512 }
 
-/** Waiting runs that stay in memory. Beyond its size, it drops those that have waited longest, but never the newest. */
+/**
+ * Keeps waiting runs in memory between their tasks. When full, it drops the longest idle ones, but never the newest.
+ */
 export class RunCache {
   readonly #entries = new Map<string, { readonly run: WorkflowRun; readonly bytes: number }>()
   #bytes = 0

@@ -328,10 +328,9 @@ export class RunContext implements api.WorkflowContext {
   /** The reply to an update is an atomic step, so it is sent exactly once. */
   #reply(name: string, id: string | undefined, reply: UpdateReply): Promise<void> {
     const { world } = this.#engine.journal
+    const untilMs = (): number => world.clock.wallMs() + this.record.retention.keepMs
     const changes = (): RunChange[] =>
-      id === undefined
-        ? []
-        : [{ do: 'reply', id, reply, untilMs: world.clock.wallMs() + this.record.retention.keepMs }]
+      id === undefined ? [] : [{ do: 'reply', id, reply, untilMs: untilMs() }]
     const activity = { run: () => {}, changes, timeoutMs: Infinity, isAtomic: true }
     return this.#activity(`reply to ${name}`, activity, undefined, { isInternal: true })
   }

@@ -1,4 +1,4 @@
-// A run's live output follows its record (docs/decisions/0148-output-follows-its-run.md).
+// Ends and reopens a run's live output stream together with the run (docs/decisions/0148-output-follows-its-run.md).
 import { followRun, type FollowsRun, type RunOutput, type RunState } from '../../../core/block/run-output.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { RunJob } from '../storage/run-jobs.ts'
@@ -8,7 +8,7 @@ import type { WorkflowForm } from '../commits/run-start.ts'
 
 type Task = (job: RunJob) => Promise<void>
 
-/** Makes the stream match the run before and after each task. A crash repeats the task's job, and so this too. */
+/** Wraps a task so that the stream matches the run before and after it. A crash repeats the job, and so this too. */
 export function withOutput(
   { runs }: RunParts,
   output: ((id: string) => RunOutput) | undefined,
@@ -54,11 +54,11 @@ export async function endOutput(
     const stream: RunOutput & Partial<FollowsRun> = output(placeOf(path).id)
     await runs.whileEnded(head, async (fence) => stream[followRun]?.(async () => stateOf(head.record), fence))
   } catch {
-    // The task reports a failure that lasts.
+    // If the failure lasts, the task reports it.
   }
 }
 
-/** Reopens the stream of a run that goes on again, ahead of its task. Never rejects: the task does the same. */
+/** Reopens the stream of a resumed or restarted run, ahead of its task. Never rejects: the task does the same. */
 export async function reopenOutput(
   parts: RunParts,
   output: WorkflowForm['output'],
@@ -72,7 +72,7 @@ export async function reopenOutput(
       return head === undefined || hasEnded(head.record) ? undefined : stateOf(head.record)
     })
   } catch {
-    // The task reports a failure that lasts.
+    // If the failure lasts, the task reports it.
   }
   // The run may have ended again before that write, and found nothing to change.
   await endOutput(parts, output, path)

@@ -1,4 +1,5 @@
-// The workers of one workflow state their options in their records. What one of them sets holds for all.
+// Merges the options of all running workers of one workflow. Each worker states its own options in its stored record.
+// An option that one of them sets holds for all, and in a conflict the safer value wins.
 import {
   conflictAfterMs,
   conflictFinding,
@@ -15,7 +16,7 @@ import type { UncountedState } from './turns.ts'
 import { workflowDefaults, type WorkflowDefaults, type WorkflowOptions } from './workflow-options.ts'
 import type { WorkflowDefinition } from './definition.ts'
 
-/** The queue of turns merges the limits of `perKey`. */
+/** The options that workers share. The limits of `perKey` are not here, since the queue of turns merges those. */
 export interface StatedOptions extends WorkflowDefaults {
   readonly parkAfter?: number | undefined
   readonly abortOnCancel?: boolean | undefined
@@ -24,7 +25,7 @@ export interface StatedOptions extends WorkflowDefaults {
   readonly 'perKey.exclude'?: readonly UncountedState[] | undefined
 }
 
-/** The side that neither repeats, stops nor forgets work. */
+/** Picks, for each option, the value that neither repeats, stops nor forgets work. */
 const safer: SaferValues<StatedOptions> = {
   attempts: Math.min,
   stepTimeout: Math.max,
@@ -35,7 +36,7 @@ const safer: SaferValues<StatedOptions> = {
   'perKey.exclude': (a, b) => a.filter((state) => b.includes(state)),
 }
 
-/** Throws `invalid-argument`. */
+/** Checks a definition's options, and returns those that it states. Throws `invalid-argument`. */
 export function statedIn(options: WorkflowOptions): StatedOptions {
   const { parkAfter, abortOnCancel, reportParked, perKey } = options
   for (const [field, value] of Object.entries({ abortOnCancel, reportParked }))
@@ -50,12 +51,12 @@ export function statedIn(options: WorkflowOptions): StatedOptions {
   }
 }
 
-/** Keeps this process's definition of one queue in line with the other workers. */
+/** Keeps the options of this process's definition in line with the other workers, and reports lasting conflicts. */
 export class SharedOptions {
   readonly #parts: RunParts
   readonly #name: string
   #own: StatedOptions = {}
-  /** Marks this process's record, which may still have the options of a replaced definition. */
+  /** Identifies this process's own record, which may still have the options of a replaced definition. */
   #id: string | undefined
   #others: readonly Statement<StatedOptions>[] = []
   #definition: WorkflowDefinition | undefined

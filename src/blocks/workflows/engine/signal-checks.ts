@@ -1,4 +1,4 @@
-// A worker applies its own schema to a signal or update before a wait takes it. A replay never judges it again.
+// A worker checks a signal or update with its own schema before a wait takes it. A replay never checks it again.
 import { acceptedData } from '../../../core/messages/types/checked-data.ts'
 import { checkReceived } from '../../../core/schemas/received-data.ts'
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'

@@ -1,3 +1,5 @@
+// Matches the entries of a run's inbox (signals, updates and ends of children) with the branches that wait for them.
+// A loser is a wait that the function has left behind in a `Promise.race`. It usually gets no signal.
 import { updatePrefix } from '../commits/run-inbox.ts'
 import { claimOf, type QueuedUpdate, updateGraceMs, withdrawalOf } from '../commits/update-claims.ts'
 import { updateIdIn } from '../model/values.ts'
@@ -15,7 +17,7 @@ type Deps = Pick<
 >
 
 interface Wait {
-  /** Of a wait for a signal or update. */
+  /** Present in a wait for a signal or update, and absent in one for a child or token. */
   readonly step?: StepRecord | undefined
   readonly dueMs?: number | undefined
   onDue?(this: void): void
@@ -24,30 +26,29 @@ interface Wait {
 
 interface Waiter extends Wait {
   onSignal(this: void, signal: StoredSignal): void
-  /** The number of the function's outcomes when this loser first left a signal alone. */
-  sparedAt?: number
-  /** Whether the function would notice this loser's callback, and its number of outcomes when that was tried. */
+  /** For a loser: how many outcomes the function had got when this wait first passed up a signal. */
+  firstPassedAt?: number
+  /** For a loser: whether the function would notice its callback, and how many outcomes it had got at that trial. */
   trial?: { readonly isNoticed: boolean; readonly outcomes: number }
 }
 
-/** A loop of steps may depend on a loser's callback, which must then run at last. */
-const maxSparedOutcomes = 5
+/** A loser passes up signals for at most this many outcomes, since a loop of steps may depend on its callback. */
+const maxPassedOutcomes = 5
 
-/** The branches of a workflow that wait for a signal or for a child. */
 export class SignalWaits {
   readonly #deps: Deps
-  /** By `signal NAME`, or by the id of a child's end. */
+  /** By topic: `signal NAME`, or the id of a child's end. */
   readonly #waiters = new Map<string, Set<Waiter>>()
-  /** Ends of children that the history knows. Others are from before `continueAsNew` or a restart. */
+  /** The ends of children that the history knows. Any others are from before `continueAsNew` or a restart. */
   readonly #expectedEnds = new Set<string>()
-  /** By entry: false if the update was withdrawn. */
+  /** By entry id: true if this worker has claimed the update, and false if its sender has withdrawn it. */
   readonly #claims = new Map<string, boolean>()
-  /** By entry: what the schema has said. */
+  /** By entry id: the result of the schema's check. */
   readonly #checks = new Map<string, CheckedSignal>()
   readonly #courseOf: CourseOf
-  /** The oldest signal waits for a claim, a check or a trial. */
+  /** True while the oldest entry waits for a claim, a check or a trial. */
   #isDeciding = false
-  #isStale = true
+  #mustReadInbox = true
   #isReading = false
   /** The end of the task that already watches the inbox. */
   #watchingUntil: AbortSignal | undefined
@@ -80,13 +81,13 @@ export class SignalWaits {
       onDue?.()
     })
     this.#waiters.set(topic, waiters.add(waiter))
-    this.#isStale = true
+    this.#mustReadInbox = true
     return end
   }
 
-  /** A signal may have come. */
+  /** Makes `take` read the inbox again, because a signal may have come. */
   refresh(): void {
-    this.#isStale = true
+    this.#mustReadInbox = true
     this.#deps.scheduler.notify()
   }
 
@@ -98,7 +99,10 @@ export class SignalWaits {
     this.#waiters.clear()
   }
 
-  /** Ends one wait. `wait`: timers must not fire yet, since a signal may be there. `again`: in the next turn. */
+  /**
+   * Removes at most one entry from the inbox, and gives it to its waiter. After `wait`, timers must not fire yet,
+   * since a signal may be there. After `again`, the scheduler must ask again in its next turn.
+   */
   take(): 'taken' | 'none' | 'wait' | 'again' {
     const { inbox, run, record } = this.#deps.journal
     if (this.#waiters.size === 0) return 'none'
@@ -106,21 +110,23 @@ export class SignalWaits {
     for (const [id, entry] of inbox) {
       const isClaimed = this.#claims.get(id)
       const isSkipped = id === record.signals.dropped
-      const isDropped = isSkipped || (isClaimed === undefined ? this.#hasExpired(entry) : !isClaimed)
+      const isWithdrawn = isClaimed === undefined ? this.#hasExpired(entry) : !isClaimed
+      const isDropped = isSkipped || isWithdrawn
       const topic = entry.signal === undefined ? id : `signal ${entry.signal}`
       const waiter = isDropped ? undefined : this.#waiterFor(topic, entry)
       if (waiter === 'again' || waiter === 'wait') return waiter
-      if (!isDropped && !waiter && (entry.signal !== undefined || this.#expectedEnds.has(id))) continue
+      const mayBeAwaitedLater = !isDropped && (entry.signal !== undefined || this.#expectedEnds.has(id))
+      if (!waiter && mayBeAwaitedLater) continue
       if (inbox.isFull) {
         void this.#deps.scheduler.save()
         return 'wait'
       }
       const update = entry.untilMs === undefined ? undefined : updateIdIn(entry.value)
       if (update !== undefined && isClaimed === undefined)
-        return this.#decide(this.#claim({ run, entry: [id, entry], id: update }, isDropped))
-      return this.#hand([id, entry], waiter)
+        return this.#waitForDecision(this.#claim({ run, entry: [id, entry], id: update }, isDropped))
+      return this.#handOver([id, entry], waiter)
     }
-    if (!this.#isStale && !this.#isReading) return 'none'
+    if (!this.#mustReadInbox && !this.#isReading) return 'none'
     if (!this.#isReading) void this.#deps.scheduler.track(this.#read())
     return 'wait'
   }
@@ -134,20 +140,22 @@ export class SignalWaits {
     journal.parts.runs.listen(journal.path, 'signal', () => this.refresh(), this.#watchingUntil)
   }
 
-  #decide(work: Promise<unknown>): 'wait' {
+  #waitForDecision(work: Promise<unknown>): 'wait' {
     this.#isDeciding = true
     void this.#deps.scheduler.track(work.then(() => (this.#isDeciding = false)))
     return 'wait'
   }
 
-  /** The sender of a refused update gets the error. A refused signal stays, and parks the run. */
-  #hand([id, entry]: InboxEntry, waiter: Waiter | undefined): 'taken' | 'wait' {
+  /**
+   * Checks the entry, then hands it over. A refused update gets an error. A refused signal stays, and parks the run.
+   */
+  #handOver([id, entry]: InboxEntry, waiter: Waiter | undefined): 'taken' | 'wait' {
     const { journal, definition } = this.#deps
     const { record } = journal
     const schema = waiter && schemaOf(definition, entry)
     const checked = this.#checks.get(id)
     if (schema !== undefined && checked === undefined)
-      return this.#decide(checkSignal(schema, entry).then((result) => this.#checks.set(id, result)))
+      return this.#waitForDecision(checkSignal(schema, entry).then((result) => this.#checks.set(id, result)))
     if (waiter && checked && 'refusal' in checked) {
       const update = entry.signal?.startsWith(updatePrefix) === true ? updateIdIn(entry.value) : undefined
       if (update === undefined) return this.#park(id, waiter.step?.name, checked.refusal)
@@ -166,7 +174,7 @@ export class SignalWaits {
     return 'taken'
   }
 
-  /** No timer fires meanwhile, since the signal has come in time. */
+  /** It returns `wait` so that no timer fires meanwhile, since the signal has come in time. */
   #park(refusedSignal: string, signalWait: string | undefined, refusal: unknown): 'wait' {
     const { journal, failures } = this.#deps
     const { lifecycle } = journal
@@ -184,7 +192,7 @@ export class SignalWaits {
     return untilMs !== undefined && world.clock.wallMs() > untilMs + updateGraceMs
   }
 
-  /** An expired update is withdrawn in its caller's place, unless an earlier task has claimed it. */
+  /** Claims an update, so that its sender can no longer withdraw it. One that has expired unclaimed is withdrawn. */
   async #claim(update: QueuedUpdate, hasExpired: boolean): Promise<void> {
     const { journal } = this.#deps
     const commit = (hasExpired ? withdrawalOf : claimOf)(update, journal.world.clock.wallMs())
@@ -192,7 +200,7 @@ export class SignalWaits {
     this.#claims.set(update.entry[0], isWritten !== hasExpired)
   }
 
-  /** The oldest that is wanted. A race's loser gets a signal only for its callbacks, or instead of a timeout. */
+  /** The oldest wait that is still awaited. A loser gets a signal only for its callbacks, or instead of a timeout. */
   #waiterFor(topic: string, { value }: StoredSignal): Waiter | 'again' | 'wait' | undefined {
     const { record, world } = this.#deps.journal
     const losers: Waiter[] = []
@@ -201,32 +209,32 @@ export class SignalWaits {
       const interest = waiter.interest ? waiter.interest() : 'wanted'
       if (interest === undefined) return 'again'
       if (interest === 'wanted') return waiter
-      if (isDue(waiter) || (interest === 'callbacks' && !this.#spares(waiter))) losers.push(waiter)
+      if (isDue(waiter) || (interest === 'callbacks' && !this.#passesUp(waiter))) losers.push(waiter)
     }
     const outcomes = this.#deps.outcomes.count
     for (const loser of losers) {
       if (isDue(loser) || loser.step === undefined) return loser
       if (loser.trial?.outcomes !== outcomes) {
         const trial = isNoticed(this.#courseOf, record, loser.step, value)
-        return this.#decide(trial.then((isNoticed) => (loser.trial = { isNoticed, outcomes })))
+        return this.#waitForDecision(trial.then((isNoticed) => (loser.trial = { isNoticed, outcomes })))
       }
       if (loser.trial.isNoticed) return loser
     }
     return undefined
   }
 
-  /** The answer to a step may come before the step's own result, and so before the wait that it is meant for. */
-  #spares(loser: Waiter): boolean {
+  /** A signal may answer a step that is still open, and so come before the wait that it is meant for. */
+  #passesUp(loser: Waiter): boolean {
     const { awaited, outcomes } = this.#deps
     if (!awaited.awaitsStep) return false
-    return outcomes.count - (loser.sparedAt ??= outcomes.count) < maxSparedOutcomes
+    return outcomes.count - (loser.firstPassedAt ??= outcomes.count) < maxPassedOutcomes
   }
 
   async #read(): Promise<void> {
     const { journal, scheduler } = this.#deps
-    this.#isStale = false
+    this.#mustReadInbox = false
     this.#isReading = true
-    // The end of the workflow is given up if a signal overtakes a timeout. No result may be lost with it.
+    // The run's end is given up if a signal overtakes a timeout. The save keeps results from being lost with it.
     await Promise.all([journal.inbox.read(), journal.lifecycle.hasNews && scheduler.save()])
     this.#isReading = false
   }

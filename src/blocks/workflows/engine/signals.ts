@@ -23,23 +23,23 @@ import type { SenderMarks } from '../../../core/schemas/received-data.ts'
 import { toFlatRun } from '../model/flat-run.ts'
 
 export interface Signal extends SenderMarks {
-  /** The queue in which the workflow starts. */
+  /** The queue on which the workflow starts. */
   readonly queue: string
   readonly name: string
   /** JSON text. */
   readonly value: string
   readonly key?: string | undefined
-  /** Stored with the signal if the workflow is not running. */
+  /** For `signalWithStart`: the run to start if none is running. */
   readonly start?: RunRecord
-  /** A SQL transaction has committed it, so a full inbox must take it, and its jobs may repeat it late. */
+  /** True if a SQL transaction has committed it. A full inbox must then take it, and its jobs may repeat it late. */
   readonly isStaged?: true
-  /** Limits it to the workflow with this start time, which `continueAsNew` and restarts keep. */
+  /** Limits the signal to the run with this start time, which `continueAsNew` and restarts keep. */
   readonly startMs?: number | undefined
-  /** Its sender has been told `ended`, so it is only noted. */
+  /** True if its sender has been told `ended`. It is then only noted for a resume. */
   readonly isRefused?: true | undefined
-  /** Its key is kept for the run's `keepFor` after this time, if that is later than now. */
+  /** The receipt for its `key` is kept for the run's `keepFor` after this time, if that is later than now. */
   readonly keptFromMs?: number
-  /** Of an update: the id of its receipt, in place of the digest of `key`. */
+  /** For an update: the id of its receipt, in place of the digest of `key`. */
   readonly sentId?: string
   readonly untilMs?: number | undefined
 }
@@ -55,6 +55,7 @@ const maxWaiting = 1_000
  */
 export type SignalOutcome = 'accepted' | 'duplicate' | 'ended'
 
+/** Puts a signal into a run's inbox, with a job that announces it. It starts again if the run changes meanwhile. */
 export async function sendSignal(
   parts: RunParts,
   path: string,
@@ -64,6 +65,7 @@ export async function sendSignal(
   const { runs, jobs } = parts
   const { name, key, start } = signal
   const sentId = signal.sentId ?? (key === undefined ? undefined : sentIdOf(path, name, key))
+  const isMeantFor = ({ timing }: RunRecord): boolean => timing.startMs === (signal.startMs ?? timing.startMs)
   for (let isFirst = true; ; isFirst = false) {
     const recipient = await runs.recipient(path, sentId, options)
     const { head } = recipient
@@ -71,26 +73,18 @@ export async function sendSignal(
     if (recipient.hasReceipt) return 'duplicate'
     if (isFirst && head === undefined && (await takeStagedStart(parts, signal.queue, path, options))) continue
     if (record === undefined && head === undefined) throw unknownRun(path)
-    // Its sender has been told `accepted`, so it counts as having come just before the rollback.
+    // The sender of a staged signal has been told `accepted`, so that counts as having come just before the rollback.
     const isOwed =
       signal.isStaged === true && signal.isRefused !== true && record?.status.state === 'compensating'
-    if (
-      head &&
-      record?.status.state !== 'running' &&
-      !isOwed &&
-      start === undefined &&
-      !name.startsWith(updatePrefix)
-    ) {
-      const isNoted =
-        awaitsRepair(head.record) &&
-        head.record.timing.startMs === (signal.startMs ?? head.record.timing.startMs)
-      const late = isNoted && { id: sentId ?? jobs.newId(), ...entryOf(signal) }
-      if (late && !(await noteLateSignal(runs, head, late, options))) continue
+    const isAccepting = record?.status.state === 'running' || isOwed
+    // A run that has failed notes a plain signal, so that a resume can deliver it.
+    const isPlain = start === undefined && !name.startsWith(updatePrefix)
+    if (head && !isAccepting && isPlain && awaitsRepair(head.record) && isMeantFor(head.record)) {
+      const late = { id: sentId ?? jobs.newId(), ...entryOf(signal) }
+      if (!(await noteLateSignal(runs, head, late, options))) continue
     }
-    if (record === undefined || signal.isRefused) return 'ended'
-    if (record.timing.startMs !== (signal.startMs ?? record.timing.startMs)) return 'ended'
-    if (record.status.state !== 'running' && !isOwed)
-      return start === undefined ? 'ended' : Promise.reject(rollingBack(path))
+    if (record === undefined || signal.isRefused || !isMeantFor(record)) return 'ended'
+    if (!isAccepting) return start === undefined ? 'ended' : Promise.reject(rollingBack(path))
     const commit =
       head?.record === record
         ? await toOpenRun(parts, head, recipient, signal, options)
@@ -116,14 +110,14 @@ async function toOpenRun(
   const id = `signal-${wake.id}`
   const entry = { ...entryOf(signal), untilMs, start: start && toFlatRun(withoutTurn(start)) }
   return {
-    // Its steps may go on meanwhile: a busy workflow must not starve its senders.
+    // The run need not be unchanged: its steps go on meanwhile, and a busy run must not starve its senders.
     expect: [{ is: 'still-open', run }],
     changes: [{ do: 'send', path, id, signal: entry }],
     wake: { ...wake, id: jobOfSignal(id) },
   }
 }
 
-/** Starts the signal's run in place of an ended one, if any. Throws `conflict`. */
+/** Returns a commit that starts the signal's run, in place of an ended one if there is one. Throws `conflict`. */
 async function toNewRun(
   { runs, jobs, world }: RunParts,
   path: string,

@@ -3,7 +3,7 @@ import { commandLine, nameWhenSlow, type StuckWork, stuckAfterMs } from '../../.
 import { placeOf, type StepRecord } from '../model/run-record.ts'
 import type { Journal } from './journal.ts'
 
-/** A step without a limit runs for as long as it takes, and is only named. Call the result when it ends. */
+/** Reports a step without a time limit as stuck once it has long been silent. Call the returned function at its end. */
 export function nameIfSlow(
   { parts, path }: Pick<Journal, 'parts' | 'path'>,
   step: StepRecord,

@@ -1,5 +1,5 @@
-// A signal in a user's SQL transaction travels as two jobs, and its key lets only one of them deliver it. One goes ahead
-// of the saga's own jobs, so that no timeout overtakes it. The other runs beside them, and reaches a workflow during a step.
+// A signal that is sent within a user's SQL transaction is staged: it travels as two jobs, and its key lets only one
+// deliver it. One goes ahead of the run's own jobs, so no timeout overtakes it. The other can arrive during a step.
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-jobs.ts'
 import type { WriteOptions } from '../../../core/contracts/store.ts'
@@ -13,7 +13,7 @@ import type { StagedJob, StagedSignal } from '../storage/run-jobs.ts'
 import { awaitsRepair, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
 import type { JobStaging } from '../storage/job-staging.ts'
 
-/** The outcome is that of the workflow as the transaction sees it, or else as `readLatest` does. Throws `not-found`. */
+/** The outcome follows the run as the transaction sees it, or else as `readLatest` does. Throws `not-found`. */
 export async function stageSignal(
   { runs, jobs, staging }: RunParts & { readonly staging: JobStaging },
   transaction: SqlTransaction,
@@ -25,7 +25,7 @@ export async function stageSignal(
   const reads = runs.within(transaction)
   let run = await reads.record(path)
   const start = run ? undefined : (await staging.findStartIn(transaction, path))?.record
-  // Without the job of a staged start, a worker may just have stored the record.
+  // If no job holds a staged start, a worker may just have stored the record.
   run ??= start ?? (await reads.record(path))
   if (await reads.hasReceipt(sentIdOf(path, signal.name, signal.key))) return 'duplicate'
   run ??= await readLatest?.()
@@ -47,7 +47,7 @@ export async function stageSignal(
 
 export async function deliverStagedSignal(parts: RunParts, staged: StagedSignal): Promise<void> {
   const { path, signal, start, isRefused } = staged
-  // Without a receipt, that start is still to come, or another has taken the id in its place.
+  // Without a receipt, that start is still to come, or another run has taken the id in its place.
   const hasBegun = start && (await parts.runs.hasReceipt(receiptOf(path, start.nonce)))
   const startMs = hasBegun ? start?.atMs : staged.startMs
   const outcome = await sendSignal(parts, path, { ...signal, startMs, isRefused, isStaged: true }).catch(

@@ -1,5 +1,6 @@
-// A user's SQL transaction can add a job, but cannot write the store. So the job carries the saga's record, and
-// a worker stores it after the commit. A caller that needs the workflow sooner does that itself.
+// A user's SQL transaction can add a job, but cannot write the store. So a start within one is staged: the job
+// carries the run's record, and a worker stores that after the commit. A caller that needs the run sooner stores it
+// itself.
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { digestOf } from '../../../core/block/digest.ts'
@@ -13,7 +14,9 @@ export const dayMs = 86_400_000
 
 export const receiptOf = (path: string, nonce: string): string => digestOf([path, nonce])
 
-/** Does nothing if the id is known. A receipt keeps a redelivered job from starting a workflow that has already expired. */
+/**
+ * Does nothing if the id is taken. A receipt keeps a redelivered job from starting a run again after it has expired.
+ */
 export async function storeStagedStart(
   parts: RunParts,
   { path, record }: StagedStart,
@@ -24,7 +27,10 @@ export async function storeStagedStart(
   await parts.runs.commit(joined(startOf(parts, path, record), onlyOnce(id, untilMs)), options)
 }
 
-/** For a workflow that was not found. True: look again, even if there was no job, since a worker may just have finished it. */
+/**
+ * Stores the staged start of a run that was not found. Resolves with true if the caller should read again. That holds
+ * even if there was no job, since a worker may just have finished it.
+ */
 export async function takeStagedStart(
   parts: RunParts,
   queue: string,

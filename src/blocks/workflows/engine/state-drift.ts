@@ -14,9 +14,12 @@ export interface StateChange {
 const maxRecent = 4
 const valueChars = 80
 
-/** Compares the states that a replay sets with the one that was stored. A changed constant shows nowhere else. */
+/**
+ * Compares the states that a replay publishes with the stored one. Nothing else reveals a constant that a deploy
+ * changed.
+ */
 export class StateDrift {
-  /** Absent if there is nothing to compare, or once the replay has set it. */
+  /** The stored state as JSON text. Absent if there is nothing to compare, or once the replay has set the same. */
   #stored: string | undefined
   readonly #recent: string[] = []
 
@@ -40,7 +43,7 @@ export class StateDrift {
   }
 }
 
-/** Added fields are no change. */
+/** A field that only the replayed state has counts as no change. */
 function firstChange(field: string, stored: unknown, replayed: unknown): StateChange | undefined {
   if (!hasFields(stored) || !hasFields(replayed)) {
     const [before, after] = [stored, replayed].map((value) => exactJson(value) || 'undefined')

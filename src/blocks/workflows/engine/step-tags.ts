@@ -1,4 +1,5 @@
-// A tag is `RUN.INDEX.KEY`. In a child, the tags of its ancestors' steps come first, and each tag follows a `>`.
+// A tag marks what a step stores in other blocks, so that they can tell when a restart has discarded that step.
+// Its form is `RUN.INDEX.KEY`. In a child, the tags of its ancestors' steps come first, and each tag follows a `>`.
 import type { StepOrigin } from '../../../core/block/step-origin.ts'
 import { type RunRecord, stepKeyOf, stepNonceOf, type StepRecord } from '../model/run-record.ts'
 

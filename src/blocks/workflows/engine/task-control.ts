@@ -42,7 +42,7 @@ export class TaskControl {
 
   /** Call it between steps. Yields, and returns true, if the function must be replayed or this worker is stopping. */
   yieldIfNeeded(): boolean {
-    const isNeeded = this.#deps.pass.spoiled > 0 || this.#isWorkerStopping()
+    const isNeeded = this.#deps.pass.needsReplay || this.#isWorkerStopping()
     if (isNeeded) this.yield()
     return isNeeded
   }

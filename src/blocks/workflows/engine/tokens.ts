@@ -1,5 +1,6 @@
-// A token's answer is a signal with an idempotency key. Its receipt decides between answers, and between an answer and
-// the timeout (docs/decisions/0188-tokens-turns-and-schemas.md).
+// Implements `workflow.createToken` and `resolveToken`. A token's answer is a signal with an idempotency key. The
+// receipt for that key decides between answers, and against the timeout
+// (docs/decisions/0188-tokens-turns-and-schemas.md).
 import { digestOf } from '../../../core/block/digest.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { ifError } from '../../../core/contracts/errors.ts'
@@ -31,7 +32,7 @@ type Deps = Pick<Components, 'journal' | 'scheduler' | 'calls' | 'signals'>
 
 const tokenForm = /^[\da-f]{32}([\w-]{1,8192})$/
 
-/** 128 random bits, and the path by which any process finds the run. */
+/** A token is 128 random bits, followed by the path by which any process finds the run. */
 export function newToken({ world, path }: Components['journal'], forMs: number): IssuedToken {
   const token = randomId(world, 16) + Buffer.from(path).toString('base64url')
   return { token, expiresAtMs: world.clock.wallMs() + forMs }
@@ -47,14 +48,14 @@ function pathIn(token: string): string | undefined {
   }
 }
 
-/** None of these reveals the token, since a status and the log may show the signal's name. */
+/** The signal's name and the ids of the receipts. None reveals the token, since a status or the log may show them. */
 function namesOf(path: string, token: string) {
   const signal = `token ${digestOf(token).slice(0, 32)}`
   return { signal, used: sentIdOf(path, signal, 'used'), expired: sentIdOf(path, signal, 'expired') }
 }
 
 function issuedIn({ steps }: RunRecord, token: string): IssuedToken | undefined {
-  // Digests are compared, so that the time which this takes says nothing about a secret.
+  // Digests are compared, so that the time of a comparison says nothing about the token.
   const digest = digestOf(token)
   return steps
     .filter(({ isInternal, result }) => isInternal === true && result?.startsWith('{"token":'))
@@ -132,7 +133,10 @@ export class TokenWaits {
     this.#open.clear()
   }
 
-  /** Takes the receipt, so that no answer can follow. An answer that took it first is in the inbox, which a new wait reads. */
+  /**
+   * Writes the receipt, so that no answer can follow. An answer that wrote it first is in the inbox, for the new
+   * wait.
+   */
   async #expire(call: Call): Promise<void> {
     const { journal, scheduler } = this.#deps
     const { lifecycle, world, record } = journal

@@ -1,9 +1,9 @@
-// With `perKey.exclude`, a run gives up its turn in the commit that lets it rest, and queues again before it goes on
+// With `perKey`, a run must hold a turn of its key to make progress, and a queue of turns gives those out. With
+// `perKey.exclude`, a run gives up its turn in the commit that ends a task, and queues again before it continues
 // (docs/decisions/0188-tokens-turns-and-schemas.md).
 import { maxPriority } from '../../../core/messages/message.ts'
 import { ifUnchanged, type RunHead } from '../storage/run-store.ts'
 import { type RunJob, signalOfJob, turnQueueOf } from '../storage/run-jobs.ts'
-import { parkedReason } from '../model/lifecycle.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import {
   deadlineOf,
@@ -15,19 +15,20 @@ import {
   updated,
 } from '../model/run-record.ts'
 import { newTurn } from '../commits/run-start.ts'
+import { parkedReason } from '../model/parked-work.ts'
 
 export const uncountedStates = ['waiting', 'children', 'parked'] as const
 export type UncountedState = (typeof uncountedStates)[number]
 
-/** Stands in `turn.job`. The job that held the turn no longer finds its id there, and ends. */
+/** The value of `turn.job` in a run that has given up its turn. The job that held the turn then ends. */
 const noTurn = 'none'
 
-/** Begins the id of a job that only asks whether a queued run still needs its turn. It brings no news. */
+/** Begins the id of a job that only checks whether a queued run still needs its turn. */
 export const turnCheckPrefix = 'check-'
 
 const turnChecks = { minMs: 30_000, maxMs: 3_600_000 }
 
-/** The `turn` of a run that comes to rest. A step that waits for its next attempt is still at work. */
+/** The run's `turn` after a task. A step that waits for its next attempt keeps the turn. */
 export function turnAfterTask(
   record: RunRecord,
   exclude: readonly UncountedState[] = [],
@@ -44,7 +45,7 @@ export function turnAfterTask(
   return isLeftOut ? { key: turn.key, job: noTurn } : turn
 }
 
-/** A start that asks for its turn only once it has a job. */
+/** Makes a run's record ask for a turn only once the run gets a job. */
 export function withoutTurn(record: RunRecord): RunRecord {
   const { turn } = record.dispatch
   return turn
@@ -57,7 +58,7 @@ export function holdsTurn({ dispatch: { turn, job } }: RunRecord): boolean {
   return turn !== undefined && turn.job !== noTurn && job !== queuedJob
 }
 
-/** A rollback needs no turn, and a parked run cannot use one. */
+/** Whether the run must queue again. A rollback needs no turn, and a parked run cannot use one. */
 export function lacksTurn({ dispatch: { turn, job }, status: { state, parked } }: RunRecord): boolean {
   return turn?.job === noTurn && state === 'running' && (parked ?? job) === undefined
 }
@@ -84,7 +85,7 @@ export async function staysQueued(
   return true
 }
 
-/** False: the run has changed meanwhile, so look again. */
+/** Queues the run for a turn. Resolves with false if the run has changed meanwhile, and must be read again. */
 export async function queueAgain({ runs, jobs, world }: RunParts, head: RunHead): Promise<boolean> {
   const { path, record } = head
   const run = await runs.load(head)

@@ -1,24 +1,26 @@
-// A step can fail inside an async helper that the workflow awaits only later. Node.js would end the process for that
-// unhandled rejection, and every worker that replays the workflow would die the same way.
+// Keeps failed steps from ending the process. A step can fail inside an async helper that the workflow awaits only
+// later. Node.js would exit for that unhandled rejection, and so would every worker that replays the run.
 import type { World } from '../../../core/contracts/world.ts'
 
+/** Marks errors that the user's code holds, and that must get no visible property. */
 const failures = new WeakSet<object>()
-/** Other rejections that would have got the default treatment without our listener. */
-const strangers: Error[] = []
-let guards = 0
+/** Other unhandled rejections, which our listener has kept from Node.js's default handling. They are raised again. */
+const foreignRejections: Error[] = []
+let toleratedTurns = 0
 
 export function isStepFailure(reason: unknown): boolean {
   return failures.has(reason as object) || failures.has((reason as Error)?.cause as object)
 }
 
 function onUnhandled(reason: Error): void {
-  if (!isStepFailure(reason) && process.listenerCount('unhandledRejection') === 1) strangers.push(reason)
-  if (strangers.length === 1) process.nextTick(raiseStrangers)
+  if (!isStepFailure(reason) && process.listenerCount('unhandledRejection') === 1)
+    foreignRejections.push(reason)
+  if (foreignRejections.length === 1) process.nextTick(raiseForeignRejections)
 }
 
-function raiseStrangers(): void {
+function raiseForeignRejections(): void {
   process.off('unhandledRejection', onUnhandled)
-  for (const reason of strangers.splice(0)) void Promise.reject(reason)
+  for (const reason of foreignRejections.splice(0)) void Promise.reject(reason)
 }
 
 /** Marks the error that a workflow gets for a failed step, and its cause. */
@@ -30,9 +32,9 @@ export function markFailure(error: Error): void {
 /** For this turn of the event loop, marked errors do not end the process. */
 export function tolerateFailures({ timers, isSimulated }: World): void {
   if (isSimulated === true) return
-  guards += 1
+  toleratedTurns += 1
   process.off('unhandledRejection', onUnhandled).on('unhandledRejection', onUnhandled)
   timers.immediate(() => {
-    if (--guards === 0) process.off('unhandledRejection', onUnhandled)
+    if (--toleratedTurns === 0) process.off('unhandledRejection', onUnhandled)
   })
 }

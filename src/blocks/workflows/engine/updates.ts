@@ -1,4 +1,5 @@
-// An update is a signal whose sender waits. The workflow replies in a store transaction, so it does so exactly once.
+// Sends an update: a signal whose sender waits for a reply. The workflow replies in a store transaction, so exactly
+// once.
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { withinTime } from '../../../core/block/within-time.ts'
@@ -26,7 +27,7 @@ export interface UpdateParts extends RunParts {
   replied(path: string, id: string, signal: AbortSignal): Promise<UpdateReply | undefined>
 }
 
-/** `queued`: the stored update has no time limit, so no worker claims it. `unknown`: the store has not answered. */
+/** What became of an update whose sender gave up. A `queued` one has no time limit, so it cannot be withdrawn. */
 type Fate = 'withdrawn' | 'taken' | 'queued' | 'unknown'
 
 const repeatAdvice = 'repeat the call with the same key to get its reply'
@@ -62,16 +63,16 @@ export async function sendUpdate(
   }
   let id = firstId
   await send(id)
-  const over = new AbortController()
-  const timer = world.timers.after(timeoutMs, () => over.abort())
+  const timedOut = new AbortController()
+  const timer = world.timers.after(timeoutMs, () => timedOut.abort())
   const awaitReply = async (): Promise<UpdateReply | undefined> => {
     try {
-      const replied = withAnySignal([over.signal, options.signal], (signal) =>
+      const replied = withAnySignal([timedOut.signal, options.signal], (signal) =>
         parts.replied(path, id, signal),
       )
       return (await keepingAlive(world, replied)) ?? (await runs.reply(id))
     } catch (cause) {
-      const isLate = over.signal.aborted
+      const isLate = timedOut.signal.aborted
       const fate = await withdraw(parts, path, id)
       if (typeof fate === 'object') return fate
       const outcome = fate === 'withdrawn' ? 'none' : 'unknown'
@@ -89,7 +90,7 @@ export async function sendUpdate(
   try {
     for (reply = await awaitReply(); reply?.next !== undefined; reply = await awaitReply()) {
       id = reply.next
-      await leadTo(parts, path, firstId, id, options)
+      await redirectRepeats(parts, path, firstId, id, options)
       await send(id)
     }
   } finally {
@@ -108,8 +109,8 @@ function valueOf(reply: UpdateReply | undefined, workflow: string, what: string)
   throw new AlthingError('failed', `${workflow} rejected ${what}: ${cause.message}`, { cause })
 }
 
-/** Leads later repeats of a key straight to its latest update, for as long as that is kept. */
-async function leadTo(
+/** A withdrawn update is sent again under a new id. This points later repeats of its key straight to that id. */
+async function redirectRepeats(
   { runs, world }: RunParts,
   path: string,
   id: string,
@@ -122,7 +123,10 @@ async function leadTo(
   await runs.commit({ changes: redirect(id, next, untilMs) }, options)
 }
 
-/** Returns the reply if that has come meanwhile. The caller's own limits have passed, so it has a short one of its own. */
+/**
+ * Resolves with the reply if that has come meanwhile. The caller's time limit has passed, so it has a short one of
+ * its own.
+ */
 function withdraw(parts: RunParts, path: string, id: string): Promise<Fate | UpdateReply> {
   const { runs, world } = parts
   const decide = async (signal: AbortSignal): Promise<Fate | UpdateReply> => {

@@ -64,19 +64,19 @@ type Situation = ReturnType<typeof situationOf>
 interface Row {
   readonly when: (situation: Situation) => boolean
   readonly action: FailureDecision['action']
-  readonly at?: (situation: Situation) => number | undefined
+  readonly at?: (retry: Situation['retry']) => number | undefined
 }
 
 /** The first row whose condition holds decides. `situationOf` defines the conditions. */
 export const failureTable: readonly Row[] = [
-  { when: (s) => s.mayRetry && s.isCatchableRefusal, action: 'fail-if-caught', at: (s) => s.backoffEndMs },
-  { when: (s) => s.mayRetry, action: 'retry', at: (s) => s.backoffEndMs },
+  { when: (s) => s.mayRetry && s.isCatchableRefusal, action: 'fail-if-caught', at: (r) => r.backoffEndMs },
+  { when: (s) => s.mayRetry, action: 'retry', at: (r) => r.backoffEndMs },
   // From here on, the work is out of attempts or was rejected.
   { when: (s) => s.mayStillCommit, action: 'check-commit' },
-  { when: (s) => s.mustNotFail && s.mayRecover, action: 'retry-slowly', at: (s) => s.slowRetryAtMs },
+  { when: (s) => s.mustNotFail && s.mayRecover, action: 'retry-slowly', at: (r) => r.slowRetryAtMs },
   { when: (s) => s.mustNotFail && s.isNeededByRun, action: 'park' },
   { when: (s) => s.mustNotFail, action: 'drop' },
-  { when: () => true, action: 'fail', at: (s) => s.uncaughtRetryAtMs },
+  { when: () => true, action: 'fail', at: (r) => r.uncaughtRetryAtMs },
 ]
 
 export const defaultParkAfter = 25
@@ -98,9 +98,13 @@ export function runFacts(record: RunRecord): FailureFacts['run'] {
 export function decideAfterFailure(facts: FailureFacts): FailureDecision {
   const situation = situationOf(facts)
   const { action, at } = failureTable.find((row) => row.when(situation)) as Row
-  const { hadNoEffect, isRejected, uncounted, refusedSinceMs } = situation
+  const { hadNoEffect, isRejected, retry } = situation
   const decision = {
-    ...{ action, retryAtMs: at?.(situation), hadNoEffect, uncounted, refusedSinceMs },
+    action,
+    retryAtMs: at?.(retry),
+    uncounted: retry.uncounted,
+    refusedSinceMs: retry.refusedSinceMs,
+    hadNoEffect,
     isOverdue: action === 'retry-slowly' || situation.isPastDefaultLimit,
     isExhausted: action === 'fail' && !isRejected && !facts.hint.isDoubtful,
     isDeclined: isRejected && !facts.isHintInferred,
@@ -116,6 +120,7 @@ function reportOf(
 ): FailureDecision['report'] {
   const endsFailed = action === 'fail' || action === 'fail-if-caught' || step.state === 'failed'
   const isStopped = action === 'park' || action === 'drop'
+  // A refusal by the step's own code is no error, and neither is a poll that says "not yet".
   const isPlainRefusal = endsFailed && !isOverdue && !isStopped && (isDeclined || hadNoEffect)
   if (isPlainRefusal || options.waitMs !== undefined) return 'nothing'
   if (hint.refusedSinceMs !== undefined && !isOutOfTime) return 'waiting'
@@ -140,11 +145,16 @@ function situationOf(facts: FailureFacts) {
     isCompensation || (run.isFinal && !mayFailWhenFinal) || isLimitError || lateCommit === 'unknown'
   const hasNoLimit = limits.isOpenEnded && !mustSucceed && !needsRepair
   const ownMaxAttempts = hasNoLimit ? Infinity : limits.attempts
-  const retry = nextRetry(facts, limits, mustSucceed ? limits.parkAfter : ownMaxAttempts, isRejected)
+  const maxAttempts = mustSucceed ? (facts.parkAfter ?? defaultParkAfter) : ownMaxAttempts
+  const retry = nextRetry(facts, limits, maxAttempts, isRejected)
   const mayRetry = retry.backoffEndMs !== undefined
   const isTransient = !isRejected && !isLimitError && (mustSucceed || limits.attempts > 1)
   return {
-    ...{ ...retry, isRejected, hadNoEffect, isOutOfTime: limits.isOutOfTime, mayRetry },
+    retry,
+    mayRetry,
+    isRejected,
+    hadNoEffect,
+    isOutOfTime: limits.isOutOfTime,
     /** The refusal may be a proxy's, so it must not end the run. But the function may expect it. */
     isCatchableRefusal: hint.isDoubtful === true && isCatchable && !isCompensation && !lateCommit,
     /** A SQL step must not fail before its earlier attempts are fenced off. */
@@ -160,7 +170,7 @@ function situationOf(facts: FailureFacts) {
 }
 
 /** Applies the defaults and the time limits to the step's options. */
-function limitsOf({ run, step, work, isCompensation, options, parkAfter, hint, nowMs }: FailureFacts) {
+function limitsOf({ run, step, work, isCompensation, options, hint, nowMs }: FailureFacts) {
   const { waitMs, retryForMs = Infinity } = options
   const ageMs = nowMs - step.atMs
   const isOutOfTime = ageMs + (hint.delayMs ?? hint.minDelayMs ?? 0) >= retryForMs
@@ -172,13 +182,13 @@ function limitsOf({ run, step, work, isCompensation, options, parkAfter, hint, n
   if (isOpenEnded && backoff === patientRetries.backoff) backoff = openEndedBackoff
   else if (isLongPoll) backoff = shortBackoff
   const attempts = isLastAttempt ? 1 : (options.attempts ?? Infinity)
-  return { attempts, parkAfter: parkAfter ?? defaultParkAfter, backoff, isOpenEnded, isOutOfTime }
+  return { attempts, backoff, isOpenEnded, isOutOfTime }
 }
 
 /** Counts this failure, and computes each time that a row of the table may choose. */
 function nextRetry(
   { run, step, work, hint, parkAfter, nowMs, jitter }: FailureFacts,
-  { backoff, isOutOfTime, parkAfter: parkAttempts }: ReturnType<typeof limitsOf>,
+  { backoff, isOutOfTime }: ReturnType<typeof limitsOf>,
   maxAttempts: number,
   isRejected: boolean,
 ) {
@@ -197,7 +207,7 @@ function nextRetry(
   const slowDelayMs = Math.max(hint.delayMs ?? hint.minDelayMs ?? 0, backoffMs(random, overdueBackoff, 0))
   // Past the point of no return, a failure that the function does not catch makes the step work that must succeed.
   const uncaughtDelayMs =
-    decideRetry({ attempts: parkAttempts, backoff }, countedBefore, timelyHint).delayMs ??
+    decideRetry({ attempts: parkAfter ?? defaultParkAfter, backoff }, countedBefore, timelyHint).delayMs ??
     (parkAfter === undefined ? slowDelayMs : undefined)
   const after = (ms: number | undefined): number | undefined => (ms === undefined ? undefined : nowMs + ms)
   return {
