@@ -1,17 +1,17 @@
 import type { Operation } from '../history/operation.ts'
 
-/** A call or a return in the doubly linked list of Lowe 2017, section 3: in the order of time, calls before returns at equal times. */
+/** A call or a return in the linearizability search's list (Lowe 2017, section 3). At equal times, calls come first. */
 export interface ListNode {
-  /** Number of the operation within the part, in the order of calls. */
+  /** The index of the operation in its part of the history, in the order of calls. */
   readonly number: number
-  /** The return of a call; `undefined` for a return, and for a call of unknown outcome, which may take effect at any later time. */
+  /** A call's return. Absent for a return, and for a call of unknown outcome, which may take effect any time later. */
   readonly match: ListNode | undefined
   readonly isCall: boolean
   previous: ListNode | undefined
   next: ListNode | undefined
 }
 
-/** Builds the list of `operations`, which are ordered by call, and returns its head: a node before the first that is never removed. */
+/** Links the operations, which are sorted by call time. Returns a sentinel head, which is never removed. */
 export function createCallList(operations: readonly Operation[]): ListNode {
   const timed: { readonly time: number; readonly node: ListNode }[] = []
   operations.forEach((operation, number) => {
@@ -33,7 +33,7 @@ export function createCallList(operations: readonly Operation[]): ListNode {
   return head
 }
 
-/** Takes a call and its return out of the list: the operation has been given its place. */
+/** Removes a call and its return from the list, once the search has linearized that operation. */
 export function lift(call: ListNode): void {
   unlink(call)
   if (call.match !== undefined) unlink(call.match)

@@ -1,4 +1,4 @@
-/** A configuration seen: which operations have their place, and the state. Words below `firstWord` are full; those from its end on are empty. */
+/** A set of linearized operations, as a bit set, with the model's state. Words before `firstWord` are all ones. */
 interface Configuration<State> {
   readonly firstWord: number
   readonly words: Uint32Array
@@ -6,12 +6,12 @@ interface Configuration<State> {
   readonly next: Configuration<State> | undefined
 }
 
-/** About what an entry costs beside its words, in words. */
+/** The approximate overhead of an entry, in words. */
 const entryWords = 16
 
 /**
- * The configurations that a search has been in, so that none is explored twice. Looked up by a hash, then compared exactly: a collision
- * of hashes never changes a verdict.
+ * Remembers the configurations that a linearizability search has visited, so that none is explored twice. They are
+ * found by hash and then compared exactly, so a collision never changes a verdict.
  */
 export class ConfigurationMemo<State> {
   readonly #equal: (a: State, b: State) => boolean
@@ -22,15 +22,12 @@ export class ConfigurationMemo<State> {
     this.#equal = equal
   }
 
-  /** Memory in use, in 32-bit words, about. */
+  /** The approximate memory in use, in 32-bit words. */
   get words(): number {
     return this.#words
   }
 
-  /**
-   * Adds the configuration (`placed` is copied from `firstWord` to `endWord`; below all bits are set, above none) and returns true; or
-   * returns false when it is there already.
-   */
+  /** Returns false if it is known. In `placed`, all bits before `firstWord` are set, and none from `endWord` on. */
   add(hash: number, placed: Uint32Array, firstWord: number, endWord: number, state: State): boolean {
     const first = this.#buckets.get(hash)
     for (let entry = first; entry !== undefined; entry = entry.next) {

@@ -85,7 +85,7 @@ export function sameKeyValue(a: KeyValue | undefined, b: KeyValue | undefined): 
   )
 }
 
-/** Compares all but the previous value. */
+/** Compares everything except the previous value. */
 export function sameEvent(a: WatchEvent, b: WatchEvent): boolean {
   if (a.type === 'put') return b.type === 'put' && sameKeyValue(a.kv, b.kv)
   return b.type === 'delete' && a.key === b.key && a.modRevision === b.modRevision

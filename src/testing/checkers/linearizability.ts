@@ -32,10 +32,7 @@ export interface CheckProgress {
 
 /** The result of {@link checkLinearizability}. */
 export interface LinearizabilityResult {
-  /**
-   * The result of a check. `unknown` means that it reached a limit before deciding; do not treat that as a
-   * pass.
-   */
+  /** The result. `unknown` means that the check reached a limit before deciding; do not treat that as a pass. */
   readonly verdict: Verdict
   /** The limit that was reached, if the verdict is `unknown`. */
   readonly reason?: string
@@ -78,9 +75,9 @@ interface Part<State, Op> {
   readonly search: LinearizationSearch<State, Op>
 }
 
-/** Steps between two looks at the clock. */
+/** The number of search steps between two reads of the clock. */
 const sliceSteps = 16_384
-/** The budgets of a part in its first turn, and how much more it gets in each turn after. */
+/** A partition's search gets this many steps in its first turn, and `budgetGrowth` times more in each later one. */
 const firstBudgetSteps = 16_384
 const budgetGrowth = 4
 const timeLimitMsDefault = 60_000
@@ -107,12 +104,12 @@ export function checkLinearizability<State, Op>(
   options: LinearizabilityOptions,
 ): LinearizabilityResult {
   const startedAt = options.clock.monotonicMs()
-  const judged = operations.filter((operation) => operation.outcome !== 'fail')
-  const parts = createParts(model, judged)
+  const effective = operations.filter((operation) => operation.outcome !== 'fail')
+  const parts = createParts(model, effective)
   const finish = (verdict: Verdict, more: Partial<LinearizabilityResult> = {}): LinearizabilityResult => ({
     verdict,
     model: model.name,
-    operations: judged.length,
+    operations: effective.length,
     parts: parts.length,
     steps: parts.reduce((sum, { search }) => sum + search.steps, 0),
     elapsedMs: options.clock.monotonicMs() - startedAt,
@@ -125,7 +122,7 @@ export function checkLinearizability<State, Op>(
   return finish(found.verdict, found.verdict === 'unknown' ? { reason: found.reason } : {})
 }
 
-/** Decodes, leaves out what cannot matter, and makes one search for each part. */
+/** Splits the history into partitions, and creates a search for each. */
 function createParts<State, Op>(
   model: SequentialModel<State, Op>,
   operations: readonly Operation[],
@@ -138,8 +135,8 @@ function createParts<State, Op>(
 }
 
 /**
- * The operations of a part that its verdict depends on, decoded. Failed operations had no effect; of those of unknown outcome, observations and what
- * the model calls unobserved can be placed after everything else, and would only multiply the orders to try.
+ * Decodes the operations that the verdict depends on. Failed ones had no effect. Among those of unknown outcome,
+ * reads and unobserved writes could be placed after everything else, and would only multiply the orders to try.
  */
 export function relevantOperations<State, Op>(
   model: SequentialModel<State, Op>,
@@ -197,7 +194,7 @@ function spend<State, Op>(part: Part<State, Op>, budget: number, limits: Limits)
   return verdict
 }
 
-/** What all searches together have used, and whether that is too much. */
+/** Adds up the time and memory that all searches have used, and compares that with the limits. */
 class Limits {
   readonly #options: LinearizabilityOptions
   readonly #startedAt: number
@@ -205,7 +202,7 @@ class Limits {
   #partsDone = 0
   #steps = 0
   #words = 0
-  #stepsLooked = 0
+  #stepsAtLastCheck = 0
   #reason: string | undefined
 
   constructor(parts: number, startedAt: number, options: LinearizabilityOptions) {
@@ -227,10 +224,10 @@ class Limits {
     this.#partsDone += 1
   }
 
-  /** Looks at the clock once in {@link sliceSteps} steps. */
+  /** Returns the limit that was reached, if any. It checks only once in {@link sliceSteps} steps. */
   reached(): string | undefined {
-    if (this.#steps - this.#stepsLooked < sliceSteps) return this.#reason
-    this.#stepsLooked = this.#steps
+    if (this.#steps - this.#stepsAtLastCheck < sliceSteps) return this.#reason
+    this.#stepsAtLastCheck = this.#steps
     const {
       clock,
       onProgress,

@@ -5,7 +5,7 @@ import type { DecodedOperation, SequentialModel } from './sequential-model.ts'
 
 export type SearchVerdict = 'ok' | 'violation' | 'running'
 
-/** How far a search came at best. */
+/** The longest valid order that a search has found. */
 export interface LongestLinearization<Op> {
   /** In the order in which they took effect. */
   readonly placed: readonly DecodedOperation<Op>[]
@@ -17,15 +17,14 @@ interface Frame<State> {
   readonly call: ListNode
   readonly stateBefore: State
   readonly endWordBefore: number
-  /** Placing it cannot have been the mistake: see `#tryPlace`. */
+  /** True if backtracking need try no alternative to this placement: see `#tryPlace`. */
   readonly isSafe: boolean
 }
 
 /**
- * Searches for an order of one part of a history that its model allows and real time allows (Wing & Gong 1993; the list and the memo after Lowe
- * 2017, "Testing for Linearizability"). Each round places the first call that the model accepts among those that began before any
- * unplaced operation returned; at a return that stays unplaced it takes the last placement back.
- *
+ * Searches for an order of operations that both the model and real time allow (Wing and Gong 1993; the list and memo
+ * follow Lowe 2017, "Testing for Linearizability"). Each round places the first call that the model accepts, among
+ * those that began before any unplaced operation returned. At an unplaced return, it takes the last placement back.
  * An operation of unknown outcome need not be placed. The work is done in slices, so that searches can take turns.
  */
 export class LinearizationSearch<State, Op> {
@@ -40,7 +39,7 @@ export class LinearizationSearch<State, Op> {
   #state: State
   #placedHash = 0
   #endWord = 0
-  /** Operations that returned `ok` and have no place yet. */
+  /** The number of operations that returned `ok` and are not placed yet. */
   #missing: number
   #verdict: SearchVerdict = 'running'
   #steps = 0
@@ -71,7 +70,7 @@ export class LinearizationSearch<State, Op> {
     return this.#memo.words
   }
 
-  /** After `'violation'` and while running: the longest order found so far. */
+  /** The longest order found so far. Ask while it is running, or after a violation. */
   get longest(): LongestLinearization<Op> {
     return this.#longest ?? { placed: [], blocked: undefined }
   }
@@ -89,7 +88,7 @@ export class LinearizationSearch<State, Op> {
 
   #step(): void {
     const node = this.#cursor
-    // While an `ok` operation is missing, its return is in the list: the end is never reached before it.
+    // While an `ok` operation is unplaced, its return is in the list, so the cursor stops there before the end.
     if (node === undefined || !node.isCall) this.#takeBack(node)
     else if (!this.#tryPlace(node)) this.#cursor = node.next
   }
@@ -101,14 +100,14 @@ export class LinearizationSearch<State, Op> {
     const word = call.number >>> 5
     const endWord = Math.max(this.#endWord, word + 1)
     this.#flip(call.number)
-    // Every operation before the first that is still in the list has its place.
+    // Every operation before the first one in the list is placed.
     const firstWord = this.#firstUnplaced(call) >>> 5
     const hash = this.#placedHash ^ mixHash(this.#model.hash(after), 0x51ed270b)
     if (!this.#memo.add(hash, this.#placed, Math.min(firstWord, endWord), endWord, after)) {
       this.#flip(call.number)
       return false
     }
-    // What fits now and leaves the state as it is could be moved here from any later place: no other choice need be tried.
+    // A read that fits now could be moved here from any later place, so no alternative needs to be tried.
     const isSafe = this.#isObservation[call.number] === true && this.#model.equal(after, this.#state)
     this.#stack.push({ call, stateBefore: this.#state, endWordBefore: this.#endWord, isSafe })
     this.#state = after
@@ -119,7 +118,7 @@ export class LinearizationSearch<State, Op> {
     return true
   }
 
-  /** Taken before anything else, since it leaves nothing to choose. */
+  /** A read that fits is placed before anything else, since it never has to be taken back by itself. */
   #firstFittingObservation(): ListNode | undefined {
     for (let node = this.#head.next; node?.isCall === true; node = node.next) {
       if (this.#isObservation[node.number] !== true) continue

@@ -26,7 +26,7 @@ export function checkLockHolders(tenures: readonly LockTenure[]): FindingsResult
 function checkOneLock(tenures: LockTenure[], findings: FindingsCollector): void {
   tenures.sort((a, b) => a.from - b.from || a.token - b.token)
   const holders = new Map<number, LockTenure>()
-  /** The tenure that lasts longest of those before. */
+  /** Among the earlier tenures: the one that ends last, and the one with the highest token. */
   let longest: LockTenure | undefined
   let newest: LockTenure | undefined
   for (const tenure of tenures) {

@@ -27,7 +27,7 @@ export interface SetFullResult extends FindingsResult {
 
 interface Element {
   readonly value: CanonicalValue
-  /** When it was surely in the set: at the return of its addition, or of the first read that showed it. */
+  /** When it was certainly in the set: at the return of its addition, or of the first read that showed it. */
   knownAt: number
   lastShownAt: number
   lastMissedAt: number

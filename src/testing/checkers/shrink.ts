@@ -46,7 +46,7 @@ class Shrinker<State, Op> {
     )
   }
 
-  /** At the earliest return with which it fails (by bisection: once a prefix fails, every longer one does). */
+  /** Cuts the history at the earliest return with which it fails. It bisects, since every longer prefix fails too. */
   cut(operations: readonly Operation[]): readonly Operation[] {
     const ends = operations
       .filter(({ outcome }) => outcome === 'ok')
@@ -68,7 +68,7 @@ class Shrinker<State, Op> {
     return best
   }
 
-  /** Tries halves, quarters and so on, down to single operations, until a whole pass over the single ones leaves nothing out. */
+  /** Tries to drop halves, quarters and so on, until a whole pass over single operations drops nothing. */
   leaveOut(operations: readonly Operation[]): readonly Operation[] {
     let kept = operations
     let size = Math.max(1, kept.length >>> 1)
@@ -85,7 +85,7 @@ class Shrinker<State, Op> {
     return kept
   }
 
-  /** Without those of `kept[start..end)` that may be left out. */
+  /** Removes those operations of `kept[start..end)` whose absence cannot create a violation. */
   #without(kept: readonly Operation[], start: number, end: number): readonly Operation[] {
     const decoded = kept.map((operation) => ({ operation, op: this.#model.decode(operation) }))
     const rest = decoded.filter(

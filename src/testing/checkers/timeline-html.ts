@@ -15,7 +15,7 @@ export interface TimelineHtmlOptions {
 
 const maxRows = 1000
 const maxTextCharacters = 2000
-/** A longer text is folded, and its end stays in view: appends change the end. */
+/** A longer text is folded. Its end stays visible, since that is what an append changes. */
 const maxUnfoldedCharacters = 70
 
 const style = `

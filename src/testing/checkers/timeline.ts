@@ -10,20 +10,20 @@ export interface TimelineSubject {
   readonly blocked?: Operation | undefined
 }
 
-/** Operations drawn; the rest are counted. */
+/** Further operations are only counted. */
 export const maxTimelineRows = 200
 
 const barWidth = 56
 const labelWidth = 60
 
-/** Where each operation lies: moments are numbered, so that the drawing shows the order and not the lengths of time. */
+/** An operation's position in the drawing. Each distinct time is one column, so it shows order and not duration. */
 export interface TimelineRow {
   readonly operation: Operation
-  /** 0..columns-1. */
+  /** The column of the call. */
   readonly from: number
-  /** `undefined`: open to the right. */
+  /** The column of the return, or `undefined` if the operation never returned. */
   readonly to: number | undefined
-  /** 1, 2, 3, … in the longest order found. */
+  /** Its position in the longest order found, from 1. */
   readonly place: number | undefined
   readonly isBlocked: boolean
 }
@@ -39,7 +39,7 @@ export function layOutTimeline(
   maxRows = maxTimelineRows,
 ): TimelineLayout {
   const sorted = [...operations].sort((a, b) => a.calledAt - b.calledAt || a.index - b.index)
-  // A long part is cut so that the operation without a place stays in view.
+  // A long history is cut so that the operation which could not be placed stays in view.
   const start = Math.max(0, sorted.findIndex(({ index }) => index === blocked?.index) + 1 - maxRows)
   const shown = sorted.slice(start, start + maxRows)
   const times = new Set(
@@ -82,7 +82,7 @@ function drawBar({ from, to }: TimelineRow, scale: number): string {
   return `${' '.repeat(start)}${bar}`.padEnd(barWidth)
 }
 
-/** `write a 1`, `read a -> 1`, `write a 1 -> ?`. */
+/** Formats an operation, such as `write a 1`, `read a -> 1` or `write a 1 -> ?`. */
 export function describeOperation(
   { op, key, input, output, outcome }: Operation,
   width = labelWidth,
@@ -92,7 +92,7 @@ export function describeOperation(
   if (input !== undefined) parts.push(JSON.stringify(input))
   if (outcome !== 'ok') parts.push(outcome === 'fail' ? '-> failed' : '-> ?')
   else if (output !== undefined) parts.push('->', JSON.stringify(output))
-  // A key or value of the history must not be able to steer the terminal.
+  // A key or value must not be able to send control codes to the terminal.
   const text = parts.join(' ').replace(/\p{Cc}/gu, '·')
   return text.length > width ? `${text.slice(0, width - 1)}…` : text
 }

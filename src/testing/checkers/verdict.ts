@@ -1,7 +1,4 @@
-/**
- * The result of a check. `unknown` means that it reached a limit before deciding; do not treat that as a
- * pass.
- */
+/** The result of a check. `unknown` means that it reached a limit before deciding; do not treat that as a pass. */
 export type Verdict = 'ok' | 'violation' | 'unknown'
 
 /** One violation of a guarantee, found in a history. */

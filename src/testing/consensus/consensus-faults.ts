@@ -6,7 +6,7 @@ import type { ConsensusGroup, GroupMember } from './consensus-group.ts'
 import type { MemberLife } from './member-life.ts'
 import type { MachineStep } from './subject.ts'
 
-/** `ambush` strikes within milliseconds after a member has changed its term, vote or role. `liars` needs a protocol that tolerates them. */
+/** `ambush` strikes just after a member changes its term, vote or role. `liars` are Byzantine members, as in PBFT. */
 export const consensusFaults = [
   'loss',
   'duplicate',
@@ -27,18 +27,18 @@ export const consensusFaults = [
 ] as const
 export type ConsensusFault = (typeof consensusFaults)[number]
 
-/** Begins a fault, and returns what ends it. */
+/** Begins a fault, and returns a function that ends it. */
 type Strike = () => (() => void) | undefined
 
 const maxMembers = 12
 const maxVoters = 5
 
-/** Breaks a group in episodes that overlap, and heals it. */
+/** Injects overlapping faults into a simulated consensus group, and heals them. */
 export class ConsensusFaults {
   readonly counts = new Map<string, number>()
   readonly #group: ConsensusGroup
   readonly #random: SeededRandom
-  readonly #mends = new Set<() => void>()
+  readonly #activeFaults = new Set<() => void>()
   #isHealed = false
 
   constructor(group: ConsensusGroup, random: SeededRandom) {
@@ -46,7 +46,7 @@ export class ConsensusFaults {
     this.#random = random
   }
 
-  /** Before the members start. */
+  /** Call it before the members start. */
   begin(faults: readonly ConsensusFault[], intervalMsMean: number): void {
     const group = this.#group
     if (faults.includes('clock-drift')) {
@@ -69,7 +69,7 @@ export class ConsensusFaults {
 
   heal(): void {
     this.#isHealed = true
-    for (const mend of [...this.#mends]) mend()
+    for (const mend of [...this.#activeFaults]) mend()
   }
 
   #strikes(faults: readonly ConsensusFault[]): Readonly<Record<string, Strike>> {
@@ -80,8 +80,8 @@ export class ConsensusFaults {
       duplicate: () => this.#worsen('doubleShare', random.pick([0.05, 0.5])),
       reorder: () => this.#worsen('strayShare', random.pick([0.02, 0.1, 0.5])),
       delay: () => this.#worsen('delayMsMax', random.pick([30, 100, 400])),
-      partition: () => this.#part(false),
-      'one-way': () => this.#part(true),
+      partition: () => this.#partition(false),
+      'one-way': () => this.#partition(true),
       reset: () => this.#reset(),
       crash: () => this.#crash([this.#victim()]),
       'power-loss': () => this.#crash([...this.#group.members.values()]),
@@ -96,18 +96,18 @@ export class ConsensusFaults {
     const end = strike()
     if (end === undefined) return
     this.#count(name)
-    const mend = (): void => {
-      if (this.#mends.delete(mend)) end()
+    const heal = (): void => {
+      if (this.#activeFaults.delete(heal)) end()
     }
-    this.#mends.add(mend)
-    this.#group.network.after(this.#random.exponential(this.#random.pick([20, 300, 1_000])), mend)
+    this.#activeFaults.add(heal)
+    this.#group.network.after(this.#random.exponential(this.#random.pick([20, 300, 1_000])), heal)
   }
 
   #count(name: string): void {
     this.counts.set(name, (this.counts.get(name) ?? 0) + 1)
   }
 
-  /** A leader as often as not. */
+  /** Picks a member, with a strong bias towards leaders. */
   #victim(): GroupMember {
     const { leaders, members } = this.#group
     if (leaders.length > 0 && this.#random.chance(0.4)) return this.#random.pick(leaders).member
@@ -120,7 +120,7 @@ export class ConsensusFaults {
     return () => network.change({ [condition]: shape.links[condition] })
   }
 
-  #part(isOneWay: boolean): () => void {
+  #partition(isOneWay: boolean): () => void {
     const random = this.#random
     const share = random.pick([0, 0.3])
     const side = new Set([
@@ -139,15 +139,15 @@ export class ConsensusFaults {
     )
   }
 
-  /** A connection breaks: its owner knows, and may wrongly think that the other process is gone. */
+  /** Breaks a connection. Its owner notices, and may wrongly conclude that the other process is gone. */
   #reset(): (() => void) | undefined {
     const owner = this.#victim()
     const peer = this.#victim().id
     if (owner.id === peer) return undefined
     owner.life?.step({ type: 'peerUnreachable', peer, isGone: this.#random.chance(0.2) })
-    const mend = this.#group.network.cut((from, to) => from === owner.id && to === peer)
+    const heal = this.#group.network.cut((from, to) => from === owner.id && to === peer)
     return () => {
-      mend()
+      heal()
       owner.life?.step({ type: 'peerReachable', peer })
     }
   }
@@ -175,19 +175,19 @@ export class ConsensusFaults {
     return () => life.step({ type: 'setEligible', eligible: true })
   }
 
-  #reconfigure(mayPart: boolean): (() => void) | undefined {
+  #reconfigure(mayPartition: boolean): (() => void) | undefined {
     const { leaders } = this.#group
     if (leaders.length === 0) return undefined
     const leader = this.#random.pick(leaders)
     const target = this.#targetOf(leader)
     const old = leader.machine.configuration.voters.filter((id) => id !== leader.member.id)
     leader.step({ type: 'changeConfiguration', id: this.#group.nextId(), target })
-    if (!mayPart || this.#random.chance(0.6)) return () => {}
+    if (!mayPartition || this.#random.chance(0.6)) return () => {}
     // The worst moment: the old voters hear nothing of the change, and may decide by themselves.
     return this.#group.network.cut((from, to) => old.includes(from) !== old.includes(to))
   }
 
-  /** Any of the members may stay, go or change its part, and new ones may come. */
+  /** Draws the next configuration: any member may stay, leave or change its role, and new ones may join. */
   #targetOf({ machine, member }: MemberLife): Configuration {
     const group = this.#group
     const random = this.#random
@@ -209,7 +209,7 @@ export class ConsensusFaults {
     return { voters: next, ...(hasLearners && { learners: coming.filter((id) => !next.includes(id)) }) }
   }
 
-  /** Most mistakes of recovery hide in the moments when leadership changes. */
+  /** Most recovery bugs show only in the moments when the leadership changes. */
   #ambush(probability: number): (step: MachineStep) => void {
     return ({ id, effects }) => {
       if (this.#isHealed) return
@@ -222,8 +222,8 @@ export class ConsensusFaults {
       const strike: Strike = this.#random.chance(0.6)
         ? () => this.#crash([member])
         : () => this.#group.network.cut((from, to) => from === id || to === id)
-      // Some protocols write their hard state all the time, so one ambush waits for the end of the other.
-      if (this.#mends.size > 1) return
+      // Some protocols write their hard state all the time, so there is no ambush while several faults are active.
+      if (this.#activeFaults.size > 1) return
       this.#group.network.after(this.#random.exponential(this.#random.pick([1, 10, 50])), () => {
         if (!this.#isHealed) this.#strike('ambush', strike)
       })

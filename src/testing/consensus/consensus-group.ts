@@ -19,7 +19,7 @@ export interface GroupShape {
   readonly keepEntries: number
 }
 
-/** One member, over all its starts. */
+/** One member, across its restarts. */
 export interface GroupMember {
   readonly id: NodeId
   readonly initialConfiguration: Configuration
@@ -28,13 +28,13 @@ export interface GroupMember {
   /** Absent while it is down. */
   life: MemberLife | undefined
   starts: number
-  /** It was removed, and never starts again. */
+  /** True once it has been removed. It never starts again. */
   isRetired: boolean
   clockRate: number
   diskSlowness: number
 }
 
-/** Machines of one protocol with their disks and links, in virtual time, under the eyes of the invariants. What breaks one throws out of `network.runUntil`. */
+/** Runs one protocol's state machines with simulated disks and links. A violation is thrown by `network.runUntil`. */
 export class ConsensusGroup {
   readonly network: MessageNetwork<Packet<Message>>
   readonly shape: GroupShape
@@ -43,14 +43,14 @@ export class ConsensusGroup {
   readonly log: OneLog
   readonly make: MakeMachine
   readonly members = new Map<NodeId, GroupMember>()
-  /** Of things that should happen in some runs. */
+  /** Counts rare events that some runs should reach. */
   readonly counts = new Map<string, number>()
-  /** They see every step, before it is judged. */
+  /** Each is called for every step, before the invariants are checked. */
   readonly watchers: ((step: MachineStep) => void)[] = []
   readonly #run: SubjectRun
   #lastId = 0
 
-  /** Its founders are down until they are started. */
+  /** The founding members are down until `start` is called for them. */
   constructor(shape: GroupShape, subject: Subject, random: SeededRandom) {
     this.shape = shape
     this.random = random
@@ -71,7 +71,7 @@ export class ConsensusGroup {
     for (const _ of founders) this.add({ voters: founders })
   }
 
-  /** Members that run, paused ones included. */
+  /** The members that are running or paused. */
   get lives(): MemberLife[] {
     return [...this.members.values()].flatMap(({ life }) => life ?? [])
   }
@@ -81,7 +81,7 @@ export class ConsensusGroup {
     return this.lives.filter(({ machine }) => machine.status().role === 'leader')
   }
 
-  /** A member that is down. With an empty configuration it waits to be told what it belongs to. */
+  /** Adds a member, which is down at first. With an empty configuration, it waits to be added by a leader. */
   add(initialConfiguration: Configuration = { voters: [] }): GroupMember {
     const id = this.members.size + 1
     const member = {
@@ -111,7 +111,7 @@ export class ConsensusGroup {
     }
   }
 
-  /** `isNoticed`: its machine tells the others that the process is gone. */
+  /** `isNoticed`: the other members are told that the process is gone. */
   crash(member: GroupMember, isNoticed: boolean): void {
     if (member.life === undefined) return
     member.life.crash()
@@ -127,7 +127,7 @@ export class ConsensusGroup {
     this.crash(member, true)
   }
 
-  /** For a proposal, a read or a transfer. */
+  /** A unique id for a proposal, a read or a snapshot transfer. */
   nextId(): number {
     return ++this.#lastId
   }

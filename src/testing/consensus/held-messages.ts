@@ -5,7 +5,7 @@ interface Send {
   readonly after: number
 }
 
-/** The shell's rule of order: a message leaves only once the write that it names is durable. */
+/** Holds each message back until the disk write that it names is durable, as a real node does. */
 export class HeldMessages {
   readonly #transmit: (message: Message) => void
   readonly #held: Send[] = []

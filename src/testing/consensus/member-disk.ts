@@ -22,7 +22,7 @@ export function digestOf(data: Uint8Array): Uint8Array {
   return createHash('sha256').update(data).digest()
 }
 
-/** What a member keeps over its crashes. The log follows the rules of the real one, for it is the real one's image. */
+/** The disk of a simulated consensus member. It uses the real log's `LogImage`, and so follows the same rules. */
 export class MemberDisk implements DiskView {
   snapshot: StoredSnapshot | undefined
   readonly #log: LogImage
@@ -56,7 +56,7 @@ export class MemberDisk implements DiskView {
     }
   }
 
-  /** Only the newest is kept. Returns whether this one is. */
+  /** Stores the snapshot unless a newer one is there. Returns whether it did. */
   keep(snapshot: StoredSnapshot): boolean {
     if (snapshot.meta.index < this.snapshotIndex) return false
     this.snapshot = snapshot
@@ -68,7 +68,9 @@ export class MemberDisk implements DiskView {
     this.#compactedIndex = Math.max(this.#compactedIndex, index)
   }
 
-  /** What a start finds. The real log removes whole segments, so `random` draws how many compacted entries are gone. */
+  /**
+   * Reads the disk at a start. The real log removes whole segments, so `random` draws how much of that has happened.
+   */
   recover(initialConfiguration: Configuration, random?: SeededRandom): RestoredState {
     const { snapshot, hardState } = this
     const joined = this.#log.join(snapshot?.meta)

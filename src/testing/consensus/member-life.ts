@@ -11,27 +11,27 @@ import { digestOf, type StoredSnapshot } from './member-disk.ts'
 import { nextState } from './one-log.ts'
 import { SnapshotTransfers } from './snapshot-transfers.ts'
 
-/** As long as a real node stays after it has learned of its removal. */
+/** How long a real node keeps running after it has learned of its removal. */
 const farewellMs = 500
 
 /**
- * One member from a start to a crash: its machine, and a shell that keeps the real shell's rules of order. It has no promises, so that thousands of seeds run in a
- * minute.
+ * One consensus member from a start to a crash. It feeds events to the protocol's state machine, and performs the
+ * effects in the same order as a real node. It uses no promises, so that thousands of seeds run in a minute.
  */
 export class MemberLife {
   readonly machine: GroupMachine
   readonly member: GroupMember
   readonly #group: ConsensusGroup
   readonly #transfers: SnapshotTransfers
-  readonly #number: number
+  readonly #startNumber: number
   readonly #events: MachineEvent[] = []
   #isStepping = false
   #isOver = false
-  /** What is due while the process stands still. */
+  /** Present while the process is paused: the actions that have become due. */
   #postponed: (() => void)[] | undefined
   #applied: { index: number; term: number; state: number }
   #snapshotIndex: number
-  /** When the last snapshot that was begun is on the disk. */
+  /** When the latest snapshot that was begun will be on disk. */
   #savedMs = 0
   #writing: readonly PersistEffect[] = []
   #unwritten: PersistEffect[] = []
@@ -45,7 +45,7 @@ export class MemberLife {
     const { snapshot } = disk
     this.#group = group
     this.member = member
-    this.#number = ++member.starts
+    this.#startNumber = ++member.starts
     this.#applied = snapshot === undefined ? { index: 0, term: 0, state: 0 } : stateOf(snapshot)
     this.#snapshotIndex = this.#applied.index
     const restored = disk.recover(member.initialConfiguration, group.random)
@@ -61,13 +61,13 @@ export class MemberLife {
     return this.#postponed !== undefined
   }
 
-  /** A write that was under way may have reached the disk, or not. */
+  /** A write in flight may or may not reach the disk. */
   crash(): void {
     this.#isOver = true
     if (this.#group.random.chance(0.5)) for (const effect of this.#writing) this.member.disk.write(effect)
   }
 
-  /** Returns what lets it go on. */
+  /** Returns a function that resumes it. */
   pause(): () => void {
     this.#postponed ??= []
     return () => {
@@ -77,7 +77,7 @@ export class MemberLife {
     }
   }
 
-  /** Does it now, or after the pause, or never if the process has ended. */
+  /** Runs the action now, or after the pause, or never if the process has ended. */
   run(action: () => void): void {
     if (this.#isOver) return
     if (this.#postponed === undefined) action()
@@ -96,7 +96,7 @@ export class MemberLife {
     this.#group.network.send({ from: this.member.id, to: message.to, message }, message.type)
   }
 
-  /** The snapshot is durable. */
+  /** Call it once a received snapshot is durable. */
   install(from: NodeId, transferId: number, snapshot: StoredSnapshot): void {
     if (snapshot.meta.index > this.#applied.index) {
       this.#applied = stateOf(snapshot)
@@ -118,7 +118,7 @@ export class MemberLife {
     for (let event = this.#events.shift(); event !== undefined; event = this.#events.shift()) {
       const effects = machine.step(event, this.#nowMs)
       const timeMs = this.#group.network.nowMs
-      this.#group.stepped({ timeMs, id: member.id, life: this.#number, event, effects, machine })
+      this.#group.stepped({ timeMs, id: member.id, life: this.#startNumber, event, effects, machine })
       for (const effect of effects) this.#perform(effect)
     }
     this.#isStepping = false
@@ -145,7 +145,7 @@ export class MemberLife {
 
   #writeNext(): void {
     if (this.#writing.length > 0 || this.#unwritten.length === 0) return
-    // A log that starts anew is a write of its own.
+    // Resetting the log to a snapshot is a write of its own.
     const reset = this.#unwritten.findIndex(({ snapshot }) => snapshot !== undefined)
     const writing = this.#unwritten.splice(0, reset < 0 ? this.#unwritten.length : Math.max(1, reset))
     this.#writing = writing
@@ -191,7 +191,7 @@ export class MemberLife {
     const data = Buffer.alloc(4)
     data.writeUInt32LE(state)
     const { nowMs } = this.#group.network
-    // One after the other, as in the real shell.
+    // Snapshots are saved one after the other, as on a real node.
     this.#savedMs = Math.max(this.#savedMs, nowMs) + 3 * this.#group.diskMs(this.member) + 0.01
     this.after(this.#savedMs - nowMs, () => {
       if (index <= this.member.disk.snapshotIndex) return
@@ -214,7 +214,7 @@ export class MemberLife {
   }
 }
 
-/** A liar's snapshot may have any bytes. */
+/** A Byzantine member's snapshot may hold any bytes. */
 function stateOf({ meta, data }: StoredSnapshot): { index: number; term: number; state: number } {
   const state = data.byteLength === 4 ? Buffer.from(data).readUInt32LE() : -1
   return { index: meta.index, term: meta.term, state }

@@ -5,41 +5,41 @@ import { digestEntry } from '../invariants/entry-digest.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
 import type { MachineStep } from './subject.ts'
 
-/** The model of the simulation is a hash over all entries so far. */
+/** The replicated state in this simulation is a hash over all entries so far. */
 export function nextState(state: number, entry: Entry): number {
   return (Math.imul(state ^ digestEntry(entry), 0x01000193) + Math.imul(entry.term, 0x9e3779b1)) >>> 0
 }
 
 interface Command {
   readonly data: Uint8Array
-  /** Where it was applied; 0 until then. */
+  /** The log index at which it was applied, or 0 until then. */
   index: number
-  /** Why its proposer was told that it never will be. */
+  /** Why its proposer was told that it will never be applied. */
   refusal?: string
 }
 
-/** What a member waits for in one life. */
+/** The proposals that a member has appended since its start, and has yet to answer, by log index. */
 interface Waiting {
   readonly life: number
   readonly inLog: Map<number, { readonly command: number; readonly term: number }>
 }
 
 /**
- * What every consensus protocol promises its host, judged by the steps of the honest members: see the head of `machine.ts`. Its methods throw an
- * `InvariantViolation`.
+ * Checks what every consensus protocol promises (see `machine.ts`): one agreed log, true answers and current reads.
+ * It sees only the steps of honest members, and throws an `InvariantViolation`.
  */
 export class OneLog {
-  /** The newest that was applied. */
+  /** The newest configuration that was applied. */
   configuration: Configuration
-  /** Reads that were answered. */
+  /** The ids of the reads that were answered. */
   readonly answered = new Set<number>()
   readonly #liars: readonly NodeId[]
-  /** By index. */
+  /** The state and the term after each log index. */
   readonly #states: number[] = [0]
   readonly #terms: number[] = [0]
   readonly #commands: Command[] = []
   readonly #batches = new Map<number, readonly number[]>()
-  /** Of each open read: the last command that some member had applied when it began. */
+  /** For each open read: the index of the last command that some member had applied when it began. */
   readonly #floors = new Map<number, number>()
   readonly #waiting = new Map<NodeId, Waiting>()
   readonly #leaders = new Map<number, NodeId>()
@@ -58,7 +58,7 @@ export class OneLog {
     return this.#leaders.size
   }
 
-  /** A command that there was not before. */
+  /** Creates a unique command. */
   command(paddingBytes = 0): Uint8Array {
     const data = Buffer.alloc(4 + paddingBytes)
     data.writeUInt32LE(this.#commands.length)
@@ -66,7 +66,7 @@ export class OneLog {
     return data
   }
 
-  /** Where the command was applied; 0 if nowhere yet. */
+  /** The log index at which the command was applied, or 0. */
   indexOf(data: Uint8Array): number {
     return this.#commands[numberOf(data)]?.index ?? 0
   }
@@ -79,17 +79,17 @@ export class OneLog {
       waiting = { life, inLog: new Map() }
       this.#waiting.set(id, waiting)
     }
-    for (const effect of effects) this.#judge(id, waiting, effect)
+    for (const effect of effects) this.#checkEffect(id, waiting, effect)
   }
 
-  /** A member's state is `state` after entry `index`, by its log or by a snapshot. */
+  /** Checks that a member's state after entry `index`, from its log or a snapshot, agrees with the others. */
   expectState(id: NodeId, index: number, state: number): void {
     if (this.#states[index] === state) return
     const problem = `node ${id} has a different state at log index ${index} than the member that applied it first`
     throw new InvariantViolation('agreement', problem)
   }
 
-  #judge(id: NodeId, waiting: Waiting, effect: MachineEffect): void {
+  #checkEffect(id: NodeId, waiting: Waiting, effect: MachineEffect): void {
     switch (effect.type) {
       case 'apply':
         for (const entry of effect.entries) this.#applied(id, waiting, entry)
@@ -137,7 +137,7 @@ export class OneLog {
     this.#lastCommandIndex = index
     const command = this.#commands[numberOf(entry.data)]
     const problem = this.#problemOf(command, entry)
-    // A leader that lies may order what it likes.
+    // A Byzantine leader may order any command.
     if (problem !== undefined && this.#liars.length === 0)
       throw new InvariantViolation(
         'validity',
@@ -185,7 +185,7 @@ export class OneLog {
   }
 }
 
-/** -1 for bytes that are no command. */
+/** Returns -1 for bytes that are not a command. */
 function numberOf(data: Uint8Array): number {
   return data.byteLength < 4 ? -1 : Buffer.from(data.buffer, data.byteOffset, 4).readUInt32LE()
 }

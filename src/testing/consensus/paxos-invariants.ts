@@ -5,12 +5,12 @@ import type { Configuration, Entry, Message, NodeId } from '../../protocols/raft
 import { InvariantViolation } from '../invariants/violation.ts'
 import type { DiskView, MachineStep, RunSetting } from './subject.ts'
 
-/** The rules of Lamport's "Paxos Made Simple", judged by the members' messages and disks. `check` throws an `InvariantViolation`. */
+/** Checks the rules of Lamport's "Paxos Made Simple" on messages and disks. Throws an `InvariantViolation`. */
 export class PaxosInvariants {
   readonly #setting: RunSetting
   /** By slot, from 1: the entry, and the ballot in which it was first learned. */
   readonly #chosen: { readonly entry: Entry; readonly ballot: number }[] = []
-  /** Of each member, before its current step. A leader may learn a slot and begin another ballot in one step. */
+  /** Each member's ballot before its current step. A leader may learn a slot and begin another ballot in one step. */
   readonly #ballots = new Map<NodeId, number>()
   #configuration: Configuration
   #configurationIndex = 0
@@ -69,12 +69,12 @@ export class PaxosInvariants {
     }
     const votes = this.#configuration.voters.map((voter) => voteOn(this.#setting.diskOf(voter)))
     const vote = votes.find((each) => each?.term === ballot)
-    if (vote !== undefined) this.#judgeOrigin(entry, restoredVote(vote).value.term, ballot)
+    if (vote !== undefined) this.#checkOrigin(entry, restoredVote(vote).value.term, ballot)
     this.#chosen.push({ entry, ballot })
     if (entry.kind === 'configuration') this.#reconfigured(entry, ballot)
   }
 
-  /** After the release the old voters may be switched off. */
+  /** Once the joint configuration ends, the old voters may be switched off, so the new ones must know of it. */
   #reconfigured({ index, term, data }: Entry, ballot: number): void {
     const stopIndex = this.#configurationIndex
     const knows = (disk: DiskView): boolean => Math.max(disk.hardState.vote, disk.snapshotIndex) >= stopIndex
@@ -87,8 +87,8 @@ export class PaxosInvariants {
     if (isJoint(this.#configuration) && term < ballot) this.#setting.reached('stopSignsRecovered')
   }
 
-  /** A value has no effect once a later ballot than its origin has served. */
-  #judgeOrigin({ index, kind }: Entry, origin: number, ballot: number): void {
+  /** A value must have no effect once a later ballot than the one that proposed it has served. */
+  #checkOrigin({ index, kind }: Entry, origin: number, ballot: number): void {
     const isGhost = origin < this.#termAt(index - 1)
     if (isGhost && kind !== 'empty') {
       const problem = `a ${kind} of ballot ${origin} takes effect in slot ${index}, after ballot ${this.#termAt(index - 1)} had already taken over: a replaced Paxos leader's uncommitted entry has reappeared`

@@ -5,12 +5,12 @@ import type { Entry, NodeId } from '../../protocols/raft/types.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
 import type { DiskView, MachineStep, RunSetting } from './subject.ts'
 
-/** The messages that speak for a replica's disk. */
+/** The kinds of message whose content must be on the sender's disk first. */
 const promises = new Set(
   (['prepare', 'commit', 'view-change', 'new-view'] as const).map((kind) => kinds.indexOf(kind)),
 )
 
-/** What PBFT promises besides one log, judged by the steps of the honest replicas. `check` throws an `InvariantViolation`. */
+/** Checks PBFT's own rules on the steps of the honest replicas. Throws an `InvariantViolation`. */
 export class PbftInvariants {
   readonly #setting: RunSetting
   readonly #checkpointInterval: number
@@ -47,7 +47,7 @@ export class PbftInvariants {
   /** OSDI section 4.2: honest replicas never prepare two logs for one view and sequence number. */
   #expectOnePrepared(id: NodeId, entries: readonly Entry[]): void {
     const claim = trailerOf(entries)?.prepared?.claim
-    // More liars than it tolerates break this first. The run goes on to show what the users see of it.
+    // Too many Byzantine members break this first. The run then goes on, to show what clients see of that.
     if (claim === undefined || 3 * this.#setting.liars.length >= this.#setting.founders.length) return
     const slot = `slot ${claim.index} of view ${claim.view}`
     if ((this.#prepared.get(slot) ?? claim.digest) !== claim.digest)
@@ -59,7 +59,7 @@ export class PbftInvariants {
   }
 }
 
-/** A replica that forgot what it had said would be one more liar. */
+/** A replica that forgot what it had sent would act like one more Byzantine member. */
 function expectDurable(id: NodeId, message: PbftMessage, disk: DiskView): void {
   if (isDurable(message, disk)) return
   throw new InvariantViolation(

@@ -3,8 +3,8 @@ import type { Keyring } from '../../protocols/keyring.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 
 /**
- * A keyring that costs next to nothing, so that thousands of seeds are affordable. It is no cryptography: it holds only because simulated liars do not attack it.
- * Each of them gets its own keyring alone.
+ * A fake keyring that costs almost nothing, so that thousands of seeds are affordable. It is not cryptography: it
+ * holds only because simulated Byzantine members do not attack it. Each of them gets only its own keyring.
  */
 export function cheapKeyring(self: NodeId, members: readonly NodeId[]): Keyring {
   return {

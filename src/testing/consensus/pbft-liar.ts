@@ -8,8 +8,8 @@ import { type Lie, type LieName, lies, type Stage } from './pbft-lies.ts'
 import type { Plot } from './pbft-plot.ts'
 
 /**
- * A member that lies. An honest replica runs inside it, so it knows what a replica knows, and the lies change what that one hears and says. Its twin, if it has one,
- * has no disk and no model.
+ * A Byzantine PBFT member. An honest replica runs inside it, and its lies change what that replica receives and
+ * sends. It may also run a twin: a second replica under the same id, without a disk or a state.
  */
 export class Liar implements GroupMachine, Stage {
   readonly id: NodeId
@@ -49,7 +49,7 @@ export class Liar implements GroupMachine, Stage {
     if (event.type === 'receive' && !this.#passes(event.message)) return this.#effects
     if (this.#isFor(0, event)) {
       for (const effect of this.machine.step(event, nowMs)) {
-        if (effect.type === 'send') this.#tell(0, effect.message)
+        if (effect.type === 'send') this.#sendAs(0, effect.message)
         else this.#effects.push(effect)
       }
     }
@@ -99,7 +99,7 @@ export class Liar implements GroupMachine, Stage {
 
   #passes(sealed: Message): boolean {
     const message = sealed.type === 'protocol' ? this.keys.open(sealed.from, sealed.data) : undefined
-    // Liars do not trick each other.
+    // Byzantine members do not deceive each other.
     if (message === undefined || this.plot.liars.includes(sealed.from)) return true
     return this.#lies.every((lie) => lie.hear?.(sealed.from, message, sealed) ?? true)
   }
@@ -117,13 +117,13 @@ export class Liar implements GroupMachine, Stage {
     const own =
       event.type === 'propose' ? { ...event, data: event.data.map(() => Buffer.from('a twin')) } : event
     for (const effect of twin.step(own, this.nowMs)) {
-      if (effect.type === 'send') this.#tell(1, effect.message)
+      if (effect.type === 'send') this.#sendAs(1, effect.message)
       else if (effect.type === 'persist')
         this.#stepTwin(twin, { type: 'persisted', sequence: effect.sequence })
     }
   }
 
-  #tell(twin: number, sealed: Message): void {
+  #sendAs(twin: number, sealed: Message): void {
     const { plot } = this
     const { to } = sealed
     if (plot.liars.includes(to)) {

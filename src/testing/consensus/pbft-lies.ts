@@ -19,7 +19,7 @@ import type { Message, NodeId, SnapshotMeta } from '../../protocols/raft/types.t
 import { digestOf } from './member-disk.ts'
 import type { Plot } from './pbft-plot.ts'
 
-/** What a lie has to work with. */
+/** What a lie can use of the Byzantine member (the liar) that tells it. */
 export interface Stage {
   readonly id: NodeId
   readonly plot: Plot
@@ -29,21 +29,21 @@ export interface Stage {
   readonly nowMs: number
   /** The liar's newest snapshot. */
   readonly snapshot: SnapshotMeta | undefined
-  /** With a true MAC. */
+  /** Sends a message with a valid MAC. */
   say(to: NodeId, message: PbftMessage): void
-  /** As it is, whatever sender it names. */
+  /** Sends a message unchanged, whatever sender it names. */
   post(message: Message): void
 }
 
-/** One way to lie. */
+/** One Byzantine behaviour of a simulated PBFT member. */
 export interface Lie {
-  /** The replica inside never hears of its clients' commands. */
+  /** True if the replica inside never gets its clients' commands. */
   readonly ignoresProposals?: boolean
-  /** What to send in place of the truth; `undefined` for nothing. */
+  /** Returns what to send in place of the honest message, or `undefined` to send nothing. */
   tell?(to: NodeId, message: PbftMessage): PbftMessage | undefined
-  /** False keeps the message from the replica inside. */
+  /** Sees each received message. Returns false to keep it from the replica inside. */
   hear?(from: NodeId, message: PbftMessage, sealed: Message): boolean
-  /** Once in a heartbeat, with an honest replica. */
+  /** Called at each tick, with an honest replica to attack. */
   act?(victim: NodeId): void
   /** What to send in place of a snapshot's content. */
   snapshotData?(data: Uint8Array): Uint8Array
@@ -61,12 +61,12 @@ function signed({ id, keys }: Stage, operation: Operation, timestamp: number, cl
   return { ...operation, client: { id: client, timestamp, signature } }
 }
 
-/** Of the liar's own log. The digest is empty where it holds none. */
+/** A position in the liar's own log, with an empty digest. */
 function positionAt({ machine }: Stage, index: number): Position {
   return startOf({ index, term: 0, configuration: machine.configurationAt(index) })
 }
 
-/** Says nothing to all or to one side, or leaves out some kinds of message. */
+/** Withholds all messages, or some kinds, from everybody or from one side. */
 function silent(stage: Stage): Lie {
   const { random } = stage.plot
   const withheld = random.chance(0.3) ? kinds : kinds.filter(() => random.chance(0.3))
@@ -109,7 +109,7 @@ function equivocating(stage: Stage): Lie {
   }
 }
 
-/** Speaks in the names of others, and in parts that are not its own. */
+/** Sends messages in the names of others, and in roles that it does not have. */
 function forging(stage: Stage): Lie {
   const { plot, keys, machine } = stage
   return {
@@ -167,7 +167,7 @@ function replaying(stage: Stage): Lie {
   }
 }
 
-/** Damages bytes and numbers, under a true MAC. */
+/** Corrupts bytes and numbers, under a valid MAC. */
 function garbling(stage: Stage): Lie {
   const { random } = stage.plot
   const garble = (value: unknown): unknown => {
@@ -273,7 +273,7 @@ function lyingInReads({ plot }: Stage): Lie {
   }
 }
 
-/** Attests and sends a false state, and wishes for snapshots all the time. */
+/** Attests and sends a false state, and keeps requesting snapshots. */
 function lyingInSnapshots(stage: Stage): Lie {
   const { plot, keys } = stage
   return {

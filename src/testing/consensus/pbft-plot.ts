@@ -6,17 +6,17 @@ import type { Message, NodeId } from '../../protocols/raft/types.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
 import type { RunSetting } from './subject.ts'
 
-/** What the liars of one run share: their keys, and how they divide the honest replicas. */
+/** What the Byzantine members (liars) of one run share: their keys, and how they split the honest ones in two sides. */
 export class Plot {
   readonly random: SeededRandom
   readonly roster: Roster
   readonly liars: readonly NodeId[]
   readonly honest: readonly NodeId[]
-  /** They are more than the group tolerates. They then do nothing but split it: other lies would only stop it. */
+  /** True if there are more liars than PBFT tolerates. They then only split the group, as other lies would stop it. */
   readonly canSplit: boolean
-  /** Each liar runs two replicas under its name, and each of the two speaks to one side (Bano et al., "Twins: BFT Systems Made Robust"). */
+  /** Each liar runs two replicas, one for each side (Bano et al., "Twins: BFT Systems Made Robust"). */
   readonly hasTwins: boolean
-  /** A twin hears only its own side. */
+  /** True if a twin receives only from its own side. */
   readonly areTwinsDeaf: boolean
   /** Which twin of a liar sent a message to another liar. */
   readonly twinOf = new WeakMap<Message, number>()
@@ -46,7 +46,7 @@ export class Plot {
     return this.liars.map((signer) => ({ signer, signature: this.keysOf(signer).sign(statement) }))
   }
 
-  /** As many votes as it takes, if nobody looks closely: the liars' own again and again, or under the names of others. */
+  /** Returns enough votes to fool a careless check: the liars' own repeated, or under the names of others. */
   falseVotesFor(statement: Uint8Array, count: number): Votes {
     const own = this.votesFor(statement)
     const names = this.random.pick([this.honest, this.liars, []])
@@ -56,7 +56,7 @@ export class Plot {
     return votes
   }
 
-  /** 0 or 1. The sides change from era to era. */
+  /** Returns 0 or 1. The sides are redrawn in each era, a fixed period of time. */
   sideOf(honest: NodeId, nowMs: number): number {
     const era = Math.floor(nowMs / this.#eraMs)
     this.#sides[era] ??= new Set(

@@ -20,22 +20,23 @@ export interface ConsensusSimulationOptions {
   readonly seed: number
   /** Faults that may happen; each seed draws some of them. Default: all. */
   readonly faults?: readonly ConsensusFault[] | undefined
-  /** Default: drawn. */
+  /** Default: drawn from the seed. */
   readonly nodes?: number | undefined
-  /** Default: drawn, and at most as many as the protocol tolerates. */
+  /** The number of Byzantine members. Default: drawn from the seed, up to as many as the protocol tolerates. */
   readonly liars?: number | undefined
-  /** Virtual seconds under faults. Default: drawn of 4 to 12. */
+  /** Simulated seconds under faults. Default: 4 to 12, drawn from the seed. */
   readonly seconds?: number | undefined
 }
 
 const maxNodes = 64
-/** Timeouts that back off need long to come down again. */
+/** Timeouts that have backed off take long to come down again. */
 const maxHealingMs = 120_000
 const probeEveryMs = 250
 
 /**
- * Runs one seed of a protocol's machines alone: clients under faults, and then the healing, after which every member must apply and read again. It takes
- * milliseconds, where a seed of the whole store takes a second. Throws `invalid-argument` only.
+ * Simulates one seed of a protocol's state machines alone. Clients run under faults, and after the healing every
+ * member must apply and read again. It takes milliseconds, where the whole store takes a second. It throws only
+ * `invalid-argument`.
  */
 export function simulateConsensus(
   options: ConsensusSimulationOptions,
@@ -131,7 +132,7 @@ function drawShape(
 ): GroupShape {
   const { protocol } = options
   const { sizes } = subjectOf(protocol)
-  // With a number of liars that is given, the smallest group shows what they can do.
+  // If the number of liars is given, the smallest group best shows what they can do.
   const nodes = options.nodes ?? (options.liars === undefined ? random.pick(sizes) : Math.min(...sizes))
   const mayLie = protocolCapabilities[protocol].toleratesLiars && faults.includes('liars')
   const liars = options.liars ?? (mayLie && random.chance(0.75) ? faultsTolerated(protocol, nodes) : 0)
@@ -163,7 +164,7 @@ function drawShape(
   }
 }
 
-/** Clients turn to any member that believes it leads, an outdated one too, and now and then to any other. */
+/** Clients call any member that believes it leads, even a deposed one, and now and then any other member. */
 function runClients(group: ConsensusGroup, random: SeededRandom, endMs: number): void {
   const thinkMsMean = random.pick([30, 80, 250])
   const act = (): void => {

@@ -8,11 +8,11 @@ interface Stream extends StoredSnapshot {
   readonly transferId: number
 }
 
-/** As in the real shell. */
+/** The same as on a real node. */
 const resendMs = 1_000
 const maxRounds = 10
 
-/** The snapshots that one member sends and receives. Each is a single chunk. */
+/** Sends and receives the snapshots of one simulated consensus member. Each is a single chunk. */
 export class SnapshotTransfers {
   readonly #group: ConsensusGroup
   readonly #life: MemberLife
@@ -24,7 +24,7 @@ export class SnapshotTransfers {
     this.#life = life
   }
 
-  /** Passes over effects that are not about transfers. */
+  /** Ignores effects that are not about transfers. */
   perform(effect: MachineEffect): void {
     if (effect.type === 'sendSnapshot') this.#start(effect.to)
     else if (effect.type === 'cancelSnapshot') this.#streams.delete(effect.to)

@@ -2,7 +2,7 @@ import type { GroupMachine, MachineEffect, MachineEvent, MakeMachine } from '../
 import type { Entry, HardState, Message, NodeId } from '../../protocols/raft/types.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
 
-/** One step of one machine. */
+/** One event that a member's state machine has handled, with its effects. */
 export interface MachineStep {
   readonly timeMs: number
   readonly id: NodeId
@@ -17,23 +17,23 @@ export interface MachineStep {
 export interface DiskView {
   readonly hardState: HardState
   readonly entries: readonly Entry[]
-  /** 0 for none. */
+  /** 0 if there is no snapshot. */
   readonly snapshotIndex: number
 }
 
-/** What a protocol knows of a run. */
+/** What the simulator tells a protocol's set-up about the run. `liars` are the Byzantine members. */
 export interface RunSetting {
   readonly random: SeededRandom
   readonly founders: readonly NodeId[]
   readonly liars: readonly NodeId[]
   diskOf(id: NodeId): DiskView
-  /** Counts something that should happen in some runs. */
+  /** Counts a rare event that some runs should reach. */
   reached(what: string): void
 }
 
 /** A protocol's part in one run. */
 export interface SubjectRun {
-  /** For liars it makes machines that lie. What they apply and answer is not judged. */
+  /** Makes Byzantine machines for the liars. What those apply and answer is not checked. */
   readonly make: MakeMachine
   /** Each member's log is its own journal, so the logs are not compared. */
   readonly isUnordered?: boolean
@@ -41,13 +41,13 @@ export interface SubjectRun {
   check?(step: MachineStep): void
 }
 
-/** A consensus protocol, as the simulator of machines runs it. */
+/** A consensus protocol under test in the simulator of state machines. */
 export interface Subject {
-  /** Numbers of founders, of which a run draws one. */
+  /** Group sizes, of which each run draws one. */
   readonly sizes: readonly number[]
   setUp(setting: RunSetting): SubjectRun
-  /** In the words of the paper. */
+  /** The message's name in the protocol's paper, for traces. */
   kindOf(message: Message): string
-  /** Where a client may turn to any member: the `request` that asks it to get this command ordered. */
+  /** Present if a client may call any member. Returns the `request` that asks one to get this command ordered. */
   requestOf?(command: Uint8Array): unknown
 }

@@ -5,7 +5,7 @@ import type { Frame } from '../../protocols/zab/packets.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
 import type { DiskView, MachineStep, RunSetting } from './subject.ts'
 
-const judgedKinds = new Set<Frame['kind'] | undefined>([
+const checkedKinds = new Set<Frame['kind'] | undefined>([
   'NEWEPOCH',
   'ACKEPOCH',
   'DIFF',
@@ -15,10 +15,10 @@ const judgedKinds = new Set<Frame['kind'] | undefined>([
   'ACK',
 ])
 
-/** The steps on which the proof of Zab rests (Junqueira, Reed and Serafini, DSN 2011), judged by what is on the disks. */
+/** Checks, on the members' disks, the steps of Zab's proof (Junqueira, Reed and Serafini, DSN 2011). */
 export class ZabInvariants {
   readonly #setting: RunSetting
-  /** By epoch: who made its initial history, and where that ends. */
+  /** By epoch: the leader that made its initial history, and the index at which that ends. */
   readonly #epochs = new Map<number, { readonly leader: NodeId; readonly index: number }>()
 
   constructor(setting: RunSetting) {
@@ -28,9 +28,9 @@ export class ZabInvariants {
   check(step: MachineStep): void {
     const { id, event, effects, machine } = step
     if (event.type === 'persisted') this.#epochHasHistory(id)
-    if (event.type === 'receive') this.#hasLeft(event.message, true)
+    if (event.type === 'receive') this.#checkSentMessage(event.message, true)
     for (const effect of effects) {
-      if (effect.type === 'send' && effect.after === 0) this.#hasLeft(effect.message, false)
+      if (effect.type === 'send' && effect.after === 0) this.#checkSentMessage(effect.message, false)
       else if (effect.type === 'persist' && event.type !== 'propose') this.#oneHistory(step, effect.entries)
       else if (effect.type === 'apply' && machine.status().role === 'leader')
         this.#commitIsOnQuorum(step, effect.entries.at(-1) as Entry)
@@ -56,7 +56,9 @@ export class ZabInvariants {
     throw new InvariantViolation('one-history-an-epoch', problem)
   }
 
-  /** Once a member has accepted a later epoch, that epoch's leader may cut the history. */
+  /**
+   * A member's current epoch needs its history on disk, unless it has accepted a later one, which may truncate that.
+   */
   #epochHasHistory(id: NodeId): void {
     const disk = this.#setting.diskOf(id)
     const { term: acceptedEpoch, vote: currentEpoch } = disk.hardState
@@ -67,8 +69,8 @@ export class ZabInvariants {
     throw new InvariantViolation('epoch-has-history', problem)
   }
 
-  #hasLeft(message: Message, hasArrived: boolean): void {
-    if (message.type !== 'protocol' || !judgedKinds.has(frameKinds[message.data[0] ?? -1])) return
+  #checkSentMessage(message: Message, hasArrived: boolean): void {
+    if (message.type !== 'protocol' || !checkedKinds.has(frameKinds[message.data[0] ?? -1])) return
     const { from, term: epoch } = message
     const frame = decodeFrame(message.data) as Frame
     if (hasArrived && ['DIFF', 'TRUNC', 'SNAP'].includes(frame.kind)) this.#setting.reached(frame.kind)

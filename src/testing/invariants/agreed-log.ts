@@ -2,8 +2,8 @@ import type { NodeId } from '../../protocols/raft/types.ts'
 import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
- * What every machine that orders its copies promises, whatever its protocol (`src/protocols/machine.ts`): a term has one leader, the terms of applied entries
- * never fall, and in one life the commit and applied index never go back.
+ * Checks what every replication protocol promises (`src/protocols/machine.ts`): a term has one leader, the terms of
+ * applied entries never fall, and between restarts the commit and applied indexes never go back.
  */
 export class AgreedLog implements RaftInvariant {
   readonly name = 'agreed-log'

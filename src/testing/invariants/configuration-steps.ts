@@ -3,8 +3,8 @@ import type { Configuration, NodeId } from '../../protocols/raft/types.ts'
 import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
- * A leader changes the members one step at a time: only when the configuration before is committed, and an entry of its own term too (thesis section 4.1 and its
- * erratum of 2015), and only so that any quorum of the one meets any quorum of the next (section 4.3).
+ * Checks that a leader changes the members one step at a time. The previous configuration and an entry of its own
+ * term must be committed (Raft thesis 4.1, and its erratum of 2015), and old and new quorums must intersect (4.3).
  */
 export class ConfigurationSteps implements RaftInvariant {
   readonly name = 'configuration-steps'
@@ -32,7 +32,7 @@ export class ConfigurationSteps implements RaftInvariant {
   }
 }
 
-/** Whether they do so surely: by sharing a set of voters that decides in both, or all voters but one. */
+/** Quorums certainly intersect if the two have sets of voters that differ by at most one member. */
 function quorumsMeet(a: Configuration, b: Configuration): boolean {
   return setsOf(a).some((left) => setsOf(b).some((right) => differences(left, right) <= 1))
 }

@@ -2,9 +2,8 @@ import type { DurableState } from './durable-state.ts'
 import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
- * A member that starts again has everything that it had been told to be on its disk: term and vote do not go back, and no entry is missing, unless a
- * write that was under way has overwritten it.
- * Paper figure 2, "Persistent state on all servers".
+ * Checks that a restarted member has everything that was confirmed as written: its term, its vote, and each entry
+ * that no write in flight has overwritten (Raft paper, figure 2, "Persistent state on all servers").
  */
 export class DurableSurvivesRestart implements RaftInvariant {
   readonly name = 'durable-survives-restart'
@@ -32,7 +31,7 @@ function checkHardState({ after }: MemberStep, durable: DurableState): string | 
 }
 
 function checkLog({ after, raft }: MemberStep, durable: DurableState): string | undefined {
-  // The log started anew after a received snapshot that the log before it did not lead to.
+  // A received snapshot that conflicted with the old log has replaced that.
   const baseIndex = after.firstIndex - 1
   const baseTerm = durable.termAt(baseIndex)
   if (baseTerm !== undefined && baseTerm !== raft.term(baseIndex)) return undefined

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../protocols/raft/types.ts'
 import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 
-/** At most one leader in a term. Paper figure 3, "Election Safety"; `ElectionSafetyInv` in etcd's TLA+ specification of raft. */
+/** Checks that a term has at most one leader (Raft paper, figure 3; `ElectionSafetyInv` in etcd's TLA+ spec). */
 export class ElectionSafety implements RaftInvariant {
   readonly name = 'election-safety'
   readonly #leaders = new Map<number, NodeId>()

@@ -1,9 +1,9 @@
 import type { Entry } from '../../protocols/raft/types.ts'
 
-/** The stamp and the first value of a command lie within; values are unique in theirs. */
+/** Enough to cover a command's session stamp and first value, which are unique in a simulation. */
 const digestedBytes = 256
 
-/** 32 bits (FNV-1a) over kind, length and the first bytes of an entry: enough to tell two entries of one place apart. */
+/** A 32-bit FNV-1a hash of an entry's kind, length and first bytes. It tells two entries at one index apart. */
 export function digestEntry({ kind, data }: Entry): number {
   let hash = kind.length ^ data.byteLength
   const end = Math.min(data.byteLength, digestedBytes)

@@ -3,7 +3,7 @@ import { InvariantViolation } from './violation.ts'
 
 const maxLines = 20
 
-/** What a checker found as the violation of an invariant; `undefined` when it found nothing. */
+/** Turns a checker's findings into the violation of an invariant. Returns `undefined` if there are none. */
 export function violationOf(
   invariant: string,
   { findings, findingsCount }: FindingsResult,

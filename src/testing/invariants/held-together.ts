@@ -1,23 +1,23 @@
 import { grouped } from '../../core/base/grouped.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'
 
-/** Part of what one user holds: so much of what has this name. */
+/** One user's share of a named semaphore or read-write lock. */
 export interface HeldPart {
   readonly name: string
-  /** Permits; of a read-write lock 1 for a writer and 0 for a reader. */
+  /** The number of permits. For a read-write lock it is 1 for a writer, and 0 for a reader. */
   readonly weight: number
 }
 
-/** What may be held together. */
+/** Which shares of one name may be held at the same time. */
 export type TogetherRule =
-  /** Of each name at most so much. */
+  /** The weights add up to at most `limit`. */
   | { readonly kind: 'permits'; readonly limit: number }
-  /** Of each name one writer and nobody else, or readers. */
+  /** Either one writer and nobody else, or any number of readers. */
   | { readonly kind: 'readers-or-one-writer' }
 
 /**
- * At one moment of true time users are told that they hold only what may be held together. Dijkstra, "Cooperating sequential processes" (1965); Courtois, Heymans and Parnas,
- * "Concurrent control with readers and writers" (1971).
+ * Checks what users believe that they hold at one instant against the rule (Dijkstra, "Cooperating sequential
+ * processes", 1965; Courtois, Heymans and Parnas, "Concurrent control with readers and writers", 1971).
  */
 export function checkHeldTogether(
   rule: TogetherRule,

@@ -3,18 +3,18 @@ import type { GroupView } from '../../protocols/machine.ts'
 import type { ClusterView, MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
- * Every copy that group 1 keeps as in sync has all that is committed on its disk, so that any of them may lead; and nothing is committed with fewer copies than
- * the minimum. Kafka's rule for the high watermark and `min.insync.replicas`; in a chain, that what is committed has reached the tail. Judged whenever the commit
- * index goes on, and whenever a copy learns of a view.
+ * Checks that every replica which group 1 lists as in sync has all committed entries on disk, so that any may lead,
+ * and that no entry commits with fewer replicas than the minimum. This is Kafka's rule for the high watermark and
+ * `min.insync.replicas`. In a chain, it means that committed entries have reached the tail.
  */
 export class InSyncHoldCommitted implements RaftInvariant {
   readonly name = 'in-sync-hold-committed'
   readonly #view: () => GroupView | undefined
-  /** By the last view of each copy. */
+  /** By member: the minimum number of replicas in the last view that it has seen. */
   readonly #minimums = new Map<number, number>()
-  #judged = 0
+  #checkedIndex = 0
 
-  /** `view`: the newest that group 1 has committed. */
+  /** `view` returns the newest view that group 1 has committed. */
   constructor(view: () => GroupView | undefined) {
     this.#view = view
   }
@@ -22,15 +22,15 @@ export class InSyncHoldCommitted implements RaftInvariant {
   check({ event, member }: MemberStep, cluster: ClusterView): string | undefined {
     if (event.type === 'view') this.#minimums.set(member.id, minimumOf(event.view))
     const index = cluster.commitIndex
-    const isNew = index > this.#judged
-    this.#judged = index
+    const isNew = index > this.#checkedIndex
+    this.#checkedIndex = index
     const view = isNew || event.type === 'view' ? this.#view() : undefined
     const term = cluster.committed(index)?.term
     if (view === undefined || term === undefined) return undefined
     const holders = [...cluster.members.values()]
       .filter(({ durable }) => durable.holds(index, term))
       .map(({ id }) => id)
-    // A snapshot that is installed is on the disk before the log says so.
+    // An installed snapshot is on disk before the log says so.
     const hasSnapshot = (id: number): boolean => (cluster.members.get(id)?.status?.firstIndex ?? 0) > index
     const lacking = view.sync.inSync.filter((id) => !holders.includes(id) && !hasSnapshot(id))
     if (lacking.length > 0)

@@ -1,6 +1,6 @@
 import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 
-/** A leader never overwrites or deletes entries of its log. Paper figure 3, "Leader Append-Only". */
+/** Checks that a leader never overwrites or deletes its log entries (Raft paper, figure 3, "Leader Append-Only"). */
 export class LeaderAppendOnly implements RaftInvariant {
   readonly name = 'leader-append-only'
 

@@ -1,8 +1,8 @@
 import type { ClusterView, MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
- * An entry that was committed in a term is in the log of every leader of later terms. Paper figure 3, "Leader Completeness";
- * `LeaderCompletenessInv` in etcd's TLA+ specification. Judged when a leader is elected.
+ * Checks, when a leader is elected, that its log has every entry that was committed in an earlier term (Raft paper,
+ * figure 3, "Leader Completeness"; `LeaderCompletenessInv` in etcd's TLA+ specification).
  */
 export class LeaderCompleteness implements RaftInvariant {
   readonly name = 'leader-completeness'
@@ -11,7 +11,7 @@ export class LeaderCompleteness implements RaftInvariant {
     if (after.role !== 'leader' || (before?.role === 'leader' && before.term === after.term)) return undefined
     for (let index = after.firstIndex; index <= cluster.commitIndex; index++) {
       const committed = cluster.committed(index)
-      // Votes may have come late: what was committed in this term's future was not there to be had.
+      // The votes may have arrived late, so the leader need not have what was committed in its own or a later term.
       if (committed === undefined || committed.inTerm >= after.term || committed.term === 0) continue
       if (raft.term(index) === committed.term) continue
       const has = raft.term(index) === undefined ? 'has none' : `has one of term ${raft.term(index)}`

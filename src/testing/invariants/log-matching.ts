@@ -10,8 +10,8 @@ interface Placed {
 const maxTerms = 2 ** 20
 
 /**
- * Logs that have an entry of the same index and term are the same up to it. Paper figure 3, "Log Matching"; `LogMatchingInv` in etcd's TLA+
- * specification. Judged by its inductive step: an entry of one index and term has everywhere the same content and the same predecessor.
+ * Checks that logs which share an entry's index and term are equal up to it (Raft paper, figure 3; `LogMatchingInv`
+ * in etcd's TLA+ spec). By induction, it suffices that such entries have the same content and predecessor.
  */
 export class LogMatching implements RaftInvariant {
   readonly name = 'log-matching'
@@ -39,8 +39,8 @@ export class LogMatching implements RaftInvariant {
     }
     if (known === undefined) return undefined
     if (known.digest !== digest) return `entry ${index} of term ${term} has another content elsewhere`
-    const isOther = previousTerm !== undefined && known.previousTerm !== undefined
-    if (!isOther || known.previousTerm === previousTerm) return undefined
+    const areBothKnown = previousTerm !== undefined && known.previousTerm !== undefined
+    if (!areBothKnown || known.previousTerm === previousTerm) return undefined
     return `entry ${index} of term ${term} follows one of term ${previousTerm} here, of ${known.previousTerm} elsewhere`
   }
 }

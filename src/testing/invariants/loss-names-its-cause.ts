@@ -36,7 +36,7 @@ const causes: ReadonlySet<unknown> = new Set([
   'removed',
   'closed',
 ])
-/** What ended before so long cannot be the reason any more. */
+/** A stall that ended more than this many TTLs ago cannot be the cause. */
 const memoryTtls = 2
 const slackMs = 1_000
 
@@ -62,19 +62,19 @@ function problemOf(
     return `${String(reason)} is not a 'lost' error with outcome 'none'`
   const cause = reason.details?.['cause']
   if (!causes.has(cause)) return `${String(cause)} is none of the causes (${reason.message})`
-  const own = stalls.filter((stall) => stall.process === process && stall.fromMs <= atMs)
-  const sinceMs = beganMs(own, atMs - memoryTtls * ttlMs - slackMs)
-  const recent = own.filter((stall) => stall.untilMs >= sinceMs)
+  const ownStalls = stalls.filter((stall) => stall.process === process && stall.fromMs <= atMs)
+  const sinceMs = beganMs(ownStalls, atMs - memoryTtls * ttlMs - slackMs)
+  const recent = ownStalls.filter((stall) => stall.untilMs >= sinceMs)
   if (cause === 'process-stopped' && !recent.some(({ kind }) => kind === 'pause'))
     return `it says that the process was stopped, and it was not (${reason.message})`
-  // Stops and blocks in a row are one silence.
+  // Consecutive pauses and blocks count as one silence.
   const silentMs = recent.reduce((sum, { fromMs, untilMs }) => sum + Math.min(untilMs, atMs) - fromMs, 0)
   if (cause === 'event-loop-blocked' && silentMs < (maxStallMs ?? 0) * 0.9)
     return `it says that the loop was blocked, which was silent for ${silentMs} ms only (${reason.message})`
   return undefined
 }
 
-/** A loss is told when the loop runs again: at the end of a row of stalls, of which the first may be the cause. */
+/** A loss is reported only after a series of stalls, whose first may be the cause. Returns when that series began. */
 function beganMs(stalls: readonly Stall[], sinceMs: number): number {
   let first = sinceMs
   for (const { fromMs, untilMs } of stalls.toSorted((a, b) => b.untilMs - a.untilMs))

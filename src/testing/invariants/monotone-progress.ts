@@ -1,8 +1,8 @@
 import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
- * In one life term, commit and applied index never go back, a vote is never changed within its term, and applied <= commit <= last. Paper
- * figure 2 and section 5.1; `LogInv` in etcd's TLA+ specification.
+ * Checks that between restarts the term, commit index and applied index never go back, that a vote stays within its
+ * term, and that applied <= commit <= last (Raft paper, figure 2 and section 5.1; `LogInv` in etcd's TLA+ spec).
  */
 export class MonotoneProgress implements RaftInvariant {
   readonly name = 'monotone-progress'

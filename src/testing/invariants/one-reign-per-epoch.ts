@@ -2,8 +2,8 @@ import type { NodeId } from '../../protocols/raft/types.ts'
 import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
- * An epoch has one leader, who leads it once: so an index and an epoch name one entry. It may begin again only after a crash that came before its first write, until
- * which it has said nothing.
+ * Checks that an epoch has one leader, which leads it only once, so that an index and an epoch identify one entry.
+ * The leader may begin again only if it crashed before its first write, since it has sent nothing until then.
  */
 export class OneReignPerEpoch implements RaftInvariant {
   readonly name = 'one-reign-per-epoch'

@@ -9,7 +9,7 @@ export interface Runner {
   readonly signal: AbortSignal
 }
 
-/** A stalled process cannot be told anything. Afterwards, its timers need a moment. */
+/** A stalled process cannot notice anything. After the stall, its timers need this long. */
 const wakingMs = 100
 
 /** Checks that work begins only after the signals of its other runners have fired. */

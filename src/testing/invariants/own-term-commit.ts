@@ -1,8 +1,8 @@
 import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
- * A leader commits by counting only entries of its own term; earlier ones follow with them. Paper section 5.4.2 and figure 8; the guard of
- * `AdvanceCommitIndex` in the TLA+ specification of raft.
+ * Checks that a leader counts replicas only for entries of its own term. Earlier entries commit along with those
+ * (Raft paper, section 5.4.2 and figure 8; the guard of `AdvanceCommitIndex` in Raft's TLA+ specification).
  */
 export class OwnTermCommit implements RaftInvariant {
   readonly name = 'own-term-commit'

@@ -34,12 +34,12 @@ export function createRaftInvariants(): RaftInvariant[] {
   ]
 }
 
-/** Those that hold for every consensus protocol. They ask nothing about votes, or about a log that is not committed yet. */
+/** The invariants of every consensus protocol. They ask nothing about votes, or about uncommitted entries. */
 export function createConsensusInvariants(): RaftInvariant[] {
   return [new AgreedLog(), new StateMachineSafety(), new ReadIndexIsCurrent()]
 }
 
-/** Of primary-backup and chain: raft's, with the set in sync in place of majorities. `view`: the newest that group 1 has committed. */
+/** For primary-backup and chains: Raft's, with the in-sync set for majorities. `view` is the last committed one. */
 export function createSyncInvariants(view: () => GroupView | undefined): RaftInvariant[] {
   const ofMajorities = [ElectionSafety, VotesAreDurable, CommittedIsDurable, ConfigurationSteps]
   const shared = createRaftInvariants().filter((each) => !ofMajorities.some((kind) => each instanceof kind))

@@ -1,9 +1,6 @@
 import type { ClusterView, MemberStep, RaftInvariant } from './cluster-view.ts'
 
-/**
- * A reader is served no earlier than at the index that was committed when it asked: so it sees every write that had been acknowledged then. Thesis
- * section 6.4.
- */
+/** Checks that a read sees every entry that was committed when it began (Raft thesis, section 6.4). */
 export class ReadIndexIsCurrent implements RaftInvariant {
   readonly name = 'read-index'
   readonly #askedAt = new Map<string, number>()

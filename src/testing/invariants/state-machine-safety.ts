@@ -2,8 +2,8 @@ import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 import { digestEntry } from './entry-digest.ts'
 
 /**
- * No two members apply different entries at one index, and each applies all of them in order, once in a life. Paper figure 3, "State Machine
- * Safety".
+ * Checks that no two members apply different entries at one index, and that each applies entries in order and once
+ * between restarts (Raft paper, figure 3, "State Machine Safety").
  */
 export class StateMachineSafety implements RaftInvariant {
   readonly name = 'state-machine-safety'

@@ -14,7 +14,7 @@ export class InvariantViolation extends Error {
   }
 }
 
-/** The first thing that is wrong with any of the items. */
+/** Returns a violation for the first item that has a problem, if any. */
 export function firstViolation<Item>(
   invariant: string,
   items: Iterable<Item>,

@@ -1,8 +1,8 @@
 import type { ClusterView, Member, MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
- * A leader is elected by a quorum of the configuration that it uses, in a joint one of each set (thesis section 4.3), by votes that are on the disks of those who
- * gave them, its own included. Paper figure 2: `votedFor` is updated on stable storage before responding.
+ * Checks that a new leader has the votes of a quorum, its own included, on the voters' disks (Raft paper, figure 2:
+ * `votedFor` is stored before responding). A joint configuration needs a majority of each set (thesis, section 4.3).
  */
 export class VotesAreDurable implements RaftInvariant {
   readonly name = 'votes-are-durable'
@@ -17,7 +17,7 @@ export class VotesAreDurable implements RaftInvariant {
   }
 }
 
-/** One that has gone on to a later term has forgotten whom it voted for. */
+/** A member that has moved on to a later term has forgotten its vote. */
 function mayHaveVoted({ durable }: Member, term: number, candidate: number): boolean {
   return durable.term > term || (durable.term === term && durable.vote === candidate)
 }

@@ -38,7 +38,7 @@ export class ChordRing extends MachineGroup<ChordMessage, ChordEvent, ChordEffec
     this.#options = options
   }
 
-  /** Identifiers of the nodes that are in the ring, in order. */
+  /** The ids of the nodes that are in the ring, in order. */
   get members(): ChordId[] {
     return [...this.machines]
       .filter(([, node]) => node.isIn)
@@ -50,7 +50,7 @@ export class ChordRing extends MachineGroup<ChordMessage, ChordEvent, ChordEffec
     return [...this.machines.keys()]
   }
 
-  /** All at their places, as after a long time of peace. */
+  /** Starts all nodes with ideal successors and fingers, as in a ring that has long been stable. */
   startAll(ids: readonly ChordId[], maxSuccessors: number): void {
     const sorted = [...ids].sort((a, b) => a - b)
     for (const place of sorted.keys())
@@ -67,7 +67,7 @@ export class ChordRing extends MachineGroup<ChordMessage, ChordEvent, ChordEffec
     this.step(id, { type: 'leave' })
   }
 
-  /** Asks a node; the answer comes when the network has run on. */
+  /** Sends a request to a node, and returns its number. Run the network, and then call `answer`. */
   ask(
     id: ChordId,
     what:
@@ -81,7 +81,7 @@ export class ChordRing extends MachineGroup<ChordMessage, ChordEvent, ChordEffec
     return request
   }
 
-  /** The answer, given once. */
+  /** Takes the answer to a request, if it has arrived. */
   answer(request: number): ChordAnswer | undefined {
     const answer = this.#answers.get(request)
     this.#answers.delete(request)
@@ -109,7 +109,7 @@ export function peer(id: ChordId): ChordPeer {
   return { id, address: `node-${id}` }
 }
 
-/** Where the node at `place` of a sorted list belongs. */
+/** The ideal predecessor, successors and fingers of the node at index `place` of a sorted list. */
 export function idealPlace(sorted: readonly ChordId[], place: number, maxSuccessors: number): ChordPlace {
   const at = (index: number): ChordId =>
     sorted[((index % sorted.length) + sorted.length) % sorted.length] as ChordId
@@ -126,13 +126,13 @@ export function idealPlace(sorted: readonly ChordId[], place: number, maxSuccess
   }
 }
 
-/** The node at or after the identifier, of a sorted list. */
+/** The first node of a sorted list at or after the id. */
 export function ownerOf(sorted: readonly ChordId[], id: ChordId): ChordId {
   const at = firstWhere(sorted.length, (index) => (sorted[index] as ChordId) >= id)
   return sorted[at % sorted.length] as ChordId
 }
 
-/** Whether everyone's neighbours and list are what they should be. */
+/** Whether every node's predecessor and successor list are ideal. */
 export function isIdeal(ring: ChordRing, maxSuccessors: number): boolean {
   const sorted = ring.members
   return sorted.every((id, index) => {
@@ -146,8 +146,8 @@ export function isIdeal(ring: ChordRing, maxSuccessors: number): boolean {
 }
 
 /**
- * What must hold at every moment (Zave, section 3): each member has a live successor; following the first live ones there is one ring, no more, and it goes
- * round once. Undefined while it does.
+ * Checks Zave's invariants (section 3): each member has a live successor, and following the first live successors
+ * gives exactly one ring, which goes round once. Returns the violation, if any.
  */
 export function ringViolation(ring: ChordRing): string | undefined {
   const { members } = ring
@@ -180,8 +180,8 @@ export function ringViolation(ring: ChordRing): string | undefined {
 }
 
 /**
- * What Zave takes for granted of a crash (section 3.3): whoever follows the victim has another live successor, and r + 1 members stay that nobody's list passes over. Members that
- * join or leave count as crashed.
+ * Whether a crash stays within Zave's assumptions (section 3.3): every member keeps a live successor, and r + 1
+ * members remain that no successor list skips. Members that are joining or leaving count as crashed.
  */
 export function mayCrash(ring: ChordRing, victim: ChordId, maxSuccessors: number): boolean {
   const left = ring.members.filter((id) => id !== victim)

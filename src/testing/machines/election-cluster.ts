@@ -18,7 +18,7 @@ type AnyMessage = BullyMessage | RingMessage | Message
 type Event = ElectionEvent<AnyMessage>
 type Effect = ElectionEffect<AnyMessage>
 
-/** What one node has said of itself. */
+/** A node's claim that it has become, or has ceased to be, the leader. */
 export interface LeaderChange {
   readonly timeMs: number
   readonly node: NodeId
@@ -30,25 +30,25 @@ export interface ElectionClusterOptions {
   readonly algorithm: ElectionAlgorithm | 'raft'
   readonly random: SeededRandom
   readonly members: readonly NodeId[]
-  /** What the machines take for granted; the network keeps to it unless told otherwise. */
+  /** The longest delay that the algorithms assume. The network keeps to it unless a fault changes that. */
   readonly delayMsMax: number
   readonly heartbeatMs: number
   /** Shortest time that a message takes. Default 0. */
   readonly delayMsMin?: number
 }
 
-/** Nodes of one election machine. Their disks take no time. */
+/** Simulated nodes that run one election algorithm. Their disks take no time. */
 export class ElectionCluster extends MachineGroup<AnyMessage, Event, Effect, ElectionMachine<AnyMessage>> {
   readonly changes: LeaderChange[] = []
   readonly #options: ElectionClusterOptions
   readonly #leaders = new Map<NodeId, number>()
-  /** What the nodes have on their disks. */
+  /** The term that each node has on its disk. */
   readonly #terms = new Map<NodeId, number>()
 
   constructor(options: ElectionClusterOptions) {
     const { delayMsMax, delayMsMin = 0 } = options
     const isRaft = options.algorithm === 'raft'
-    // A message that takes as long as it may is still in time for the timer that waits for it. Raft has no such timer.
+    // The slowest message must still beat the timer that waits for it. Raft has no such timer.
     const conditions = {
       delayMsMin,
       delayMsMax: delayMsMax * (isRaft ? 1 : 0.99),
@@ -59,7 +59,7 @@ export class ElectionCluster extends MachineGroup<AnyMessage, Event, Effect, Ele
     this.#options = options
   }
 
-  /** Nodes that lead now, by their own account, with their terms. */
+  /** The nodes that believe they lead now, with their terms. */
   get leaders(): ReadonlyMap<NodeId, number> {
     return this.#leaders
   }
@@ -68,7 +68,7 @@ export class ElectionCluster extends MachineGroup<AnyMessage, Event, Effect, Ele
     return this.#options.members.filter((id) => this.machines.has(id))
   }
 
-  /** As a process that remembers nothing but the last term that it led in. */
+  /** Starts a node, which remembers only the last term in which it led. */
   start(id: NodeId, { eligible = true, electsAtStart = true } = {}): void {
     const { algorithm, members, delayMsMax, heartbeatMs, random } = this.#options
     if (!members.includes(id) || this.machines.has(id)) return
@@ -108,7 +108,7 @@ export class ElectionCluster extends MachineGroup<AnyMessage, Event, Effect, Ele
     this.step(id, { type: 'setEligible', eligible })
   }
 
-  /** Whether all that are up follow the greatest of them, in one term. Raft may elect any of them. */
+  /** Whether all running nodes follow the one with the highest id, in one term. Raft may elect any of them. */
   get hasAgreed(): boolean {
     const { up } = this
     const greatest = Math.max(...(this.#options.algorithm === 'raft' ? this.#leaders.keys() : up))

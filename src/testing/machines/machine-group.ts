@@ -10,7 +10,7 @@ type NetworkEvent<Message> =
   | { readonly type: 'tick' }
   | { readonly type: 'receive'; readonly message: Message }
 
-/** Pure machines on a network. Each gets its messages, and a tick at its deadline. */
+/** Runs pure state machines on a simulated network. Each gets its messages, and a tick at its deadline. */
 export abstract class MachineGroup<
   Message,
   Event,
@@ -18,7 +18,7 @@ export abstract class MachineGroup<
   Machine extends PureMachine<Event | NetworkEvent<Message>, Effect>,
 > {
   readonly network: MessageNetwork<Packet<Message>>
-  /** Of the nodes that are up. */
+  /** The machines of the running nodes. */
   protected readonly machines = new Map<number, Machine>()
   readonly #timers = new Map<number, () => void>()
 

@@ -5,10 +5,10 @@ export interface NetworkConditions {
   /** Bounds of the time that a message takes. */
   readonly delayMsMin: number
   readonly delayMsMax: number
-  /** Shares of messages, 0..1. */
+  /** The shares of messages that are lost and duplicated, from 0 to 1. */
   readonly lossShare: number
   readonly doubleShare: number
-  /** If given, each link keeps the order of its messages, as TCP does, except for this share. Those may come seconds late. */
+  /** If set, each link keeps its messages in order, as TCP does, except for this share, which may be seconds late. */
   readonly strayShare?: number
 }
 
@@ -24,7 +24,7 @@ export interface Packet<Message, Id = number> extends Addressed<Id> {
 
 const strayMsMean = 150
 
-/** Virtual time and a network for pure machines: no promises, no processes, so that a thousand nodes run fast. All chance is from the one stream given. */
+/** Virtual time and a network for pure state machines. Without promises or processes, a thousand nodes run fast. */
 export class MessageNetwork<
   Message extends Addressed<Id>,
   Id extends number | string = number,
@@ -36,7 +36,7 @@ export class MessageNetwork<
   readonly #deliver: (message: Message) => void
   readonly #sent = new Map<string, number>()
   readonly #cuts = new Set<(from: Id, to: Id) => boolean>()
-  /** Of each link that keeps order: when its last message arrives. */
+  /** For each link that keeps order: when its last message arrives. */
   readonly #lastUs = new Map<string, number>()
   #partOf: ReadonlyMap<Id, number> = new Map()
 
@@ -61,7 +61,7 @@ export class MessageNetwork<
     this.#sent.clear()
   }
 
-  /** Nodes in different parts do not reach each other. A node that is in none is in part 0. */
+  /** Partitions the network: nodes with different numbers cannot reach each other. The default number is 0. */
   part(partOf: ReadonlyMap<Id, number>): void {
     this.#partOf = partOf
   }
@@ -76,13 +76,13 @@ export class MessageNetwork<
     this.conditions = { ...this.conditions, ...some }
   }
 
-  /** All parts reach each other again, under these conditions. */
+  /** Ends the partition, and sets these conditions. */
   heal(conditions: NetworkConditions): void {
     this.#partOf = new Map()
     this.conditions = conditions
   }
 
-  /** Does it again and again, at random times that are so far apart in the mean. */
+  /** Schedules the action repeatedly until `untilMs`, at random intervals with this mean. */
   repeat(random: SeededRandom, untilMs: number, meanMs: number, action: () => void): void {
     for (
       let atMs = random.exponential(meanMs);
@@ -92,7 +92,7 @@ export class MessageNetwork<
       this.after(atMs, action)
   }
 
-  /** What is under way when a partition begins still arrives: it had left. */
+  /** A message that is already in flight when a partition begins still arrives. */
   send(message: Message, kind: string, lateMs = 0): void {
     this.#sent.set(kind, (this.#sent.get(kind) ?? 0) + 1)
     if (this.carrier !== undefined) return this.carrier(message, kind, () => this.#deliver(message))

@@ -5,7 +5,7 @@ import { SeededRandom } from '../world/seeded-random.ts'
 import { calm, ChordRing, isIdeal, mayCrash, ringViolation } from './chord-ring.ts'
 import type { MachineReport, MachineRun } from './machine-run.ts'
 
-/** `join`, `leave` and `crash` keep to what Zave takes for granted: no message is lost, and none comes after its timeout. The others break it. */
+/** `join`, `leave` and `crash` keep Zave's assumption that no message is lost or late. The others break it. */
 export const chordFaults = ['join', 'leave', 'crash', 'loss', 'delay', 'partition'] as const
 export type ChordFault = (typeof chordFaults)[number]
 
@@ -33,15 +33,15 @@ const options = {
 }
 const maxKeys = 30
 const maxMembers = 24
-/** Events between two looks at the whole ring. */
-const judgedEvery = 5
-/** Crashes further apart than this find the copies made anew. */
+/** The number of events between two checks of the whole ring. */
+const checkEvery = 5
+/** Lost replicas are restored within this time, so crashes are kept further apart. */
 const repairMs = 4_000
 
 /**
- * Churn from one seed; then it ends. Judged: Zave's invariants after every fifth event; after the end that all places are right, and that
- * every key whose put was acknowledged is found with its last value, asked of every node. Where loss, delay or partitions made live nodes look dead: only after the end, and with any
- * value that was put, as both sides of a partition take puts.
+ * Simulates one seed of churn. It checks Zave's invariants after every fifth event. After the churn, the ring must
+ * become ideal, and every node must find each acknowledged key with its last value. If loss, delay or partitions made
+ * live nodes look dead, only the final checks apply, and any value that was put counts.
  */
 export function simulateChord({ seed, hash, faults, nodes, seconds = 60 }: ChordRunOptions): ChordRunReport {
   const random = new SeededRandom(seed)
@@ -69,17 +69,17 @@ export function simulateChord({ seed, hash, faults, nodes, seconds = 60 }: Chord
 
 class ChordRun {
   readonly ring: ChordRing
-  /** The values that a key may have: the last one acknowledged (any, where live nodes were taken for dead), and those of which nobody knows whether they were stored. */
+  /** The values that each key may have: the last acknowledged (or any, after false suspicions), and uncertain ones. */
   readonly stored = new Map<string, Set<string>>()
   joins = 0
   leaves = 0
   crashes = 0
   readonly #faults: readonly ChordFault[]
-  /** Whether all that looks dead is dead. */
+  /** True if every node that looks dead is dead. */
   readonly #isSynchronous: boolean
   readonly #random: SeededRandom
-  readonly #underWay = new Set<string>()
-  readonly #unsure = new Map<string, Set<string>>()
+  readonly #keysInFlight = new Set<string>()
+  readonly #uncertainValues = new Map<string, Set<string>>()
   #value = 0
   #lastCrashMs = 0
   #violation: string | undefined
@@ -100,7 +100,7 @@ class ChordRun {
     this.#churn(churnMs)
     network.runUntil(churnMs, () => {
       events += 1
-      if (this.#isSynchronous && events % judgedEvery === 0) this.#violation ??= ringViolation(this.ring)
+      if (this.#isSynchronous && events % checkEvery === 0) this.#violation ??= ringViolation(this.ring)
       return this.#violation !== undefined
     })
     network.heal(calm)
@@ -137,7 +137,7 @@ class ChordRun {
     this.ring.join(this.#random.integer(0, chordIdEnd - 1), this.#random.pick(this.ring.members))
   }
 
-  /** Whether there was one that may go. */
+  /** Makes a random member go, if that is safe. Returns whether it did. */
   #end(end: (id: ChordId) => void): boolean {
     const id = this.#random.pick(this.ring.members)
     const { nowMs } = this.ring.network
@@ -147,7 +147,7 @@ class ChordRun {
     return true
   }
 
-  /** In two parts, or whole again. */
+  /** Splits the nodes in two, or joins them again. */
   #partition(): void {
     const last = this.#random.integer(0, 1)
     const { network, running } = this.ring
@@ -156,45 +156,45 @@ class ChordRun {
 
   #put(): void {
     const key = `key-${this.#random.integer(1, maxKeys)}`
-    if (this.#underWay.has(key)) return
-    this.#underWay.add(key)
+    if (this.#keysInFlight.has(key)) return
+    this.#keysInFlight.add(key)
     this.#value += 1
     const value = String(this.#value)
     const { ring } = this
     const from = this.#random.pick(ring.members)
     const request = ring.ask(from, { type: 'put', key, value: bytesFromText(value) })
-    const look = (): void => {
+    const poll = (): void => {
       const answer = ring.answer(request)
       if (answer === undefined && ring.node(from)?.isIn === true) {
-        ring.network.after(100, look)
+        ring.network.after(100, poll)
         return
       }
-      this.#underWay.delete(key)
+      this.#keysInFlight.delete(key)
       const isDone = answer?.type === 'putDone' && answer.isDone
       if (isDone) {
         const former = this.#isSynchronous ? [] : (this.stored.get(key) ?? [])
-        this.stored.set(key, new Set([...former, ...(this.#unsure.get(key) ?? []), value]))
+        this.stored.set(key, new Set([...former, ...(this.#uncertainValues.get(key) ?? []), value]))
       } else {
-        this.#unsure.set(key, new Set([...(this.#unsure.get(key) ?? []), value]))
+        this.#uncertainValues.set(key, new Set([...(this.#uncertainValues.get(key) ?? []), value]))
         this.stored.get(key)?.add(value)
       }
     }
-    ring.network.after(100, look)
+    ring.network.after(100, poll)
   }
 
   #missingKey(): string | undefined {
     const { ring } = this
-    const asked: { readonly key: string; readonly id: ChordId; readonly request: number }[] = []
+    const requests: { readonly key: string; readonly id: ChordId; readonly request: number }[] = []
     for (const key of this.stored.keys())
-      for (const id of ring.members) asked.push({ key, id, request: ring.ask(id, { type: 'get', key }) })
+      for (const id of ring.members) requests.push({ key, id, request: ring.ask(id, { type: 'get', key }) })
     ring.network.runUntil(ring.network.nowMs + 10_000)
-    for (const { key, id, request } of asked) {
+    for (const { key, id, request } of requests) {
       const answer = ring.answer(request)
       const found = answer?.type === 'getDone' ? answer.value : undefined
       const value = found === undefined ? undefined : textFromBytes(found)
-      const may = this.stored.get(key)
-      if (value === undefined || may?.has(value) !== true)
-        return `${key} is not found at ${id}: ${value}, not one of ${[...(may ?? [])].join()}`
+      const allowed = this.stored.get(key)
+      if (value === undefined || allowed?.has(value) !== true)
+        return `${key} is not found at ${id}: ${value}, not one of ${[...(allowed ?? [])].join()}`
     }
     return undefined
   }

@@ -3,7 +3,7 @@ import { SeededRandom } from '../world/seeded-random.ts'
 import { type ElectionAlgorithm, ElectionCluster } from './election-cluster.ts'
 import type { MachineReport, MachineRun } from './machine-run.ts'
 
-/** `crash` keeps to what the algorithms assume; the others break it. */
+/** `crash` stays within the algorithms' assumptions, and the others break them. */
 export const electionFaults = ['crash', 'loss', 'delay', 'partition'] as const
 export type ElectionFault = (typeof electionFaults)[number]
 
@@ -13,7 +13,7 @@ export interface ElectionRunOptions extends MachineRun<ElectionFault> {
 
 export interface ElectionRunReport extends MachineReport {
   readonly elections: number
-  /** Virtual time during which more than one node led. Not a violation where the faults break the assumption of the algorithm. */
+  /** The simulated time during which several nodes led. That is a violation only if the faults are just crashes. */
   readonly doubleMs: number
 }
 
@@ -21,8 +21,8 @@ const maxDelayMs = 50
 const heartbeatMs = 200
 
 /**
- * Crashes, restarts and, if asked, lost and late messages and partitions, from one seed; then all faults end. Judged: while only crashes happen, at most one leader at a time; in any case that no two lead in one term, and
- * that after the end of all faults every node follows the greatest within the time that the algorithm states.
+ * Simulates one seed of an election under faults, and then heals them. No two nodes may lead in one term, nor at one
+ * time if there are only crashes. After the healing, all must follow the highest id within the algorithm's bound.
  */
 export function simulateElection(options: ElectionRunOptions): ElectionRunReport {
   const random = new SeededRandom(options.seed)
@@ -45,9 +45,9 @@ export function simulateElection(options: ElectionRunOptions): ElectionRunReport
   for (const member of members) cluster.start(member)
   const limitMs = maxAgreementMs(size)
   const agreed = cluster.network.runUntil(faultsEndMs + limitMs, () => cluster.hasAgreed)
-  // What was late may have elected once more: the agreement must stay.
+  // A late message may start another election, and the agreement must outlast that.
   if (agreed) cluster.network.runUntil(cluster.network.nowMs + limitMs)
-  const { doubleMs, elections, firstDouble, firstShared } = judge(cluster)
+  const { doubleMs, elections, firstDouble, firstShared } = summarizeLeaders(cluster)
   const isSynchronous = options.faults.every((fault) => fault === 'crash')
   const violation =
     firstShared ??
@@ -66,7 +66,7 @@ export function simulateElection(options: ElectionRunOptions): ElectionRunReport
   }
 }
 
-/** From the end of all faults: silence is noticed, then an election, and once more for what was under way. */
+/** The time to notice a silence and hold an election, twice over because of messages still in flight. */
 export function maxAgreementMs(size: number): number {
   return 2 * (3 * heartbeatMs + (4 * size + 16) * maxDelayMs) + 2 * heartbeatMs
 }
@@ -95,7 +95,7 @@ function injectFaults(
     network.repeat(random, untilMs, random.pick([300, 1_000, 4_000]), actions[fault])
 }
 
-function judge({ changes }: ElectionCluster) {
+function summarizeLeaders({ changes }: ElectionCluster) {
   const leading = new Set<NodeId>()
   const leaderOf = new Map<number, NodeId>()
   let elections = 0

@@ -15,26 +15,26 @@ export interface SwimGroupOptions {
   readonly seed: number | string
   readonly size: number
   readonly swim?: Partial<Omit<SwimOptions, 'id' | 'address'>>
-  /** One way, uniform (default 0.5 to 2 ms). */
+  /** The one-way latency, drawn uniformly. Default: 0.5 to 2 ms. */
   readonly latencyMs?: readonly [min: number, max: number]
-  /** Share of the messages (default 0). */
+  /** The shares of messages that are lost and duplicated. Default: 0. */
   readonly loss?: number
   readonly doubled?: number
-  /** How far the members' clocks run apart, at most (default 0): 0.01 is one in a hundred. */
+  /** The most by which a member's clock runs fast or slow: 0.01 is 1 %. Default: 0. */
   readonly drift?: number
-  /** Messages from the one never reach the other. */
+  /** Returns true for a direction in which no message arrives. */
   readonly cut?: (from: MemberId, to: MemberId) => boolean
-  /** More of it on that way. */
+  /** Extra latency in this direction. */
   readonly delayMs?: (from: MemberId, to: MemberId) => number
-  /** Processes that go by another name than their own. */
+  /** Processes that announce another id than their own. */
   readonly named?: Readonly<Record<MemberId, MemberId>>
-  /** `false`: they know nobody at the start. Default: each knows all. */
+  /** If false, the members know nobody at the start. By default, each knows all. */
   readonly isIntroduced?: boolean
   happened?(at: MemberId, effect: Exclude<SwimEffect, { type: 'send' }>, nowMs: number): void
   sent?(from: MemberId, to: MemberId, message: SwimMessage, nowMs: number): void
 }
 
-/** A process of the group, which may be down or stand still. */
+/** A process of the group, which may be down or blocked. */
 class Place {
   readonly id: MemberId
   readonly rate: number
@@ -52,8 +52,8 @@ class Place {
 }
 
 /**
- * Many members of {@link Swim} on simulated time, with nothing around them: a thousand of them for minutes in seconds. Members crash, come back, stand still (what
- * is due meanwhile, timers first, is done when they go on, as in a blocked event loop); messages are lost, doubled, overtaken and cut off. The same seed gives the same run.
+ * Runs many {@link Swim} members in simulated time: a thousand of them for minutes, within seconds. Members can
+ * crash, restart and block, and messages can be lost, duplicated, reordered and cut off. A seed repeats its run.
  */
 export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, MemberId> {
   readonly #options: SwimGroupOptions
@@ -81,7 +81,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
     return [...this.#places.keys()]
   }
 
-  /** Those that run, be it that they stand still. */
+  /** The members that are running, blocked ones included. */
   get running(): MemberId[] {
     return [...this.#places.values()].filter(({ swim }) => swim !== undefined).map(({ id }) => id)
   }
@@ -92,7 +92,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
     return swim
   }
 
-  /** A new life of the member; it knows nobody. */
+  /** Starts or restarts the member. It knows nobody. */
   start(id: MemberId, swim: Partial<Omit<SwimOptions, 'id' | 'address'>> = {}): void {
     const place = this.#place(id)
     place.life++
@@ -103,11 +103,11 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
     const { maxMembers = Math.max(10, 2 * this.#options.size) } = this.#options.swim ?? {}
     const shared = withDefaults({ incarnation: 0, ...this.#options.swim, maxMembers }, swim)
     const options = { ...shared, id: this.#nameOf(id), address: id }
-    place.swim = new Swim(options, random, this.#local(place))
+    place.swim = new Swim(options, random, this.#localMs(place))
     this.#arm(place)
   }
 
-  /** Ends it without a word. */
+  /** Stops the member without telling the others. */
   crash(id: MemberId): void {
     const place = this.#place(id)
     place.swim = undefined
@@ -118,7 +118,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
     this.#step(this.#place(id), event)
   }
 
-  /** It stands still: it does nothing for so long, and then all that has come meanwhile. */
+  /** Blocks the member's event loop for this long. It then handles its timers, and what has arrived meanwhile. */
   block(id: MemberId, ms: number): void {
     const place = this.#place(id)
     const untilMs = this.nowMs + ms
@@ -130,23 +130,23 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
     })
   }
 
-  /** What it sends and what is sent to it stays where it is for so long; it goes on by its timers, and takes all others for silent. */
+  /** Delays its messages in both directions for this long. Its timers run on, so all others seem silent to it. */
   hold(id: MemberId, ms: number): void {
     const place = this.#place(id)
     place.heldUntilMs = Math.max(place.heldUntilMs, this.nowMs + ms)
   }
 
-  /** Members on different sides do not reach each other; `undefined`: all do. */
+  /** Members on different sides cannot reach each other. `undefined` heals the partition. */
   partition(side: ((id: MemberId) => number) | undefined): void {
     this.part(new Map(side && this.ids.map((id) => [id, side(id)])))
   }
 
-  /** Something that the one who runs the group does at that time. */
+  /** Schedules an action for this time. */
   at(atMs: number, run: () => void): void {
     this.after(atMs - this.nowMs, run)
   }
 
-  /** Runs until `isTrue`, looking every `everyMs`; the time it took, or `undefined` when it is not within `withinMs`. */
+  /** Polls `isTrue` every `everyMs`. Returns the time until it held, or `undefined` after `withinMs`. */
   runUntilTrue(isTrue: () => boolean, everyMs: number, withinMs: number): number | undefined {
     const startMs = this.nowMs
     while (this.nowMs - startMs <= withinMs) {
@@ -161,7 +161,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
       for (const id of this.#places.keys()) {
         const name = this.#nameOf(id)
         if (name !== place.swim?.self.id)
-          place.swim?.step({ type: 'introduce', id: name, address: id }, this.#local(place))
+          place.swim?.step({ type: 'introduce', id: name, address: id }, this.#localMs(place))
       }
       this.#arm(place)
     }
@@ -177,7 +177,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
     return this.#options.named?.[id] ?? id
   }
 
-  #local({ rate }: Place): number {
+  #localMs({ rate }: Place): number {
     return this.nowMs * rate
   }
 
@@ -188,7 +188,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
       if (event.type !== 'tick') place.waiting.push(event)
       return
     }
-    for (const effect of swim.step(event, this.#local(place))) {
+    for (const effect of swim.step(event, this.#localMs(place))) {
       if (effect.type === 'send') this.#send(place, effect.to, effect.message)
       else this.#options.happened?.(place.id, effect, this.nowMs)
     }
@@ -197,7 +197,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
 
   #unblock(place: Place): void {
     place.wakeMs = Number.POSITIVE_INFINITY
-    if (place.swim !== undefined && place.swim.dueMs <= this.#local(place))
+    if (place.swim !== undefined && place.swim.dueMs <= this.#localMs(place))
       this.#step(place, { type: 'tick' })
     for (const event of place.waiting.splice(0)) this.#step(place, event)
     this.#arm(place)
@@ -206,16 +206,16 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
   #arm(place: Place): void {
     const { swim, rate, life } = place
     if (swim === undefined || place.blockedUntilMs > this.nowMs) return
-    // A little later, so that it is due by the clock of the member too, whatever was rounded.
+    // It wakes slightly late, so that the timer is due by the member's own clock despite rounding.
     const wakeMs = Math.max(this.nowMs, swim.dueMs / rate + 0.001)
     if (wakeMs >= place.wakeMs || wakeMs === Number.POSITIVE_INFINITY) return
     place.wakeMs = wakeMs
     this.at(wakeMs, () => {
       if (place.life !== life || place.wakeMs !== wakeMs) return
       place.wakeMs = Number.POSITIVE_INFINITY
-      // What is due while it stands still is seen to when it goes on.
+      // A timer that is due while the member is blocked fires when it is unblocked.
       if (place.blockedUntilMs > this.nowMs) return
-      if (swim.dueMs <= this.#local(place)) this.#step(place, { type: 'tick' })
+      if (swim.dueMs <= this.#localMs(place)) this.#step(place, { type: 'tick' })
       else this.#arm(place)
     })
   }

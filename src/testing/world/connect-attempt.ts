@@ -8,7 +8,7 @@ import type { ListeningSocket, SimulatedNetwork } from './simulated-network.ts'
 const timeoutMsDefault = 5_000
 const firstRetryUs = 1_000_000
 
-/** One attempt to connect: the hand-shake's request is sent again after 1, 2, 4 … s until it is answered or the time is over. */
+/** A simulated TCP connect. It resends its handshake after 1, 2, 4 … seconds, until an answer or the timeout. */
 export class ConnectAttempt {
   readonly connection: Promise<Connection>
   readonly #loop: SimulatedLoop
@@ -70,7 +70,7 @@ export class ConnectAttempt {
     })
   }
 
-  /** The request is at the other machine. */
+  /** Handles the handshake's arrival at the other machine. */
   #arrive(): void {
     const network = this.#network
     const back = network.link(this.#toHost, this.#fromHost)

@@ -13,7 +13,7 @@ import type { SimulatedNetwork } from './simulated-network.ts'
 
 const maxReorderUs = 50_000
 
-/** Datagrams as one loop of a process sees them: under the conditions of the links between the machines. */
+/** Simulated UDP for one event loop of a process. Packets are delayed, lost or duplicated as their link dictates. */
 export class DatagramPort implements Datagrams {
   readonly #loop: SimulatedLoop
   readonly #network: SimulatedNetwork
@@ -87,7 +87,7 @@ export class SimulatedDatagramSocket implements DatagramSocket {
     for (let copy = 0; copy < copies; copy++) {
       const heldUs = random.chance(link.reorderRate) ? random.integer(0, maxReorderUs) : 0
       const isLost = random.chance(link.lossRate)
-      // A copy, as from a socket: neither side sees what the other does to its bytes.
+      // The bytes are copied, as by a real socket, so neither side sees the other's changes.
       const bytes = new Uint8Array(packet)
       const { simulation } = this.#loop
       simulation.schedule(departUs + drawDelayUs(link, random) + heldUs, () => {
@@ -125,7 +125,7 @@ export class SimulatedDatagramSocket implements DatagramSocket {
     })
   }
 
-  /** From now until the packet has left the machine. */
+  /** The microseconds until the packet has left the machine. */
   #departUs(byteCount: number, link: LinkConditions): number {
     if (link.bytesPerMs === Number.POSITIVE_INFINITY) return 0
     const { nowUs } = this.#loop.simulation

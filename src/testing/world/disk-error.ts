@@ -9,7 +9,7 @@ const meanings = {
   EBADF: ['closed', 'the file has been closed'],
 } as const satisfies Readonly<Record<string, readonly [ErrorCode, string]>>
 
-/** An error as the Node world reports it: the system's error as `cause`, with its `code` and `syscall`. */
+/** Builds a disk error as the Node.js world reports it: its `cause` is the system error, with `code` and `syscall`. */
 export function diskError(code: keyof typeof meanings, operation: string, path: string): AlthingError {
   const [errorCode, text] = meanings[code]
   const cause = Object.assign(new Error(`${code}: ${text}, ${operation} '${path}'`), {

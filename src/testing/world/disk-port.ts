@@ -8,7 +8,7 @@ import type { DiskOperation, SimulatedDisk } from './simulated-disk.ts'
 import { SimulatedEngine } from './simulated-engine.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 
-/** The disk as one loop of a process sees it. */
+/** Implements `Disk` for one event loop of a simulated process. Each call takes effect after the disk's latency. */
 export class DiskPort implements Disk {
   readonly #loop: SimulatedLoop
   readonly #disk: SimulatedDisk
@@ -22,17 +22,17 @@ export class DiskPort implements Disk {
   }
 
   open(path: string, options: { readonly create?: boolean } = {}): Promise<DiskFile> {
-    return this.#submit('names', path, (normal) => {
-      const entry = this.#disk.names.get(normal)
+    return this.#submit('names', path, (normalPath) => {
+      const entry = this.#disk.names.get(normalPath)
       if (entry === 'folder') throw diskError('EISDIR', 'open', path)
-      const content = entry ?? this.#create(normal, options.create === true)
-      return new OpenFile(this.#loop, this.#disk, normal, content)
+      const content = entry ?? this.#create(normalPath, options.create === true)
+      return new OpenFile(this.#loop, this.#disk, normalPath, content)
     })
   }
 
   read(path: string): Promise<Uint8Array> {
-    return this.#submit('read', path, (normal) => {
-      const content = this.#disk.names.get(normal)
+    return this.#submit('read', path, (normalPath) => {
+      const content = this.#disk.names.get(normalPath)
       if (content === undefined) throw diskError('ENOENT', 'read', path)
       if (content === 'folder') throw diskError('EISDIR', 'read', path)
       if (this.#disk.drawFailure('read')) throw this.#disk.failure('EIO', 'read', path)
@@ -41,13 +41,13 @@ export class DiskPort implements Disk {
   }
 
   list(directory: string): Promise<string[]> {
-    return this.#submit('names', directory, (normal) => this.#disk.names.list(normal))
+    return this.#submit('names', directory, (normalPath) => this.#disk.names.list(normalPath))
   }
 
   makeDirectory(path: string): Promise<void> {
-    return this.#submit('names', path, (normal) => {
+    return this.#submit('names', path, (normalPath) => {
       let folder = ''
-      for (const part of normal === '' ? [] : normal.split('/')) {
+      for (const part of normalPath === '' ? [] : normalPath.split('/')) {
         folder = folder === '' ? part : `${folder}/${part}`
         this.#makeFolder(folder)
       }
@@ -55,17 +55,17 @@ export class DiskPort implements Disk {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return this.#submit('names', from, (normal) => {
+    return this.#submit('names', from, (normalPath) => {
       const target = this.#normalize(to)
-      const entry = this.#disk.names.get(normal)
+      const entry = this.#disk.names.get(normalPath)
       if (entry === undefined) throw diskError('ENOENT', 'rename', from)
       if (this.#disk.names.get(folderOf(target)) !== 'folder') throw diskError('ENOENT', 'rename', to)
-      if (normal !== target) this.#disk.names.rename(normal, target, entry)
+      if (normalPath !== target) this.#disk.names.rename(normalPath, target, entry)
     })
   }
 
   remove(path: string): Promise<void> {
-    return this.#submit('names', path, (normal) => this.#disk.names.remove(normal))
+    return this.#submit('names', path, (normalPath) => this.#disk.names.remove(normalPath))
   }
 
   freeBytes(directory: string): Promise<number | undefined> {
@@ -73,22 +73,22 @@ export class DiskPort implements Disk {
   }
 
   syncDirectory(path: string): Promise<void> {
-    return this.#submit('sync', path, (normal) => {
-      if (this.#disk.names.get(normal) !== 'folder') throw diskError('ENOENT', 'fsync', path)
+    return this.#submit('sync', path, (normalPath) => {
+      if (this.#disk.names.get(normalPath) !== 'folder') throw diskError('ENOENT', 'fsync', path)
       if (this.#disk.drawFailure('sync')) throw this.#disk.failure('EIO', 'fsync', path)
-      this.#disk.names.syncFolder(normal)
+      this.#disk.names.syncFolder(normalPath)
     })
   }
 
   lock(directory: string): Promise<{ release(): Promise<void> }> {
-    return this.#submit('names', directory, (normal) => {
-      const present = this.#disk.takeLock(normal, this.#holder)
+    return this.#submit('names', directory, (normalPath) => {
+      const present = this.#disk.takeLock(normalPath, this.#holder)
       if (present !== undefined) {
         throw refusal('conflict', `the folder '${directory}' is held by ${present}`, {
           holder: present,
         })
       }
-      return this.#createLock(normal)
+      return this.#createLock(normalPath)
     })
   }
 
@@ -129,19 +129,20 @@ export class DiskPort implements Disk {
     this.#disk.names.create(folder, 'folder')
   }
 
-  async #submit<T>(operation: DiskOperation, path: string, effect: (normal: string) => T): Promise<T> {
-    const normal = this.#normalize(path)
+  async #submit<T>(operation: DiskOperation, path: string, effect: (normalPath: string) => T): Promise<T> {
+    const normalPath = this.#normalize(path)
     return this.#disk.submit(this.#loop, {
       operation,
       byteCount: 0,
-      path: normal,
-      effect: () => effect(normal),
+      path: normalPath,
+      effect: () => effect(normalPath),
     })
   }
 
   #normalize(path: string): string {
-    const normal = normalizePath(path)
-    if (normal === undefined) throw invalidArgument('path', path, 'a relative path within the data folder')
-    return normal
+    const normalPath = normalizePath(path)
+    if (normalPath === undefined)
+      throw invalidArgument('path', path, 'a relative path within the data folder')
+    return normalPath
   }
 }

@@ -6,12 +6,12 @@ type Uncaught = 'unhandledRejection' | 'uncaughtException'
 type UncaughtListener = Parameters<typeof process.on>[1]
 
 /**
- * Runs `step` again and again until it returns false, each time with nothing left over from the time before: between two
- * immediates Node.js runs all ticks and all microtasks, however deep the chains of awaits, and then reports the
- * rejections that nobody handled. Queueing many immediates at once saves the trip through libuv for each of them.
+ * The simulator's main loop: it calls `step` until that returns false. Each call has an immediate of its own, and
+ * between two of those Node.js runs all ticks and microtasks, and reports unhandled rejections. Immediates are queued
+ * in batches, which saves a trip through libuv for each.
  *
- * What a step leaves uncaught (an exception in a microtask, a rejection) goes to `uncaught` before the next step. While
- * a batch runs, it takes the place of the hosting process's own handlers for the two.
+ * An error that a step leaves uncaught goes to `uncaught` before the next step. During a batch, that replaces the
+ * host process's own handlers for uncaught exceptions and rejections.
  */
 export function drive(step: () => boolean, uncaught: (error: unknown) => void): Promise<void> {
   return new Promise((resolve) => {

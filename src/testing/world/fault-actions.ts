@@ -6,17 +6,16 @@ import type { LinkConditions } from './network-links.ts'
 import type { Damage, SimulatedDisk } from './simulated-disk.ts'
 import type { CrashKind, SimulatedProcess } from './simulated-process.ts'
 
-/** One fault of a class that is to be injected. */
 interface Fault {
   readonly injector: FaultInjector
   readonly name: FaultClass
   readonly rate: FaultRate
 }
 
-/** Injects the fault; false when there was nothing that it could harm within the rule. */
+/** Injects the fault. Returns false if the survivability rule leaves nothing that it may harm. */
 type FaultAction = (fault: Fault) => boolean
 
-/** Harms a process, if there is one that may be; what comes back false has done no harm. */
+/** Makes an action that harms the process that `pick` returns, if any. `harm` returns false if it did nothing. */
 function toOne(
   pick: (injector: FaultInjector) => SimulatedProcess | undefined,
   harm: (process: SimulatedProcess, fault: Fault) => boolean | void,
@@ -27,11 +26,11 @@ function toOne(
   }
 }
 
-const mayStop = (injector: FaultInjector): SimulatedProcess | undefined => injector.pickToStop()
+const stoppable = (injector: FaultInjector): SimulatedProcess | undefined => injector.pickToStop()
 const running = (injector: FaultInjector): SimulatedProcess | undefined => injector.pickRunning()
 const any = ({ random, options }: FaultInjector): SimulatedProcess => random.pick(options.processes)
 
-/** What each class of faults does. */
+/** How `FaultInjector` injects each class of fault. */
 export const faultActions: Readonly<Record<FaultClass, FaultAction>> = {
   delay: impairing((severity) => ({ delayMsMean: 1 + 100 * severity })),
   loss: impairing((severity) => ({ lossRate: 0.01 + 0.3 * severity })),
@@ -63,13 +62,13 @@ export const faultActions: Readonly<Record<FaultClass, FaultAction>> = {
     if (brokenCount > 0) injector.note(name, a, `${brokenCount} connections to ${other ?? 'all'}`)
     return brokenCount > 0
   },
-  crash: toOne(mayStop, (process, { injector, name, rate }) => {
+  crash: toOne(stoppable, (process, { injector, name, rate }) => {
     const kind = injector.random.pick<CrashKind>(['power', 'kill'])
     injector.note(name, process.name, kind)
     process.crash(kind)
     injector.undoLater(rate, () => injector.revive(process))
   }),
-  restart: toOne(mayStop, (process, { injector, name }) => {
+  restart: toOne(stoppable, (process, { injector, name }) => {
     const kind = injector.random.pick<CrashKind>(['power', 'kill'])
     injector.note(name, process.name, kind)
     process.restart(kind)
@@ -86,7 +85,7 @@ export const faultActions: Readonly<Record<FaultClass, FaultAction>> = {
     injector.note(name, process.name, `${durationMs} ms`)
     injector.atHeal(process.blockLoop(durationMs), durationMs)
   }),
-  /** Up to one percent: a hundred times what quartz does, and what a badly calibrated virtual machine may do. */
+  /** Up to 1 %: a hundred times the drift of quartz, as a badly calibrated virtual machine may show. */
   'clock-drift': toOne(any, ({ name: target, clock }, { injector, name, rate }) => {
     const clockRate = 1 + injector.random.between(-0.01, 0.01) * Math.max(0.1, rate.severity)
     injector.note(name, target, clockRate.toFixed(6))
@@ -103,8 +102,8 @@ export const faultActions: Readonly<Record<FaultClass, FaultAction>> = {
   'lost-write': crashInSync('lost'),
   'write-error': failNext('write'),
   'sync-error': failNext('sync'),
-  /** The process starts anew, and one of the first reads fails: of what it then does not know it must not think that it is not there. */
-  'read-error': toOne(mayStop, (process, { injector, name, rate }) => {
+  /** Restarts the process, and fails one of its first reads. It must not take unreadable data for missing data. */
+  'read-error': toOne(stoppable, (process, { injector, name, rate }) => {
     process.restart('kill')
     const hasFailed = (): void => {
       injector.note(name, process.name, '')
@@ -112,8 +111,8 @@ export const faultActions: Readonly<Record<FaultClass, FaultAction>> = {
     }
     process.disk.failNext('read', 1, hasFailed, injector.random.integer(0, 4))
   }),
-  /** No room, or hardly any, for a while. Who bears it goes on; who has stopped for it is started once there is room again. */
-  'disk-full': toOne(mayStop, (process, { injector, name, rate }) => {
+  /** The disk is full or nearly so for a while. A process that has exited for that is restarted afterwards. */
+  'disk-full': toOne(stoppable, (process, { injector, name, rate }) => {
     const { conditions, usedBytes } = process.disk
     if (conditions.isFull || Number.isFinite(conditions.capacityBytes)) return false
     const headroomBytes = injector.random.pick([0, 2_000, 20_000])
@@ -131,7 +130,7 @@ export const faultActions: Readonly<Record<FaultClass, FaultAction>> = {
     const flip = disk.flipRandomBit(mayFlip)
     return flip && [flip, `${flip.path} byte ${flip.byteOffset} bit ${flip.bit}`]
   }),
-  /** What was written to one place comes to stand at another too, over what was there. */
+  /** Sectors that were written to one place also overwrite another. */
   'misdirected-write': damaging((disk, mayFlip) => {
     const copy = disk.misdirectRandomSectors(mayFlip)
     const { path, byteOffset, sectorCount, fromPath, fromOffset } = copy ?? {}
@@ -139,11 +138,11 @@ export const faultActions: Readonly<Record<FaultClass, FaultAction>> = {
     return copy && [copy, detail]
   }),
   'slow-disk': slowing((severity) => 2 + 500 * severity),
-  /** Beyond 5,000 times each write takes seconds. */
+  /** At 5,000 times slower and beyond, each write takes seconds. */
   'disk-stall': slowing((severity) => 5_000 + 35_000 * severity),
 }
 
-/** Worsens all links, or those of one host: to it, from it, or both. */
+/** Degrades all links, or those to one host, from it, or both. */
 function impairing(conditionsOf: (severity: number) => Partial<LinkConditions>): FaultAction {
   return ({ injector, name, rate }) => {
     const { random, hosts, simulation } = injector
@@ -173,9 +172,9 @@ function split({ random, hosts: all }: FaultInjector): [string[], string[]] {
   return [hosts.slice(0, size), hosts.slice(size)]
 }
 
-/** Cuts the power while the next sync is under way: then there is something that is not synced. */
+/** Cuts the power during the next sync, since some data is then certain to be unsynced. */
 function crashInSync(crashRule: CrashRule): FaultAction {
-  return toOne(mayStop, (process, { injector, name, rate }) => {
+  return toOne(stoppable, (process, { injector, name, rate }) => {
     const { disk } = process
     const cutPower = (): void => {
       const ruleBefore = disk.conditions.crashRule
@@ -195,9 +194,9 @@ function crashInSync(crashRule: CrashRule): FaultAction {
   })
 }
 
-/** A node whose disk failed is of no use until it starts anew: the supervisor sees to that, whether or not it has ended by itself. */
+/** A node is useless after a disk error until it restarts, so it is restarted later even if it has not exited. */
 function failNext(operation: 'write' | 'sync'): FaultAction {
-  return toOne(mayStop, (process, { injector, name, rate }) => {
+  return toOne(stoppable, (process, { injector, name, rate }) => {
     process.disk.failNext(operation, 1, () => {
       injector.note(name, process.name, operation)
       injector.undoLater(rate, () => {

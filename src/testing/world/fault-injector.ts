@@ -39,7 +39,7 @@ export interface InjectedFault {
 }
 
 const faultsKept = 10_000
-/** After the end of all faults: by then every process that they will end has ended. */
+/** A fault may still end a process for this long after the healing. */
 const aftermathMs = 2_000
 
 /** Injects the faults of a plan into a simulation, until {@link FaultInjector.heal}. */
@@ -105,7 +105,7 @@ export class FaultInjector {
       process.resume()
       this.revive(process)
     }
-    // What a fault has done to an operation under way may end a process only now.
+    // An operation in flight that a fault has hit may end its process only later.
     this.simulation.after(aftermathMs, () => {
       for (const process of this.options.processes) this.revive(process)
     })

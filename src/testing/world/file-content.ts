@@ -55,7 +55,7 @@ export class FileContent {
   }
 
   beginSync(): SyncTicket {
-    // What an earlier sync has not finished is waited for by this one too.
+    // This sync also waits for the ranges of earlier syncs that are still in flight.
     const ranges = [...this.#syncing].flatMap((earlier) => earlier.ranges).concat(this.#dirty)
     const ticket: SyncTicket = { number: ++this.#lastTicket, ranges, size: this.#cache.size }
     this.#dirty = []
@@ -158,7 +158,7 @@ export class FileContent {
   }
 }
 
-/** The parts of the ranges that lie in one sector each, in order, none twice. */
+/** The whole sectors that the ranges touch, in order and without repeats. */
 function sectorsOf(ranges: readonly Range[]): Range[] {
   const numbers = new Set<number>()
   for (const { start, end } of ranges) {

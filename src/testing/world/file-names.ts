@@ -90,7 +90,7 @@ export class FileNames {
     this.#pending.push(change)
   }
 
-  /** A folder that was lost takes what is in it along. */
+  /** Removes the entries of folders that were lost. */
   #dropOrphans(): void {
     const paths = [...this.#durable.keys()].sort((a, b) => a.length - b.length)
     for (const path of paths) {
@@ -100,7 +100,9 @@ export class FileNames {
   }
 }
 
-/** The path in its one form: no leading, trailing or doubled `/`, no `.`; `''` is the data folder. `undefined` when it leaves it. */
+/**
+ * Removes `.` and extra slashes. `''` is the data folder. Returns `undefined` for an absolute path or one with `..`.
+ */
 export function normalizePath(path: string): string | undefined {
   const parts = path.split('/').filter((part) => part !== '' && part !== '.')
   return path.startsWith('/') || parts.includes('..') ? undefined : parts.join('/')

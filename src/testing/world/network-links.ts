@@ -93,12 +93,12 @@ export class NetworkLinks {
   }
 }
 
-/** Microseconds that a frame is under way once it has left. */
+/** Draws the microseconds that a frame is in flight once it has left. */
 export function drawDelayUs(link: LinkConditions, random: SeededRandom): number {
   return Math.ceil((link.delayMsMin + random.exponential(link.delayMsMean)) * 1000)
 }
 
-/** Microseconds by which losses hold up a frame of a stream: the sender's time-out doubles from 200 ms. */
+/** Draws the microseconds by which losses delay a stream's frame. The retransmission timeout doubles from 200 ms. */
 export function drawRetransmissionUs(link: LinkConditions, random: SeededRandom): number {
   let delayUs = 0
   for (let timeoutUs = 200_000; delayUs < 10_000_000 && random.chance(link.lossRate); timeoutUs *= 2)

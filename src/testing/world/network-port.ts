@@ -15,7 +15,7 @@ import type { SimulatedNetwork } from './simulated-network.ts'
 /** How many connections may wait for a process that does not accept them. */
 const maxBacklog = 511
 
-/** The network as one loop of a process sees it. */
+/** Implements `Network` for one event loop of a simulated process: it listens and connects. */
 export class NetworkPort implements Network {
   readonly #loop: SimulatedLoop
   readonly #network: SimulatedNetwork
@@ -107,7 +107,7 @@ class SimulatedListener implements Listener {
     this.#waitingCount++
     for (const known of this.#accepted) if (known.isClosed) this.#accepted.delete(known)
     this.#accepted.add(connection)
-    // The connection's own lane: it is accepted before its first frame is delivered.
+    // This uses the connection's own event lane, so that it is accepted before its first frame is delivered.
     this.loop.dispatch('accept', connection, connection.remoteAddress, () => {
       this.#waitingCount--
       if (!this.#isClosed) this.#accept(connection)

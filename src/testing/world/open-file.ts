@@ -4,7 +4,7 @@ import type { FileContent, SyncTicket } from './file-content.ts'
 import type { DiskOperation, SimulatedDisk, Submission } from './simulated-disk.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 
-/** A file opened by one loop. The content outlives the handle, and the name. */
+/** A handle to a file on a simulated disk. As on POSIX, the content outlives both the handle and the name. */
 export class OpenFile implements DiskFile {
   readonly #loop: SimulatedLoop
   readonly #disk: SimulatedDisk
@@ -87,7 +87,7 @@ export class OpenFile implements DiskFile {
     const byteCount = byteCountOf(chunks)
     const growth = Math.max(0, offset + byteCount - this.#content.size)
     if (growth > 0 && !this.#disk.hasRoom(growth)) {
-      // What lies within the file has its blocks already.
+      // The part within the file's current size has its blocks already, so it is still written.
       this.#put(offset, chunks, byteCount - Math.min(growth, byteCount))
       throw this.#disk.failure('ENOSPC', 'write', this.#path)
     }

@@ -1,10 +1,10 @@
 import type { OwnPresence, Presence, PresenceCheck } from '../../core/contracts/world.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 
-/** What the processes of one machine have left there since its boot, by sign. A living one has listeners. */
+/** The signs (markers) that a machine's processes have announced since it booted. A live one has listeners. */
 export type MachineSigns = Map<string, Set<() => void> | 'dead'>
 
-/** {@link Presence} as one loop of a process sees it. */
+/** Implements {@link Presence} in the simulator, by which a process learns that another on its machine has died. */
 export class PresencePort implements Presence {
   readonly #loop: SimulatedLoop
   readonly #signs: MachineSigns

@@ -23,7 +23,7 @@ export type SimulatedCommands = (
   argv: readonly string[],
 ) => (CommandResult & { readonly takesMs?: number }) | undefined
 
-/** Probes over the simulated network. HTTP is one frame with the request and one with the answer: {@link answerHttp} is its server. */
+/** Simulated health probes. An HTTP probe is one frame each way, and {@link answerHttp} is its server. */
 export class ProbePort implements Probes {
   readonly #loop: SimulatedLoop
   readonly #network: Network
@@ -47,7 +47,7 @@ export class ProbePort implements Probes {
     }
     const port = url.port === '' ? { 'http:': 80, 'https:': 443 }[url.protocol] : url.port
     const connection = await this.#network.connect(`${url.hostname}:${port}`, options)
-    return this.#limited(request.url, options, (resolve, reject) => {
+    return this.#withTimeout(request.url, options, (resolve, reject) => {
       connection.handle({
         frame: (frame) => {
           const { status, text } = JSON.parse(textFromBytes(frame)) as HttpProbeReply
@@ -70,7 +70,7 @@ export class ProbePort implements Probes {
   async command(argv: readonly [string, ...string[]], options: ProbeOptions): Promise<CommandResult> {
     const result = this.#commands(argv)
     if (result === undefined) throw new AlthingError('not-found', `${argv[0]}: no such program`)
-    return this.#limited(argv[0], options, (resolve) => {
+    return this.#withTimeout(argv[0], options, (resolve) => {
       const { takesMs = 1, exitCode, output } = result
       return this.#loop.simulation.after(takesMs, () => {
         this.#loop.dispatch('command', this, argv[0], () => resolve({ exitCode, output }))
@@ -78,7 +78,7 @@ export class ProbePort implements Probes {
     })
   }
 
-  #limited<T>(
+  #withTimeout<T>(
     what: string,
     { timeoutMs, signal }: ProbeOptions,
     start: (resolve: (value: T) => void, reject: (error: AlthingError) => void) => () => void,

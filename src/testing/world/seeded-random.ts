@@ -18,7 +18,7 @@ export class SeededRandom implements Random {
     this.#a = hashText(this.#key, 0x9e3779b9)
     this.#b = hashText(this.#key, 0x85ebca6b)
     this.#c = hashText(this.#key, 0xc2b2ae35)
-    // The first outputs of sfc32 are still alike for like seeds.
+    // The first outputs of sfc32 are still similar for similar seeds.
     for (let round = 0; round < 12; round++) this.#next()
   }
 

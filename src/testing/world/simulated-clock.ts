@@ -1,9 +1,9 @@
 import type { Clock } from '../../core/contracts/world.ts'
 
-/** Virtual time 0 is this point of the calendar: 2030-01-01T00:00:00Z. */
+/** The wall time at which a simulation starts: 2030-01-01T00:00:00Z. */
 export const epochMs = 1_893_456_000_000
 
-/** More often than this no program reads its clock at one moment that ever lets others have their turn. */
+/** A program that reads its clock this often without time passing is in a busy loop. */
 const maxReadings = 1_000_000
 
 /**
@@ -15,7 +15,7 @@ export class SimulatedClock implements Clock {
   #rate = 1
   #anchorTrueUs: number
   #anchorLocalUs: number
-  /** What the wall clock shows when the monotonic one shows zero. */
+  /** The wall time at which the monotonic clock shows zero. */
   #wallOffsetMs: number
   readonly #stuck: (message: string) => void
   #readAtUs = -1

@@ -19,17 +19,17 @@ export interface Carrier {
   forget(side: SimulatedConnection): void
 }
 
-/** Frames that left in one write, or the end of the stream (`frames` is empty then). */
+/** The frames of one write. A packet without frames marks the end of the stream. */
 interface Packet {
   /** Packets of a stream arrive in this order. */
   readonly number: number
   readonly frames: Uint8Array[]
   byteCount: number
-  /** Lost by a break of the connection. */
+  /** True if the connection broke, or the link dropped it. */
   isLost: boolean
 }
 
-/** What the kernel takes off the sender's hands before `queuedBytes` begins to count. */
+/** The kernel's send buffer. `queuedBytes` counts only the bytes beyond it. */
 export const socketBufferBytes = 256 * 1024
 const drainedThresholdBytes = 64 * 1024
 
@@ -46,7 +46,7 @@ export interface SideOptions {
   readonly peerKeyId?: string | undefined
 }
 
-/** One end of a connection. */
+/** One end of a simulated connection. Like TCP, it delays and retransmits frames, and stalls in a partition. */
 export class SimulatedConnection implements Connection {
   readonly options: SideOptions
   readonly identity?: ConnectionIdentity
@@ -56,7 +56,7 @@ export class SimulatedConnection implements Connection {
   #handler: ConnectionHandler | undefined
   #state: 'open' | 'severed' | 'closed' = 'open'
   #isMute = false
-  #hasSaidGoodbye = false
+  #hasSentEnd = false
   #inbox: (() => void)[] = []
   #inFlight: Packet[] = []
   #stalled: Packet[] = []
@@ -64,7 +64,7 @@ export class SimulatedConnection implements Connection {
   #gatheringTurn = -1
   #nextPacket = 0
   #outstandingBytes = 0
-  #hasGrownOver = false
+  #owesDrainedEvent = false
   #lastArrivalUs = 0
   #linkFreeUs = 0
   #forgetEnd: () => unknown
@@ -129,7 +129,7 @@ export class SimulatedConnection implements Connection {
     if (this.#state === 'closed' || this.#loop.isEnded) return
     this.#loop.chargeFrame(frame.byteLength)
     this.#outstandingBytes += frame.byteLength
-    if (this.queuedBytes > drainedThresholdBytes) this.#hasGrownOver = true
+    if (this.queuedBytes > drainedThresholdBytes) this.#owesDrainedEvent = true
     if (this.#state === 'severed') return
     const link = this.#outgoingLink()
     const simulation = this.#loop.simulation
@@ -151,7 +151,7 @@ export class SimulatedConnection implements Connection {
     const wasOpen = this.#state === 'open'
     this.#finish(undefined)
     if (!wasOpen) return
-    this.#hasSaidGoodbye = true
+    this.#hasSentEnd = true
     this.#launch(this.#packet([], 0), this.#outgoingLink())
   }
 
@@ -197,7 +197,7 @@ export class SimulatedConnection implements Connection {
     this.#travel(packet, this.#lastArrivalUs)
   }
 
-  /** `lastArrivalUs` stays the time of the hand-shake here: datagrams overtake each other, but not that. */
+  /** Here `lastArrivalUs` stays the time of the handshake. Datagrams may overtake each other, but not that. */
   #launchDatagram(packet: Packet, link: LinkConditions): void {
     const { random } = this.#carrier
     const departUs = this.#departUs(packet, link)
@@ -225,13 +225,13 @@ export class SimulatedConnection implements Connection {
     simulation.schedule(Math.max(0, arrivalUs - simulation.nowUs), () => this.#arrive(packet))
   }
 
-  /** What a blocked link had held up was sent before this one, and is still under way. */
+  /** Whether an earlier packet, which a blocked link had held up, is still in flight. */
   #isOvertaking({ number }: Packet): boolean {
     if (this.options.delivery !== 'stream') return false
     return this.#inFlight.some((other) => other.number < number && !other.isLost)
   }
 
-  /** At the receiving machine: whether its process is held or not. */
+  /** Handles a packet's arrival at the receiving machine, even if its process is paused. */
   #arrive(packet: Packet): void {
     this.#inFlight.splice(this.#inFlight.indexOf(packet), 1)
     const isStream = this.options.delivery === 'stream' || packet.frames.length === 0
@@ -263,7 +263,7 @@ export class SimulatedConnection implements Connection {
 
   /** A frame for a connection that is gone is answered with a reset. */
   #answerClosed(packet: { readonly frames: readonly Uint8Array[] }): void {
-    const canAnswer = !this.#isMute && !this.#hasSaidGoodbye && !this.#outgoingLink().isBlocked
+    const canAnswer = !this.#isMute && !this.#hasSentEnd && !this.#outgoingLink().isBlocked
     if (canAnswer && packet.frames.length > 0)
       this.#peer?.learnBroken(drawDelayUs(this.#outgoingLink(), this.#carrier.random), 'reset by the peer')
   }
@@ -277,7 +277,7 @@ export class SimulatedConnection implements Connection {
       if (this.#state === 'closed') return
       if (frame.byteLength > maxFrameBytes) return this.#refuseFrame(frame.byteLength)
       this.#loop.chargeFrame(frame.byteLength)
-      // A copy, as from a socket: neither side sees what the other does to its bytes.
+      // The bytes are copied, as by a real socket, so neither side sees the other's changes.
       this.#handler.frame(new Uint8Array(frame))
     }
   }
@@ -290,14 +290,14 @@ export class SimulatedConnection implements Connection {
 
   #acknowledge(byteCount: number): void {
     this.#outstandingBytes -= byteCount
-    if (!this.#hasGrownOver || this.queuedBytes > 0 || this.#state === 'closed') return
-    this.#hasGrownOver = false
+    if (!this.#owesDrainedEvent || this.queuedBytes > 0 || this.#state === 'closed') return
+    this.#owesDrainedEvent = false
     this.#loop.dispatchAfter(0, 'drained', this, () => {
       if (this.#state !== 'closed') this.#handler?.drained?.()
     })
   }
 
-  /** Closes this end and tells the program. */
+  /** Closes this end, and tells its handler. */
   #finish(error: Error | undefined): void {
     if (this.#state === 'closed') return
     this.#state = 'closed'
@@ -325,7 +325,7 @@ export class SimulatedConnection implements Connection {
     this.#forgetWhenOver()
   }
 
-  /** Nobody is left to send it again, nor what came after it. */
+  /** After a power loss, nobody retransmits the stalled packets, so those behind them are lost too. */
   #loseStalled(): void {
     const [first] = this.#stalled
     this.#stalled = []
@@ -333,14 +333,14 @@ export class SimulatedConnection implements Connection {
     for (const packet of this.#inFlight) if (packet.number > first.number) packet.isLost = true
   }
 
-  /** The kernel of a killed process closes its connections: idle ones in good order, others by a reset. */
+  /** The kernel closes the connections of a killed process: idle ones cleanly, and others by a reset. */
   #tellPeer(arrivedUs: number, isIdle: boolean): void {
     const peer = this.#peer
     if (peer === undefined) return
     const nowUs = this.#loop.simulation.nowUs
     const link = this.#outgoingLink()
     const delayUs = Math.max(arrivedUs - nowUs, 0) + drawDelayUs(link, this.#carrier.random)
-    // Behind a partition the peer finds out by itself.
+    // Behind a partition, the peer finds out by its own timeout.
     if (link.isBlocked || peer.isClosed) return
     if (isIdle) peer.#loop.dispatchAfter(delayUs, 'closed', peer, () => peer.#finish(undefined))
     else peer.learnBroken(delayUs, 'reset by the peer')

@@ -46,9 +46,9 @@ export interface Misdirection extends Damage {
 
 interface PendingOperation {
   readonly loop: SimulatedLoop
-  /** Carries out what may have been reached when the process ends before the operation does. */
+  /** Applies a partial effect if the process ends before the operation does. */
   readonly interrupt: ((random: SeededRandom) => void) | undefined
-  /** When the disk will have come to it. */
+  /** The event at which the operation completes. */
   end: ScheduledEvent | undefined
 }
 
@@ -63,7 +63,7 @@ export interface Submission<T> {
 }
 
 interface OrderedFailure {
-  /** Operations that go well before. */
+  /** How many operations still succeed before the failures begin. */
   sparedCount: number
   leftCount: number
   readonly onFailure: () => void
@@ -76,7 +76,7 @@ const latenciesUs: Readonly<Record<DiskOperation, readonly [min: number, mean: n
   names: [10, 20],
 }
 const bytesPerUs = 500
-/** An operation that is under way when the disk is well again ends within this. */
+/** An operation in flight ends within this time once the disk is healed. */
 const healedUs = 1_000
 
 /** A simulated machine's disk. It survives process restarts, but can lose unsynced writes on power loss. */
@@ -211,7 +211,7 @@ export class SimulatedDisk {
   /** Simulates a power loss. Returns the number of unsynced sectors and directory changes that were lost. */
   losePower(): { readonly sectors: number; readonly names: number } {
     const rule = this.conditions.crashRule
-    // Names first: a file that was removed or replaced may come back, and its content is then judged too.
+    // Names go first, since a removed or replaced file may come back, and its unsynced content is then lost too.
     const names = this.names.losePower(rule, this.#random)
     let sectors = 0
     for (const [, file] of this.names.files()) sectors += file.losePower(rule, this.#random)
@@ -286,7 +286,7 @@ export class SimulatedDisk {
     for (const operation of this.#pending) this.#hurry(operation)
   }
 
-  /** What a slow disk was asked for does not take as long as it would have. */
+  /** Shortens an operation that was submitted while the disk was slow. */
   #hurry(operation: PendingOperation): void {
     const { end } = operation
     const action = end?.action

@@ -6,8 +6,8 @@ import type { Disk, DiskFile, EngineRecord, EngineView, StorageEngine } from '..
 const headerBytes = 8
 
 /**
- * The embedded engine of the simulator: a tree in memory, and a journal on the simulated disk. So a crash loses writes that were not settled.
- * Damage to the journal silently loses all that follows it, which the store must notice.
+ * The simulator's embedded storage engine: a tree in memory, and a journal on the simulated disk. A crash loses the
+ * writes since the last `settle`. Damage to the journal silently loses all that follows, which the store must notice.
  */
 export class SimulatedEngine implements StorageEngine {
   readonly #file: DiskFile
@@ -28,7 +28,7 @@ export class SimulatedEngine implements StorageEngine {
     this.#file = file
   }
 
-  /** About half of the time. */
+  /** True about half of the time, so that simulations cover both cases. */
   get isSlow(): boolean {
     return this.#end % 2 === 0
   }
@@ -37,7 +37,7 @@ export class SimulatedEngine implements StorageEngine {
     const records = this.#records.clone()
     return {
       get: (key) => records.get(key),
-      // The read only takes its time, or fails.
+      // The disk read is there only to take time, or to fail.
       getMany: (keys) => this.#file.read(0, 1).then(() => keys.map((key) => records.get(key))),
     }
   }
@@ -85,7 +85,7 @@ export class SimulatedEngine implements StorageEngine {
   }
 }
 
-/** FNV-1a, seeded with the place of the write. The simulated world also runs in browsers, which lack `node:zlib`. */
+/** FNV-1a, seeded with the offset of the write. The simulator also runs in browsers, which lack `node:zlib`. */
 function checksum(bytes: Uint8Array, offset: number): number {
   let hash = 0x811c9dc5 ^ offset
   for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193)

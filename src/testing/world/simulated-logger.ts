@@ -9,7 +9,7 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, unknown>> | undefined
 }
 
-/** How many lines a process's book keeps; older ones are dropped. */
+/** How many log lines are kept for each process. */
 export const maxLogLines = 1_000
 
 /** The last lines that a process has logged, over all its restarts. */

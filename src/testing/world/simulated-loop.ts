@@ -149,7 +149,7 @@ export class SimulatedLoop {
     this.#checkIdle()
   }
 
-  /** Whole microseconds until the work that it has begun is done. */
+  /** The whole microseconds until its current work is done. */
   get #busyUs(): number {
     return Math.max(0, Math.floor(this.#busyUntilUs - this.simulation.nowUs))
   }
@@ -194,7 +194,7 @@ export class SimulatedLoop {
   }
 }
 
-/** A random merge of the lanes. */
+/** Interleaves the lanes at random, and keeps the order within each. */
 function shuffleLanes(inputs: readonly HeldInput[], random: SeededRandom): HeldInput[] {
   const lanes = grouped(inputs, ({ lane }) => lane)
   const turns = random.shuffle(inputs.map((input) => input.lane))

@@ -230,7 +230,7 @@ export class SimulatedNetwork implements Carrier {
     }
   }
 
-  /** The other end is gone, and could not say so while the link was blocked. */
+  /** Resets a connection whose other end has closed, and could not say so while the link was blocked. */
   #resetOrphan(side: SimulatedConnection): void {
     const { peer } = side
     if (side.isClosed || peer === undefined || !peer.isClosed || peer.isMute || peer.hasStalled) return

@@ -1,18 +1,18 @@
 import type { Channel, Thread, ThreadEntry, Threads, World } from '../../core/contracts/world.ts'
 import type { EndCause, SimulatedLoop } from './simulated-loop.ts'
 
-/** What the threads need of the process they are part of. */
+/** What the threads need from their process. */
 export interface ThreadHost {
   createLoop(uncaught: (error: unknown) => void): SimulatedLoop
   createWorld(loop: SimulatedLoop): World
-  /** A thread nobody watches has failed: that fails the process. */
+  /** Fails the process, because a thread has failed that nobody watches. */
   fail(error: unknown): void
 }
 
 const startUs = 1_000
 const messageUs = 20
 
-/** Threads of a simulated process: further loops that {@link SimulatedLoop.hold} of the main one does not concern. */
+/** The threads of a simulated process. Each is a further event loop, which runs on while the main one is blocked. */
 export class SimulatedThreads implements Threads {
   readonly #owner: SimulatedLoop
   readonly #host: ThreadHost
@@ -97,7 +97,7 @@ class SimulatedThread implements Thread {
   }
 }
 
-/** One direction of a channel. What arrives before there is a handler waits for it. */
+/** One direction of a channel. Messages that arrive before there is a handler are queued. */
 class MessageQueue {
   readonly #from: SimulatedLoop
   readonly #to: SimulatedLoop

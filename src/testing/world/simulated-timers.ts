@@ -3,7 +3,7 @@ import type { ScheduledEvent } from './virtual-time.ts'
 import type { SimulatedClock } from './simulated-clock.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 
-/** Timers of one loop, measured by its machine's monotonic clock: a fast clock's timers fire early in true time. */
+/** The timers of one simulated event loop. They follow its machine's clock, so a fast clock fires them early. */
 export class SimulatedTimers implements Timers {
   readonly #loop: SimulatedLoop
   readonly #clock: SimulatedClock
@@ -23,7 +23,7 @@ export class SimulatedTimers implements Timers {
   immediate(callback: () => void): void {
     if (this.#loop.isEnded) return
     this.#loop.ref()
-    // A lane of its own would let an immediate overtake the one before it after a pause.
+    // Immediates share one event lane, or one could overtake another after a pause.
     this.#loop.dispatchAfter(0, 'immediate', this.#lane, () => {
       this.#loop.unref()
       callback()

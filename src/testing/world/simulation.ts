@@ -219,7 +219,7 @@ export class Simulation {
   }
 }
 
-/** No event lies behind a time that is no number, such as '10s', so the run would not end. */
+/** A time that is not a number, such as '10s', would never be reached, so the run would not end. */
 function checkMilliseconds(field: string, value: unknown): void {
   if (Number.isNaN(Number(value))) throw invalidArgument(field, value, 'a number of milliseconds')
 }

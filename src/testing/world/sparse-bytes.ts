@@ -1,16 +1,16 @@
 export const pageBytes = 16 * 1024
 
-/** Bytes of which long stretches are zero: only pages that were written to take memory and time. Nothing behind `size` can be read. */
+/** A resizable byte array for simulated files. Only pages that were written take memory, and the rest reads as zero. */
 export class SparseBytes {
   #size = 0
-  /** What lies behind `size` in the last of them is zero. */
+  /** By page number. Bytes beyond `size` in the last page are zero. */
   #pages = new Map<number, Uint8Array>()
 
   get size(): number {
     return this.#size
   }
 
-  /** A copy; shorter than `length` where the end comes first. */
+  /** Returns a copy, which is shorter than `length` at the end of the array. */
   read(offset: number, length: number): Uint8Array {
     const start = Math.min(offset, this.#size)
     const found = new Uint8Array(Math.min(offset + length, this.#size) - start)
@@ -21,14 +21,14 @@ export class SparseBytes {
     return found
   }
 
-  /** Grows to hold them. */
+  /** Grows the array if necessary. */
   write(offset: number, bytes: Uint8Array): void {
     this.resize(Math.max(this.#size, offset + bytes.byteLength))
     for (const { number, from, to, at } of piecesOf(offset, offset + bytes.byteLength))
       this.#page(number).set(bytes.subarray(at, at + to - from), from)
   }
 
-  /** Takes over what `source` has in the same place, within the present size; what `source` lacks becomes zero. */
+  /** Copies the same range from `source`, without growing. Bytes that `source` lacks become zero. */
   overwriteFrom(source: SparseBytes, offset: number, length: number): void {
     for (const { number, from, to } of piecesOf(offset, Math.min(offset + length, this.#size))) {
       const page = source.#pages.get(number)
@@ -37,7 +37,7 @@ export class SparseBytes {
     }
   }
 
-  /** What is new is zero. */
+  /** New bytes are zero. */
   resize(size: number): void {
     if (size < this.#size) {
       const last = Math.floor(size / pageBytes)
@@ -68,13 +68,13 @@ export class SparseBytes {
   }
 }
 
-/** The part of a stretch that lies in one page. */
+/** The part of a byte range that is in one page. */
 interface Piece {
   readonly number: number
-  /** Within the page. */
+  /** `from` and `to` are offsets within the page. */
   readonly from: number
   readonly to: number
-  /** From the start of the stretch. */
+  /** The offset from the start of the range. */
   readonly at: number
 }
 

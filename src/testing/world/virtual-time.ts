@@ -9,7 +9,7 @@ export interface ScheduledEvent {
   action: (() => void) | undefined
 }
 
-/** Time that goes on from one event to the next, in whole microseconds. */
+/** The simulator's event queue. Time jumps from one event to the next, in whole microseconds. */
 export class VirtualTime {
   nowUs = 0
   readonly #events = new Heap<ScheduledEvent>(
@@ -21,7 +21,7 @@ export class VirtualTime {
     return this.nowUs / 1_000
   }
 
-  /** Nothing is left to happen. */
+  /** True if no event is scheduled. */
   get isOver(): boolean {
     return this.#events.size === 0
   }
@@ -35,7 +35,7 @@ export class VirtualTime {
     return event
   }
 
-  /** Returns what cancels it. */
+  /** Returns a function that cancels the event. */
   after(delayMs: number, action: () => void): () => void {
     const event = this.schedule(Math.max(0, Math.ceil(delayMs * 1_000)), action)
     return () => {
@@ -43,7 +43,7 @@ export class VirtualTime {
     }
   }
 
-  /** Goes on to the next event, unless there is none up to `endUs`, and returns what is to be done. */
+  /** Advances to the next event and returns its action, unless there is none up to `endUs`. */
   next(endUs: number): (() => void) | undefined {
     for (;;) {
       const event = this.#events.peek()
@@ -57,7 +57,7 @@ export class VirtualTime {
     }
   }
 
-  /** Lets everything happen up to a point of time, or until `isDone`, asked after each event. Returns whether it was done. */
+  /** Runs events up to this time, or until `isDone` holds after one of them. Returns whether it does. */
   runUntil(timeMs: number, isDone?: () => boolean): boolean {
     const endUs = Math.round(timeMs * 1_000)
     for (let action = this.next(endUs); action !== undefined; action = this.next(endUs)) {

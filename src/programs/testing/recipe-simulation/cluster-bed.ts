@@ -9,7 +9,7 @@ import { type NamedProgram, UserProcess, type UserProcessOptions } from './user-
 import { openClusterStore } from '../../../blocks/open-stores.ts'
 import { openClusterNode } from '../../../blocks/open-node.ts'
 
-/** Three nodes, and each user on a machine of its own. */
+/** Runs a workload on a cluster of three nodes, with each simulated user on a machine of its own. */
 export class ClusterBed extends FaultyCluster implements RecipeBed {
   readonly hasRenewalThread = true
   readonly lateMs = 2_500
@@ -26,7 +26,7 @@ export class ClusterBed extends FaultyCluster implements RecipeBed {
   constructor(options: BedOptions) {
     const { simulation, configuration } = options
     const store = { ...configuration.store, faultPlan: configuration.faultPlan }
-    // No topic can be made while a member was never seen.
+    // A topic cannot be created until every member has been seen once.
     super(simulation, store, {
       openNode: openClusterNode,
       mayDamage: (process) => this.cluster.wasSeen(process),

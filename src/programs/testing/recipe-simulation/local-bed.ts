@@ -11,10 +11,10 @@ import type { BedOptions, RecipeBed } from './recipe-bed.ts'
 import { type NamedProgram, UserProcess, type UserProcessOptions } from './user-process.ts'
 import { openLocalStore } from '../../../blocks/open-stores.ts'
 
-/** It may stop at any moment, for it has what it had written. It has only one copy of that. */
+/** The process may crash at any moment, since its disk keeps its writes. That only copy must not be damaged. */
 const rule: SurvivabilityRule = { mayStop: () => true, mayDamage: () => false }
 
-/** One process, with a durable store and all the users in it. */
+/** Runs a workload on an embedded, durable store, with all simulated users in one process. */
 export class LocalBed implements RecipeBed {
   readonly hasRenewalThread = false
   readonly lateMs = 1_500
@@ -38,7 +38,7 @@ export class LocalBed implements RecipeBed {
     return this.#group.view.steps
   }
 
-  /** They end together. */
+  /** Users and observers share the process, so they end together. */
   get areUsersDone(): boolean {
     return this.#app?.isDone === true
   }
@@ -49,12 +49,12 @@ export class LocalBed implements RecipeBed {
 
   start(users: readonly NamedProgram[], observers: readonly NamedProgram[]): void {
     const { simulation, configuration } = this.#options
-    const own: UserProcessOptions = {
+    const processOptions: UserProcessOptions = {
       ...this.#options,
       openStore: (world, _name, failed) => this.#open(world, failed),
       mayEnd: isDiskFailure,
     }
-    this.#app = new UserProcess(own, 'app', [...users, ...observers])
+    this.#app = new UserProcess(processOptions, 'app', [...users, ...observers])
     this.#injector = new FaultInjector(simulation, {
       processes: [this.#app.process],
       plan: configuration.faultPlan,

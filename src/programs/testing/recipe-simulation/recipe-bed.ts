@@ -5,43 +5,41 @@ import type { RecipeConfiguration } from './recipe-configuration.ts'
 import type { RecipeObservations } from '../../../testing/recipe-simulation/recipe-observations.ts'
 import type { NamedProgram } from './user-process.ts'
 
-/** What the beds of all engines are made of. */
 export interface BedOptions {
   readonly simulation: Simulation
   readonly configuration: RecipeConfiguration
   violated(violation: InvariantViolation): void
   readonly observations: RecipeObservations
-  /** Users of a process have died. */
+  /** Called for each user of a process that has died. */
   died(user: string): void
-  /** Users are asked to end, and then observers. */
+  /** `isStopping` asks the users to finish, and `isClosing` then asks the observers. */
   readonly phase: { isStopping: boolean; isClosing: boolean }
 }
 
-/** Where a recipe runs: an engine, processes with users in them, and faults. */
+/** The fixture in which a block's workload is simulated: a store engine, processes that run users, and faults. */
 export interface RecipeBed {
-  /** All that the store committed. */
+  /** Everything that the store has committed. */
   readonly log: CommittedLog
-  /** A thread renews leases here, which a blocked loop does not hold up. */
+  /** True if a thread renews the leases, so a blocked event loop does not lose them. */
   readonly hasRenewalThread: boolean
-  /** So much later than the ttl may an end be seen: resolution of expiry, election of a leader, start of a process. */
+  /** How long after its TTL a lease may be seen to end. It covers the expiry timer, an election and a process start. */
   readonly lateMs: number
-  /** Users and faults set to work. */
+  /** Starts the programs and the faults. */
   start(users: readonly NamedProgram[], observers: readonly NamedProgram[]): void
-  /** All faults end, and every process runs. */
+  /** Ends all faults, and restarts every stopped process. */
   heal(): void
   readonly areUsersDone: boolean
   readonly areObserversDone: boolean
-  /** Lets the first of a succession begin. */
+  /** The takeover test calls these four in order. This one starts the first holder, such as of a lock. */
   enter(first: NamedProgram): void
-  /** Lets the next wait for it, where it can. */
+  /** Starts the successor, which waits for the holder. An embedded store starts it only in `killFirst`. */
   queue(next: NamedProgram): void
-  /** Kills the first. What was to wait for it, and cannot before, begins now. */
   killFirst(): void
-  /** Kills the next one too. The store goes on. */
+  /** Kills the successor. The store keeps running. */
   killNext(): void
-  /** Another copy of each partition takes the lead, where there is one: then its files are read. */
+  /** Moves the leadership of each partition to another replica, if there is one, so that its files get read. */
   handOverPartitions(): void
-  /** How often each class of faults really happened. */
+  /** How often each class of fault has happened. */
   faults(): Record<string, number>
   reached(): Record<string, number>
   readonly steps: number

@@ -29,21 +29,21 @@ export interface RecipeConfiguration extends WorkloadConfiguration {
   readonly recipe: RecipeName
 }
 
-/** What can happen to a process that is alone with its disk: what a disk forgets is lost where there is no other copy. */
+/** The faults of an embedded store. Disk corruption is left out, since no replica could repair it. */
 const localFaults: ReadonlySet<FaultClass> = new Set(
   [...processFaults, ...diskFaults].filter((each) => each !== 'bit-flip' && each !== 'misdirected-write'),
 )
 
-/** Draws the shape of a run: swarm testing (Groce et al., ISSTA 2012), as for the store. */
+/** Draws a run's parameters from its seed. This is swarm testing (Groce et al., ISSTA 2012). */
 export function drawRecipeConfiguration(
   random: SeededRandom,
   { recipe, engine, seed, faults, seconds }: RecipeSimulationOptions,
 ): RecipeConfiguration {
-  // Partitions move to the members that come.
+  // The log's workload keeps the membership changes, so that partitions move to new members.
   const shape = recipe === 'log' ? { ...bareStore, membersMsMean: undefined } : bareStore
   const store = drawConfiguration(random.fork('store'), { seed, faults, nodes: 3, seconds, shape })
-  const own = faults.filter(
-    (name) => localFaults.has(name) && !(name === 'clock-step' && isOfCalendar(recipe)),
+  const embeddedFaults = faults.filter(
+    (name) => localFaults.has(name) && !(name === 'clock-step' && followsWallTime(recipe)),
   )
   return {
     recipe,
@@ -61,18 +61,21 @@ export function drawRecipeConfiguration(
     maxOutage: random.fork('outage').pick([0, undefined]),
     maxStallMs: random.pick([1_500, 30_000, 30_000]),
     driftMax: random.pick([0.01, 0.04]),
-    stepMsMax: isOfCalendar(recipe) ? 1_000 : 6 * 3_600_000,
+    stepMsMax: followsWallTime(recipe) ? 1_000 : 6 * 3_600_000,
     userFaultMsMean: faults.length === 0 ? 0 : random.pick([0, 300, 800, 2_000]),
-    // A store that is away most of the time gives nothing that could be lost.
+    // Faults are made rarer: a store that is down most of the time grants no lock or lease that could be lost.
     faultPlan:
       engine === 'local'
-        ? calm(drawFaultPlan(random.fork('faults'), own), random.pick([1, 2, 4, 8]))
+        ? calm(drawFaultPlan(random.fork('faults'), embeddedFaults), random.pick([1, 2, 4, 8]))
         : calm(store.faultPlan, random.pick([1, 4, 16])),
     store,
   }
 }
 
-/** Goes by the calendar, and so stands still for as long as the clocks of a majority go back. Clocks of a minority that are hours off: `cron-faults.test.ts`. */
-function isOfCalendar(recipe: RecipeName): boolean {
+/**
+ * These workloads follow wall time, so they stall while a majority's clocks are set back, and get only small steps.
+ * `cron-faults.test.ts` covers a minority whose clocks are hours off.
+ */
+function followsWallTime(recipe: RecipeName): boolean {
   return recipe === 'cron' || recipe === 'queue' || recipe === 'transactions'
 }

@@ -1,7 +1,7 @@
 import { type Declared, declared } from '../../../blocks/declared.ts'
 import type { CreateWorkload } from '../../../testing/recipe-simulation/workload.ts'
 
-/** What the users of each block do in the simulator. */
+/** Loads the workload of each block: what its simulated users do, and what is checked. */
 const workloads = {
   ...declared('workloads'),
   leases: () => import('./workloads/leases.ts'),

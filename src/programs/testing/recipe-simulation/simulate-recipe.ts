@@ -31,11 +31,11 @@ export interface RecipeReport extends RunReport {
   }
 }
 
-/** One run: everything that takes part in it. */
+/** Everything that takes part in one run. */
 export type RecipeRun = ReturnType<typeof setUp>
 
-/** How often the harness looks at who holds what. */
-const lookEveryMs = 20
+/** How often the invariants on locks and leases are checked. */
+const checkEveryMs = 20
 
 /**
  * Simulates one workload under faults, then heals them and checks progress, takeover and cleanup. Violations
@@ -59,7 +59,7 @@ export async function simulateWorkload(
       named('user', configuration.users, (user) => workload.use(user)),
       named('observer', observers, async (user) => workload.observe?.(user)),
     )
-    keepLooking(simulation, lookEveryMs, () => {
+    keepLooking(simulation, checkEveryMs, () => {
       observations.look()
       workload.look()
     })

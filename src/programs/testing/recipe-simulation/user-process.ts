@@ -13,19 +13,19 @@ export interface NamedProgram {
 }
 
 export interface UserProcessOptions extends BedOptions {
-  /** The store as this process has it. What it calls `failed` with ends the process. */
+  /** Opens the store for this process. A call of `failed` ends the process. */
   openStore(world: World, name: string, failed: (error: unknown) => void): Promise<Store>
-  /** True when the process may end by itself for this. */
+  /** Whether this error is an acceptable reason for the process to exit. */
   mayEnd(error: unknown): boolean
 }
 
-/** One process with users in it. Started anew after a crash, their programs begin again under new names. */
+/** A simulated process that runs users of a workload. After a crash, their programs start again under new names. */
 export class UserProcess {
   readonly process: SimulatedProcess
   readonly #options: UserProcessOptions
   readonly #name: string
   #programs: readonly NamedProgram[]
-  #left = 0
+  #unfinished = 0
 
   constructor(options: UserProcessOptions, name: string, programs: readonly NamedProgram[]) {
     this.#options = options
@@ -36,25 +36,25 @@ export class UserProcess {
     })
   }
 
-  /** All programs came to their end in the present life of the process. */
+  /** True once all programs have finished since the process last started. */
   get isDone(): boolean {
-    return this.process.isRunning && this.#left === 0
+    return this.process.isRunning && this.#unfinished === 0
   }
 
   /** Kills the process, and starts it with other users in it. */
   restartWith(programs: readonly NamedProgram[]): void {
     this.process.crash('kill')
     this.#programs = programs
-    this.#left = programs.length
+    this.#unfinished = programs.length
     this.process.start()
   }
 
   async #run(base: World): Promise<void> {
     const { died, openStore } = this.#options
     const programs = this.#programs
-    this.#left = programs.length
+    this.#unfinished = programs.length
     void this.process.exited.then(() => {
-      this.#left = programs.length
+      this.#unfinished = programs.length
       for (const { name } of programs) died(name)
     })
     const failed = createDeferred<never>()
@@ -68,11 +68,12 @@ export class UserProcess {
       maxStall,
     })
     const running = programs.map(async (each, at) => {
-      // A service that is built by hand has a keeper of its own.
-      const own = sharesKeeper || at === 0 ? undefined : new LeaseKeeper(store, parts.world, { maxStall })
-      await this.#runOne(each, parts.world, store, own ?? parts.keeper)
-      await own?.close()
-      this.#left--
+      // Some users get a lease keeper of their own, as a service does that is built by hand.
+      const ownKeeper =
+        sharesKeeper || at === 0 ? undefined : new LeaseKeeper(store, parts.world, { maxStall })
+      await this.#runOne(each, parts.world, store, ownKeeper ?? parts.keeper)
+      await ownKeeper?.close()
+      this.#unfinished--
     })
     await Promise.race([Promise.all(running), failed.promise])
     await althing.close()
@@ -85,14 +86,14 @@ export class UserProcess {
     keeper: LeaseKeeper,
   ): Promise<void> {
     const { simulation, configuration, observations, phase } = this.#options
-    const life = `${name}.${this.process.startCount}`
+    const uniqueName = `${name}.${this.process.startCount}`
     await program({
       world,
       store,
       keeper,
-      name: life,
+      name: uniqueName,
       process: this.#name,
-      random: simulation.random(`user/${life}`),
+      random: simulation.random(`user/${uniqueName}`),
       configuration,
       observations,
       nowMs: () => simulation.nowMs,

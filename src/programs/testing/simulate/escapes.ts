@@ -1,5 +1,5 @@
-// Real work would end at another moment in each run. A process that starts some fails its run, and the work is
-// refused or cut off: otherwise the service would go on after the test, with the real `fetch` and real servers.
+// Keeps simulated processes from doing real I/O, which would end at another moment in each run. An escape fails the
+// run, and its work is refused or cut off. Otherwise the service would go on after the test, with real servers.
 import { createHook } from 'node:async_hooks'
 import childProcess from 'node:child_process'
 import dgram from 'node:dgram'
@@ -60,10 +60,10 @@ const escapes: ReadonlyMap<string, Escape> = new Map([
   ['Immediate', ['set a real timer', timerAdvice]],
 ])
 
-/** Compression and cryptography make these in their synchronous forms too, which do no harm. */
+/** Compression and cryptography also create these resources in their synchronous forms, which do no harm. */
 const mayUseThreads = /^ZLIB$|^(?!HTTP).*REQUEST$/
 
-/** Where those resources keep what is to happen when the work is done. */
+/** The properties in which such resources keep their callbacks. */
 const continuations = ['oncomplete', 'ondone', 'cb', '_onImmediate']
 
 /** Catches what `refuse` cannot, such as a function that was kept from before the run. */
@@ -73,7 +73,7 @@ function noticeEscape(_id: number, type: string, _trigger: number, resource: obj
   if (life === undefined || isModuleLoading()) return
   const escape = escapes.get(type)
   if (escape !== undefined) life.escaped(...escape)
-  // Node.js has not yet filled the resource.
+  // Node.js sets the resource's callback only after this hook.
   if (escape !== undefined || mayUseThreads.test(type)) queueMicrotask(() => cutOff(life, type, resource))
 }
 

@@ -1,5 +1,6 @@
-// A fault strikes at a named point, such as the third request of a process. The seed and the name alone decide what
-// happens there. So a run can be repeated with some of its faults left out, and the others stay where they were.
+// Injects the faults of `simulate`. A fault strikes at a named point, such as the third request of a process. Only
+// the seed and that name decide what happens there. So a run can be repeated without some faults, and the rest stay
+// put.
 import type { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import type { SimulatedProcess } from '../../../testing/world/simulated-process.ts'
 import type { Simulation } from '../../../testing/world/simulation.ts'
@@ -31,14 +32,14 @@ export interface Fault {
   readonly text: string
 }
 
-/** A fault that is due. It counts once it is told. */
+/** A fault that is due. It is recorded only if `tell` is called, with its description. */
 export interface Strike {
   readonly kind: FaultKind
   readonly random: SeededRandom
   tell(text: string): void
 }
 
-/** What a process does when a fault may strike it, and how likely one is there, beside the other places. */
+/** The kinds of point at which a fault may strike a process, with their relative likelihood. */
 const weights = { request: 1, fetch: 0.5, serve: 0.5, store: 0.1, timer: 0.1, tick: 0.1, write: 0.2 } as const
 
 export type Place = keyof typeof weights
@@ -46,12 +47,15 @@ export type Place = keyof typeof weights
 const processKinds: readonly FaultKind[] = ['crash', 'pause', 'partition', 'clock-step']
 const serverKinds: readonly FaultKind[] = ['failover', 'pause', 'partition']
 const tickMs = 250
-/** In this share of the runs, one holder is paused until its leases end. The others keep their time for other faults. */
+/**
+ * In this share of the runs, one lease holder is paused until its leases end. The other runs keep that time for other
+ * faults.
+ */
 const aimedShare = 0.3
 
 export interface FaultOptions {
   readonly kinds: readonly FaultKind[]
-  /** Only at these points. Default: wherever the seed says. */
+  /** Limits the faults to these points. Default: wherever the seed says. */
   readonly points?: readonly string[] | undefined
 }
 
@@ -60,12 +64,12 @@ export class Faults {
   readonly #simulation: Simulation
   readonly #kinds: readonly FaultKind[]
   readonly #rate: number
-  /** By where each strikes. */
+  /** The allowed points, by the place at which each strikes. The two differ for a fault that was moved. */
   readonly #points: ReadonlyMap<string, string> | undefined
   readonly #counts = new Map<string, number>()
   readonly #undos = new Set<() => void>()
-  /** How likely a holder is paused at each chance. 0 once that has happened. */
-  #aim: number
+  /** The probability of pausing a lease holder at each opportunity. It is 0 once that has happened. */
+  #holderPauseChance: number
   #isHealed = false
 
   constructor(simulation: Simulation, { kinds, points }: FaultOptions) {
@@ -76,26 +80,31 @@ export class Faults {
     this.#simulation = simulation
     this.#kinds = chosen.length > 0 ? chosen : kinds
     this.#rate = random.pick([0.05, 0.15, 0.4])
-    this.#aim = kinds.includes('pause') && random.chance(aimedShare) ? random.pick([0.1, 0.3, 0.6]) : 0
+    this.#holderPauseChance =
+      kinds.includes('pause') && random.chance(aimedShare) ? random.pick([0.1, 0.3, 0.6]) : 0
     this.#points = points && new Map(points.map((point) => [point.replace(/\d+@/, ''), point]))
   }
 
-  /** Passes the next point of its kind. Returns the fault that is due there, if it is one of `kinds`. */
+  /** Counts a point of this process and place. Returns the fault that is due there, if it is one of `kinds`. */
   at(name: string, place: Place, kinds: readonly FaultKind[]): Strike | undefined {
     const possible = kinds.filter((kind) => this.#kinds.includes(kind))
     return this.#next(`${name}.${place}`, possible, this.#rate * weights[place])
   }
 
   /**
-   * The classic fault: a holder has read, and stands still until another has taken over (Kleppmann, How to do distributed
-   * locking, 2016). Chance alone rarely hits that moment with a pause that long. If one is due, the returned function starts it.
+   * The classic fault: a lock's holder reads, then pauses until another has taken over (Kleppmann, How to do
+   * distributed locking, 2016). Chance rarely hits that moment with so long a pause. If one is due, the returned
+   * function starts it.
    */
   aimAtHolder(process: SimulatedProcess, leaseMs: number, doing: string): (() => void) | undefined {
-    const strike = this.#aim > 0 ? this.#next(`${process.name}.hold`, ['pause'], this.#aim) : undefined
+    const strike =
+      this.#holderPauseChance > 0
+        ? this.#next(`${process.name}.hold`, ['pause'], this.#holderPauseChance)
+        : undefined
     if (strike === undefined) return undefined
     return () => {
-      if (this.#aim === 0 || this.#isHealed || !process.isRunning || process.isPaused) return
-      this.#aim = 0
+      if (this.#holderPauseChance === 0 || this.#isHealed || !process.isRunning || process.isPaused) return
+      this.#holderPauseChance = 0
       const durationMs = leaseMs + 5_000
       process.pause()
       this.endAfter(durationMs, () => process.resume())
@@ -119,18 +128,18 @@ export class Faults {
     return { kind, random, tell }
   }
 
-  /** The process may be struck a moment after it began what `doing` says. */
+  /** May strike the process a moment from now. `doing` describes what it has just begun. */
   expose(process: SimulatedProcess, place: Place, doing = '', kinds = processKinds): void {
     const strike = this.at(process.name, place, kinds)
     if (strike === undefined) return
     const delayMs = strike.random.pick([0, strike.random.exponential(2)])
     this.#simulation.after(delayMs, () => {
       if (!this.#isHealed && process.isRunning && !process.isPaused)
-        strike.tell(`${process.name} ${this.#harm(process, strike)}${doing && `, ${doing}`}`)
+        strike.tell(`${process.name} ${this.#inject(process, strike)}${doing && `, ${doing}`}`)
     })
   }
 
-  /** The process may also be struck while it does nothing. */
+  /** Gives faults a chance at every tick, so that they also strike an idle process. */
   exposeAlways(process: SimulatedProcess, isServer: boolean): void {
     if (this.#kinds.length === 0) return
     this.#simulation.after(tickMs, () => {
@@ -145,7 +154,7 @@ export class Faults {
     this.expose(process, 'write', '', ['failover'])
   }
 
-  /** Ends a fault after its time, or when all heals. */
+  /** Calls `undo` after this time, or sooner at `heal`. */
   endAfter(durationMs: number, undo: () => void): void {
     const once = (): void => {
       if (this.#undos.delete(once)) undo()
@@ -154,7 +163,7 @@ export class Faults {
     this.#simulation.after(durationMs, once)
   }
 
-  /** No more faults begin. Those under way end in their own time. */
+  /** Starts no more faults. Those in progress last for their full time. */
   stop(): void {
     this.#isHealed = true
   }
@@ -164,8 +173,8 @@ export class Faults {
     for (const undo of [...this.#undos]) undo()
   }
 
-  #harm(process: SimulatedProcess, { kind, random }: Strike): string {
-    // Longer than most leases, now and then.
+  #inject(process: SimulatedProcess, { kind, random }: Strike): string {
+    // Some faults last longer than most leases.
     const durationMs = Math.ceil(
       random.pick([300, 300, 3_000, 3_000, 3_000, 15_000, 15_000, 45_000]) * random.between(0.5, 1),
     )

@@ -1,4 +1,5 @@
-// While a simulation runs, each global below asks who calls. A simulated process gets its own; all others get the real one.
+// Replaces the global clocks, timers, randomness and `fetch` while a simulation runs. Each replacement checks its
+// caller: a simulated process, whose state is its `life`, gets the simulated behaviour, and all others the real one.
 import nodeCrypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
@@ -12,7 +13,7 @@ import { type Life, lives, really } from './life.ts'
 import { Replacements, type Simulated } from './replacements.ts'
 import { type TimerKind, timeoutSignal, timerPromise, timerTurns, VirtualTimer } from './virtual-timers.ts'
 
-let userCount = 0
+let runningSimulations = 0
 const replacements = new Replacements()
 const replace = replacements.replace.bind(replacements)
 
@@ -21,20 +22,20 @@ export async function withSimulatedGlobals<Result>(work: () => Promise<Result>):
   if ('clock' in setImmediate || 'clock' in setTimeout)
     throw refusal('invalid-argument', 'simulate has its own clock: turn off fake timers before calling it')
   try {
-    if (userCount++ === 0) install()
+    if (runningSimulations++ === 0) install()
     return await work()
   } finally {
-    if (--userCount === 0) restore()
+    if (--runningSimulations === 0) restore()
   }
 }
 
 function install(): void {
-  // Node.js loads these when they are first used. That must not happen in a process.
+  // Node.js loads its fetch classes on first use. That must not happen inside a simulated process.
   void new Response('')
   replaceClocks()
   replaceTimers()
-  replaceChance()
-  replaceSurroundings()
+  replaceRandomness()
+  replaceProcessGlobals()
   replacements.put(globalThis, simulatedPlaceKey, () => lives.getStore())
   replacements.put(globalThis, processStorageKey, lives)
   refuseEscapes(replacements)
@@ -106,7 +107,7 @@ function replaceTimers(): void {
   replace(AbortSignal, 'timeout', ({ life }, delayMs: number) => timeoutSignal(life, delayMs))
 }
 
-function replaceChance(): void {
+function replaceRandomness(): void {
   const uuid: Simulated = ({ life }) => {
     const hex = Buffer.from(life.random.bytes(16)).toString('hex')
     const variant = '89ab'.charAt(life.random.integer(0, 3))
@@ -148,7 +149,7 @@ function replaceChance(): void {
     )
 }
 
-function replaceSurroundings(): void {
+function replaceProcessGlobals(): void {
   replace(globalThis, 'fetch', ({ life }, input: string, init: RequestInit) => life.fetch(input, init))
   for (const key of ['log', 'info', 'warn', 'error', 'debug'])
     replace(console, key, ({ life }, ...args: unknown[]) => life.note(format(...args)))

@@ -2,14 +2,14 @@ import type { LeaseId, Operation, Store } from '../../../core/contracts/store.ts
 
 const exclusiveKey = /^\/althing\/(locks|elections|semaphores|cron\/runs)\//
 
-/** A long lease of any other kind is the lifetime of an entry, such as a session. Outlasting it shows nothing. */
+/** A longer lease of another kind is the lifetime of an entry, such as a session. A pause beyond it shows nothing. */
 const maxTtlMs = { exclusive: 300_000, other: 40_000 } as const
 
-/** The leases on which one process keeps its locks, leaderships, jobs and actors in a store. */
+/** Tracks the leases of one process's locks, leaderships, jobs and actors, so that a pause can outlast them. */
 export class HeldLeases {
   readonly #leases = new Map<LeaseId, { readonly ttlMs: number; kind?: keyof typeof maxTtlMs }>()
 
-  /** Listens to the calls of `store` from now on. */
+  /** Wraps the methods of `store`, to see its calls from now on. */
   constructor(store: Store) {
     const grant = store.grantLease.bind(store)
     const revoke = store.revokeLease.bind(store)
@@ -30,7 +30,7 @@ export class HeldLeases {
     }
   }
 
-  /** A process that stands still for this long loses all that it holds. 0 if it holds nothing. */
+  /** A pause this long makes the process lose everything that it holds. 0 if it holds nothing. */
   get longestMs(): number {
     let longestMs = 0
     for (const { ttlMs, kind } of this.#leases.values())

@@ -4,25 +4,25 @@ import type { SimulatedPlace } from '../../../world/simulated-place.ts'
 import type { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import type { VirtualTimer } from './virtual-timers.ts'
 
-/** One process from a start to the next crash: what the globals mean to its code. */
+/** A simulated process from one start to its next crash. The replaced globals act on this when its code calls them. */
 export interface Life extends SimulatedPlace {
   readonly random: SeededRandom
-  /** What the monotonic clock showed at the start. */
+  /** The monotonic clock at the start. */
   readonly startedMs: number
   /** Pending timers by their number, for `clearTimeout(Number(timer))`. */
   readonly timers: Map<number, VirtualTimer>
   nextTimerId(): number
   fetch(input: string | URL | Request, init?: RequestInit): Promise<Response>
   note(text: string): void
-  /** The process has set a timer: a moment at which a fault may strike. */
+  /** Call it when the process sets a timer, since a fault may strike then. */
   waits(): void
-  /** `process.exit`: the supervisor starts it again. */
+  /** Stands in for `process.exit`. The process is then restarted. */
   exit(code: unknown): void
-  /** Fails the run, for the code has left the simulation. Returns the error to throw. */
+  /** Fails the run because the code has done real I/O. Returns the error to throw. */
   escaped(what: string, advice: string): Error
 }
 
-/** Follows the code of a process through its promises. The test runner and other tests have no life. */
+/** Holds the life of the calling code, across promises. It is empty for the test runner and for other tests. */
 export const lives = new AsyncLocalStorage<Life | undefined>()
 
 /** Does real work while the simulation waits. Results arrive in the order of the calls, however long each took. */

@@ -4,34 +4,36 @@ import type { Simulation } from '../../../testing/world/simulation.ts'
 /** Redis syncs once a second, and a replica may lag as much. */
 const lagMs = 1_000
 
-/** A server that acknowledges writes before they are safe. A failover takes the newest ones and leaves an intact, older store. */
+/**
+ * A server that acknowledges writes before they are durable. A failover loses the newest, and leaves an intact store.
+ */
 export class LossyServer {
   readonly #simulation: Simulation
   readonly #listeners = new Set<() => void>()
-  readonly #cares = new Set<object>()
+  readonly #carefulCalls = new Set<object>()
 
   constructor(simulation: Simulation) {
     this.#simulation = simulation
   }
 
-  /** Returns what stops listening. */
+  /** Returns a function that removes the listener. */
   onRestart(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  /** Loses nothing of `work`, which must end within `timeoutMs`. Its caller may crash meanwhile. */
+  /** Syncs every write while `work` runs, for at most `timeoutMs`, since its caller may crash meanwhile. */
   async carefully(timeoutMs: number, work: () => Promise<unknown>): Promise<void> {
-    const care = {}
-    this.#cares.add(care)
-    this.#simulation.after(timeoutMs, () => this.#cares.delete(care))
-    await work().finally(() => this.#cares.delete(care))
+    const call = {}
+    this.#carefulCalls.add(call)
+    this.#simulation.after(timeoutMs, () => this.#carefulCalls.delete(call))
+    await work().finally(() => this.#carefulCalls.delete(call))
   }
 
-  /** The world for one life of the server. */
+  /** Call it at each start of the server. Returns the world that the server must use. */
   started(world: World): World {
     for (const listener of this.#listeners) listener()
-    return { ...world, disk: syncingLate(world, () => this.#cares.size > 0) }
+    return { ...world, disk: syncingLate(world, () => this.#carefulCalls.size > 0) }
   }
 }
 

@@ -1,5 +1,5 @@
-// The client libraries and servers of other engines cannot run in the simulator. Althing's own node stands in for the
-// server, and its client behaves as the engine's declared capabilities say.
+// Imitates etcd, PostgreSQL, Redis and NATS, whose clients and servers cannot run in the simulator. Althing's own
+// node stands in for the server, and its client behaves as the engine's declared capabilities say.
 import { declaredAdapters } from '../../../blocks/declared-adapters.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type {
@@ -27,7 +27,7 @@ import { RewoundWatch } from './rewound-watch.ts'
 export interface EngineModel {
   readonly engine: string
   readonly capabilities: StoreCapabilities
-  /** What Althing's own client has and this engine has not. */
+  /** The optional methods that Althing's own client has, and this engine lacks. */
   readonly lacks: readonly (keyof Store)[]
 }
 
@@ -37,17 +37,17 @@ function declared(engine: string, setUp: string): StoreCapabilities {
   return found.capabilities
 }
 
-/** Without a word from the user, each server runs as it does when freshly installed. */
+/** By default, each server behaves as it does when freshly installed. */
 export function modelOf(scheme: string, setUps: ServerSetUps): EngineModel | undefined {
   const { postgres = 'durable', redis = 'lossy', nats = 'lossy' } = setUps
   // Without `openJobs`, queues commit through `mutate`, and so meet the engine's faults.
-  const outside = ['openShards', 'openJobs'] as const
-  const noBlobs = [...outside, 'openBlobs'] as const
+  const noAdapters = ['openShards', 'openJobs'] as const
+  const noBlobs = [...noAdapters, 'openBlobs'] as const
   const noLog = [...noBlobs, 'openLog'] as const
   if (scheme === 'etcd') return { engine: 'etcd', capabilities: declared('etcd', '3.4.31'), lacks: noLog }
   if (/^postgres(ql)?$/.test(scheme)) {
     const capabilities = declared('PostgreSQL', postgres === 'durable' ? 'one server' : '`fsync` off')
-    return { engine: 'postgres', capabilities, lacks: outside }
+    return { engine: 'postgres', capabilities, lacks: noAdapters }
   }
   if (/^(redis|valkey)s?$/.test(scheme)) {
     const capabilities = declared('Redis', redis === 'durable' ? 'one server' : 'with a replica')
@@ -91,7 +91,8 @@ export class ModelledStore extends ClusterStore {
   async connected(): Promise<this> {
     try {
       await this.connect()
-      // The first command opens a session. If the server lost that, it would give two clients the same one, which no real engine does.
+      // The first command opens a session. A server that lost it would give two clients the same one, which no real
+      // engine does.
       const nothing = {
         type: 'txn',
         compare: [],
@@ -131,7 +132,7 @@ export class ModelledStore extends ClusterStore {
     const reply = await super.mutate(mutation, options)
     if (isReadOnly(mutation)) return reply
     this.#faults.acknowledged()
-    // An engine that cannot recognise a retry makes none: the caller hears that the outcome is unknown.
+    // An engine that cannot recognise a retry does not retry, so the caller gets the outcome `unknown`.
     const strike = exactlyOnce ? undefined : this.#faults.drawLostAnswer()
     if (strike === undefined) return reply
     strike.tell(`the answer of ${this.#engine} to a write is lost`)

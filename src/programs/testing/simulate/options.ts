@@ -40,7 +40,7 @@ export interface SimulateOptions {
   readonly signal?: AbortSignal
 }
 
-/** Plain data, which can go to a thread. */
+/** Plain data, so that it can be sent to a worker thread. */
 export interface RunSettings {
   readonly kinds: readonly FaultKind[]
   readonly faultsForMs: number
@@ -51,13 +51,13 @@ export interface RunSettings {
 export interface Plan {
   readonly settings: RunSettings
   readonly seeds: readonly number[]
-  /** `ALTHING_SEED` is set. It may name the points of the faults that are to happen. */
+  /** Present if `ALTHING_SEED` is set. That may also name the points at which faults strike. */
   readonly replay?: { readonly points: readonly string[] | undefined }
 }
 
 const maxSeeds = 10_000_000
 
-/** Throws `invalid-argument`. */
+/** Checks the options of `simulate`, and applies the environment's overrides. Throws `invalid-argument`. */
 export function planOf(options: SimulateOptions, environment: NodeJS.ProcessEnv): Plan {
   assertKnownOptions(options, ['seeds', 'faults', 'faultsFor', 'limit', 'servers', 'threads', 'signal'])
   const { faults = faultKinds, faultsFor = '30s', limit = '10m', servers = {}, threads = 1 } = options
@@ -87,15 +87,15 @@ function seedsOf(field: string, seeds: number | readonly number[]): readonly num
 }
 
 function overridesIn(environment: NodeJS.ProcessEnv): Partial<Plan> {
-  const one = environment.ALTHING_SEED?.trim() ?? ''
+  const replayValue = environment.ALTHING_SEED?.trim() ?? ''
   const count = environment.ALTHING_SEEDS?.trim() ?? ''
-  if (one !== '') {
+  if (replayValue !== '') {
     const [, seed, list] =
-      /^(\d{1,15})(?::(none|(?:[\w.-]+\.[a-z]+\d+(?:@\d+)?(?:,(?!$)|$))+))?$/.exec(one) ?? []
+      /^(\d{1,15})(?::(none|(?:[\w.-]+\.[a-z]+\d+(?:@\d+)?(?:,(?!$)|$))+))?$/.exec(replayValue) ?? []
     if (seed === undefined)
       throw invalidArgument(
         'ALTHING_SEED',
-        one,
+        replayValue,
         "a seed, or the replay value from a failure report, such as '7:shop.request2'",
       )
     return { seeds: [Number(seed)], replay: { points: list === 'none' ? [] : list?.split(',') } }

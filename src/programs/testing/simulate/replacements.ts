@@ -5,7 +5,7 @@ type Real = (...args: unknown[]) => unknown
 /** What a function does when a simulated process calls it. `real` is the function itself, bound to `self`. */
 export type Simulated = (call: { life: Life; real: Real; self: unknown }, ...args: never[]) => unknown
 
-/** Changes of global objects, and how to undo them. */
+/** Replaces properties of global objects, and restores them later. */
 export class Replacements {
   readonly #undos: (() => void)[] = []
 

@@ -2,13 +2,13 @@ import { asAlthingError } from '../../../core/contracts/errors.ts'
 import type { KeyValue, Store, Watch, WatchBatch, WatchRequest } from '../../../core/contracts/store.ts'
 import { WatchStream } from '../../../cluster/store/watch-stream.ts'
 
-/** A watch on a server that can lose writes. After a failover it lists its range again and reports a `resync`, as on Redis. */
+/** A watch on a server that can lose writes. After a failover it lists its range again and reports a `resync`. */
 export class RewoundWatch {
   readonly stream: WatchStream
   readonly #store: Pick<Store, 'watch' | 'range'>
   readonly #request: WatchRequest
   #inner: Watch | undefined
-  /** What was reported last. `undefined`: nothing yet. */
+  /** The revision of the last reported batch, if there was one. */
   #revision: number | undefined
   #generation = 0
 
@@ -20,23 +20,24 @@ export class RewoundWatch {
     this.#store = store
     this.#request = request
     const stop = (): void => {
-      this.#leave()
+      this.#closeInner()
       ended()
     }
     this.stream = new WatchStream({ resume: () => {}, stop }, signal)
-    this.#guard(this.#follow(request))
+    this.#failStreamOnError(this.#follow(request))
   }
 
   rewind(): void {
-    if (this.#revision !== undefined) this.#guard(this.#resync(this.#revision + 1, this.#leave()))
+    if (this.#revision !== undefined)
+      this.#failStreamOnError(this.#resync(this.#revision + 1, this.#closeInner()))
   }
 
-  #leave(): number {
+  #closeInner(): number {
     this.#inner?.close()
     return ++this.#generation
   }
 
-  #guard(work: Promise<void>): void {
+  #failStreamOnError(work: Promise<void>): void {
     work.catch((error: unknown) => this.stream.fail(asAlthingError(error)))
   }
 
@@ -53,12 +54,12 @@ export class RewoundWatch {
   async #resync(fromRevision: number, generation: number): Promise<void> {
     const { key, end } = this.#request
     const kvs: KeyValue[] = []
-    // A watch waits for its server however long that takes.
-    const patience = { timeoutMs: 3_600_000 }
-    let page = await this.#store.range({ key, end }, patience)
+    // A watch waits for its server for as long as that takes.
+    const longTimeout = { timeoutMs: 3_600_000 }
+    let page = await this.#store.range({ key, end }, longTimeout)
     const { revision } = page
     for (kvs.push(...page.kvs); page.more; kvs.push(...page.kvs))
-      page = await this.#store.range({ key: `${kvs.at(-1)?.key}\0`, end, revision }, patience)
+      page = await this.#store.range({ key: `${kvs.at(-1)?.key}\0`, end, revision }, longTimeout)
     if (generation !== this.#generation) return
     this.#report({ kind: 'resync', fromRevision, revision, kvs })
     await this.#follow({ ...this.#request, fromRevision: revision + 1 })

@@ -11,10 +11,7 @@ export type Handler = (request: Request) => Response | Promise<Response>
 
 /** Options for a simulated service. */
 export interface ServiceOptions {
-  /**
-   * The service's host name. Requests are spread over processes with the same host. Default: the process
-   * name.
-   */
+  /** The service's host name. Requests are spread over processes with the same host. Default: the process name. */
   readonly host?: string
   /** Whether to inject crashes, pauses, partitions and clock errors into this process. Default: true. */
   readonly faults?: boolean
@@ -34,9 +31,7 @@ export interface ProcessHandle {
 export interface Sim {
   /** The seed of this run. */
   readonly seed: number
-  /**
-   * The simulated milliseconds since the run began. Unlike `Date.now()`, it is unaffected by clock faults.
-   */
+  /** The simulated milliseconds since the run began. Unlike `Date.now()`, it is unaffected by clock faults. */
   readonly elapsedMs: number
   /**
    * Starts a service. `main` runs again after each crash. If it returns a handler, or an object with a `fetch` method

@@ -3,7 +3,7 @@ import type { Plan } from './options.ts'
 import type { Scenario } from './scenario.ts'
 import { type Outcome, runSeed } from './seed-run.ts'
 
-/** The seeds of a plan, which threads take in turn. Its two numbers lie in shared memory. */
+/** Hands out the seeds of a plan to threads. Shared memory holds the next index, and the index at which to end. */
 export class SeedQueue {
   readonly shared: Int32Array
 
@@ -27,7 +27,7 @@ export class SeedQueue {
     return index < this.end ? index : undefined
   }
 
-  /** Earlier seeds still run to their end. So the same seed is reported, however many threads there are. */
+  /** Earlier seeds still run to their end, so the same seed is reported with any number of threads. */
   endAt(index: number): void {
     for (let end = this.end; index < end; end = this.end) Atomics.compareExchange(this.shared, 1, end, index)
   }

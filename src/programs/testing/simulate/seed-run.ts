@@ -29,7 +29,6 @@ export interface Failure {
 }
 
 export interface Outcome {
-  /** The seed of the run. */
   readonly seed: number
   /** A hash of all events and log lines of the run. Identical runs have equal hashes. */
   readonly hash: string
@@ -43,7 +42,7 @@ export interface Outcome {
 const maxNotes = 1_000
 const maxEvents = 1_000_000
 
-/** Runs the scenario once. `points`: only the faults at these points happen. Needs the simulated globals. */
+/** Runs the scenario once. With `points`, faults strike only there. Call it within `withSimulatedGlobals`. */
 export async function runSeed(
   scenario: Scenario,
   settings: RunSettings,
@@ -53,6 +52,7 @@ export async function runSeed(
   return await new SeedRun(settings, seed, points).run(scenario)
 }
 
+/** One run of a scenario: its simulated machines, its faults, and the `sim` object that the scenario gets. */
 class SeedRun implements Stage {
   readonly simulation: Simulation
   readonly faults: Faults
@@ -77,7 +77,7 @@ class SeedRun implements Stage {
 
   note(name: string, text: string): void {
     if (this.#failure !== undefined) return
-    // Later lines are mostly stack traces, which differ from one folder to the next.
+    // Only the first line is hashed. Later ones are mostly stack traces, which depend on the project's folder.
     this.simulation.record('note', name, text.split('\n', 1)[0] as string)
     if (this.#notes.push({ timeMs: this.simulation.nowMs, name, text }) > maxNotes) this.#notes.shift()
   }

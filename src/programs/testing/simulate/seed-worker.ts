@@ -1,4 +1,4 @@
-// A thread that runs seeds beside the test's own.
+// The entry point of a worker thread that runs seeds of `simulate`, beside the test's own thread.
 import { parentPort, workerData } from 'node:worker_threads'
 import { withSimulatedGlobals } from './globals.ts'
 import type { Plan } from './options.ts'

@@ -26,7 +26,7 @@ export interface Stage {
   readonly faults: Faults
   readonly http: SimulatedHttp
   readonly servers: SimulatedServers
-  /** By the name of a process's main loop. */
+  /** The running processes, by the name of their main event loop. */
   readonly lives: Map<string, Life>
   note(name: string, text: string): void
   fail(name: string, error: unknown): void
@@ -34,17 +34,17 @@ export interface Stage {
 
 const restartMs = 1_000
 
-/** A process with the user's code in it, and the supervisor that starts it again. */
+/** A simulated process that runs the user's service, with a supervisor that restarts it. A life is one start of it. */
 export class ServiceProcess implements HttpServer, ProcessHandle {
   readonly name: string
   readonly #stage: Stage
   readonly #process: SimulatedProcess
   readonly #hasFaults: boolean
-  /** Requests that it has taken and not answered. */
-  readonly #open = new Set<() => void>()
+  /** The callbacks of the requests that it has accepted and not yet answered. */
+  readonly #unanswered = new Set<() => void>()
   #serving: { readonly life: Life; readonly handler: Handler } | undefined
-  /** One for each store that the present life has opened. */
-  #held: HeldLeases[] = []
+  /** One for each store that the current life has opened. */
+  #heldLeases: HeldLeases[] = []
   #hasStarted = false
   #isMute = false
 
@@ -90,10 +90,10 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
   answer(request: SentRequest, done: (answer?: SentAnswer) => void): void {
     if (this.#serving === undefined) return done()
     const { life, handler } = this.#serving
-    this.#open.add(done)
+    this.#unanswered.add(done)
     life.world.timers.immediate(() => {
       this.#expose('serve', `while it serves ${labelOf(request)}`)
-      void this.#handle(handler, request).then((answer) => this.#open.delete(done) && done(answer))
+      void this.#handle(handler, request).then((answer) => this.#unanswered.delete(done) && done(answer))
     })
   }
 
@@ -108,7 +108,7 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
         body,
       }
     } catch (error) {
-      // A server answers with 500 and goes on. But a check that fails in a handler must fail the test.
+      // A server answers 500 and carries on. But an assertion that fails in a handler must fail the test.
       if (isMistake(error)) this.#stage.fail(this.name, error)
       else this.#stage.note(this.name, `(answers ${labelOf({ url, ...init })} with 500: ${errorText(error)})`)
       return { status: 500, statusText: 'Internal Server Error', headers: [], body: null }
@@ -116,15 +116,15 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
   }
 
   async #live(world: World, main: () => unknown): Promise<void> {
-    this.#held = []
+    this.#heldLeases = []
     const life = this.#createLife(world)
     const loopName = `${this.name}#${this.#process.startCount}`
     this.#stage.lives.set(loopName, life)
     void this.#process.exited.then(() => {
       this.#stage.lives.delete(loopName)
       this.#serving = undefined
-      for (const done of this.#open) done()
-      this.#open.clear()
+      for (const done of this.#unanswered) done()
+      this.#unanswered.clear()
     })
     const handler = handlerOf(await lives.run(life, main))
     if (!this.#stage.lives.has(loopName)) return
@@ -138,7 +138,7 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
     const stage = this.#stage
     let timerCount = 0
     const fetch: Life['fetch'] = async (input, init) => {
-      // A `Request` holds the link to its signal weakly, so the signal goes beside it.
+      // A `Request` holds its signal only weakly, so the signal is passed separately.
       const signal = init?.signal ?? (input instanceof Request ? input.signal : undefined)
       const request = new Request(input, { ...init, signal: null })
       const answer = stage.http.fetch(life, request, signal, (label) =>
@@ -161,7 +161,7 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
       note: (text) => stage.note(name, text),
       waits: () => {
         this.#expose('timer', 'while it waits for a timer')
-        this.#aim('while it waits for a timer')?.()
+        this.#aimAtHolder('while it waits for a timer')?.()
       },
       exit: (code) => {
         if (!this.#hasFaults) stage.fail(name, new Error(`${name} called process.exit(${code ?? ''})`))
@@ -177,9 +177,9 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
     return life
   }
 
-  /** Faults like to strike between two calls of a store. */
+  /** Wraps the store's methods, so that faults can strike between two of its calls. */
   #exposed(world: World, store: Store): Store {
-    this.#held.push(new HeldLeases(store))
+    this.#heldLeases.push(new HeldLeases(store))
     const range = store.range.bind(store)
     const txn = store.txn.bind(store)
     store.range = (...call) => {
@@ -193,9 +193,9 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
     return store
   }
 
-  /** A holder may be paused when it has the answer, and has not yet acted on it. */
+  /** May pause a lease holder when it has the answer to a read, and has not yet acted on it. */
   #afterRead<Answer>({ timers }: World, reading: Promise<Answer>, doing: string): Promise<Answer> {
-    const pause = this.#aim(doing)
+    const pause = this.#aimAtHolder(doing)
     if (pause === undefined) return reading
     return reading.then((answer) => {
       pause()
@@ -203,8 +203,8 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
     })
   }
 
-  #aim(doing: string): (() => void) | undefined {
-    const leaseMs = Math.max(0, ...this.#held.map(({ longestMs }) => longestMs))
+  #aimAtHolder(doing: string): (() => void) | undefined {
+    const leaseMs = Math.max(0, ...this.#heldLeases.map(({ longestMs }) => longestMs))
     if (!this.#hasFaults || leaseMs === 0) return undefined
     return this.#stage.faults.aimAtHolder(this.#process, leaseMs, doing)
   }
@@ -213,9 +213,9 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
     if (this.#hasFaults) this.#stage.faults.expose(this.#process, place, doing)
   }
 
-  /** A service may die of a fault, as in production. Any other error fails the run. */
+  /** A service may exit because of a fault, as in production. Any other error fails the run. */
   #ended(error: unknown): true {
-    if (this.#hasFaults && isOfFault(error)) this.#restart(`(exits: ${errorText(error)})`)
+    if (this.#hasFaults && isCausedByFault(error)) this.#restart(`(exits: ${errorText(error)})`)
     else this.#stage.fail(this.name, error)
     return true
   }
@@ -238,20 +238,22 @@ export function handlerOf(served: unknown): Handler | undefined {
 
 const faultCodes = ['unavailable', 'timeout', 'lost', 'stale-token', 'lease-not-found', 'session-expired']
 
-function isOfFault(error: unknown): boolean {
+function isCausedByFault(error: unknown): boolean {
   if (isAlthingError(error)) return error.retryable || faultCodes.includes(error.code)
   const { name, message, cause } = Object(error) as Partial<Error>
-  return message === 'fetch failed' || name === 'TimeoutError' || (cause !== undefined && isOfFault(cause))
+  return (
+    message === 'fetch failed' || name === 'TimeoutError' || (cause !== undefined && isCausedByFault(cause))
+  )
 }
 
-/** A failed check, a slip in the code, or a call that no retry can make right. */
+/** True for a failed assertion, a bug, or a call that no retry can fix. */
 function isMistake(error: unknown): boolean {
   if (isAlthingError(error)) return error.code === 'missing-guarantee'
   const { name = '' } = Object(error) as Partial<Error>
-  return /^(Assertion|Reference|Type)Error$/.test(name) && !isOfFault(error)
+  return /^(Assertion|Reference|Type)Error$/.test(name) && !isCausedByFault(error)
 }
 
-/** The caller's own code lies many frames below. */
+/** Captures a long stack, because the user's own code is many frames down. */
 function escapeError(message: string): Error {
   const limit = Error.stackTraceLimit
   Error.stackTraceLimit = 40

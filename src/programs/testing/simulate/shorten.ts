@@ -2,11 +2,11 @@ import { movedPoint } from './faults.ts'
 import { placeOf } from './report.ts'
 import type { Outcome } from './seed-run.ts'
 
-/** The search for a shorter run stops after so many runs or events. It counts no real time, so a report is the same on every machine. */
+/** The search stops after this many runs or events. It ignores real time, so every machine gives the same report. */
 const maxRuns = 100
 const maxEvents = 150_000
 
-/** Leaves out faults as long as the same check fails. */
+/** Shrinks a failing run: it removes faults for as long as the same check still fails. */
 export async function shorten(
   failing: Outcome,
   runWith: (points: readonly string[]) => Promise<Outcome>,
@@ -14,7 +14,7 @@ export async function shorten(
   const tried = new Set<string>()
   let eventCount = 0
   const shorterThan = async ({ faults }: Outcome): Promise<Outcome | undefined> => {
-    for (const points of fewerThan(faults.map(({ point }) => point))) {
+    for (const points of smallerFaultSets(faults.map(({ point }) => point))) {
       if (tried.size >= maxRuns || eventCount >= maxEvents) break
       if (tried.has(points.join())) continue
       tried.add(points.join())
@@ -30,8 +30,8 @@ export async function shorten(
   return best
 }
 
-function* fewerThan(points: readonly string[]): Generator<readonly string[]> {
-  // Without all, without each half, and at last without each one (delta debugging: Zeller and Hildebrandt, 2002).
+function* smallerFaultSets(points: readonly string[]): Generator<readonly string[]> {
+  // Drop all faults, then each half, and finally each one (delta debugging: Zeller and Hildebrandt, 2002).
   for (let size = points.length; size > 0; size = size === 1 ? 0 : Math.ceil(size / 2))
     for (let from = 0; from < points.length; from += size) yield points.toSpliced(from, size)
   if (points.length < 2) return

@@ -43,13 +43,13 @@ export interface SimulateResult {
  * ```
  */
 export async function simulate(
-  given: Scenario | URL,
+  scenarioOrUrl: Scenario | URL,
   options: SimulateOptions = {},
 ): Promise<SimulateResult> {
   const plan = planOf(options, process.env)
-  const url = given instanceof URL ? given.href : undefined
-  if (url === undefined && typeof given !== 'function')
-    throw invalidArgument('scenario', given, 'a function, or the URL of a module that exports one')
+  const url = scenarioOrUrl instanceof URL ? scenarioOrUrl.href : undefined
+  if (url === undefined && typeof scenarioOrUrl !== 'function')
+    throw invalidArgument('scenario', scenarioOrUrl, 'a function, or the URL of a module that exports one')
   if (url === undefined && (options.threads ?? 1) > 1)
     throw invalidArgument(
       'threads',
@@ -58,7 +58,7 @@ export async function simulate(
     )
   if (lives.getStore() !== undefined) throw refusal('invalid-argument', 'a scenario cannot call simulate')
   options.signal?.throwIfAborted()
-  const scenario = url === undefined ? (given as Scenario) : await loadScenario(url)
+  const scenario = url === undefined ? (scenarioOrUrl as Scenario) : await loadScenario(url)
   return await withSimulatedGlobals(async () => {
     const { tally, end } = await runSeeds(scenario, url, plan, options)
     const last = tally.outcomes.get(Math.min(end, plan.seeds.length - 1)) as Outcome
@@ -68,20 +68,20 @@ export async function simulate(
   })
 }
 
-/** `end`: the index of the first seed that failed, or the number of seeds. */
+/** Resolves with the tally and `end`: the index of the first seed that failed, or else the number of seeds. */
 async function runSeeds(scenario: Scenario, url: string | undefined, plan: Plan, options: SimulateOptions) {
   const { threads = availableParallelism(), signal } = options
   const queue = SeedQueue.of(plan)
   const tally = new Tally()
-  const broken = createDeferred<never>()
-  broken.promise.catch(() => queue.endAt(0))
+  const workerFailed = createDeferred<never>()
+  workerFailed.promise.catch(() => queue.endAt(0))
   const workerCount = url === undefined ? 0 : Math.min(threads, plan.seeds.length) - 1
   const workers = Array.from({ length: workerCount }, () =>
     new Worker(new URL('./seed-worker.js', import.meta.url), {
       workerData: { url, plan, shared: queue.shared },
     })
       .on('message', (summary: Summary) => tally.add(summary))
-      .on('error', broken.reject),
+      .on('error', workerFailed.reject),
   )
   try {
     await search(scenario, plan, queue, (index, outcome) => {
@@ -89,7 +89,10 @@ async function runSeeds(scenario: Scenario, url: string | undefined, plan: Plan,
       const summary = summaryOf(index, outcome, plan)
       tally.add({ ...summary, outcome: summary.outcome && outcome })
     })
-    await Promise.race([broken.promise, tally.complete(() => Math.min(queue.end, plan.seeds.length - 1))])
+    await Promise.race([
+      workerFailed.promise,
+      tally.complete(() => Math.min(queue.end, plan.seeds.length - 1)),
+    ])
     return { tally, end: queue.end }
   } finally {
     await Promise.all(workers.map((worker) => worker.terminate()))
@@ -100,9 +103,9 @@ async function explain(scenario: Scenario, plan: Plan, found: Outcome, passedCou
   const runWith = (points: readonly string[] | undefined): Promise<Outcome> =>
     runSeed(scenario, plan.settings, found.seed, points)
   const { name } = Object(found.failure?.error) as Partial<Error>
-  // An `import()` cannot be cut off. The code after it should still find the simulated globals, where it is dead.
+  // An `import()` cannot be cut off. The code after it must still find the simulated globals, which keep it inert.
   if (name === 'EscapeError' || name === 'UnfinishedError') await sleep(importMs)
-  // Real work is not done again and again.
+  // A run that did real I/O is not repeated.
   if (name === 'EscapeError') return new SimulationFailure({ first: found, short: found, passedCount })
   const again = await runWith(plan.replay?.points)
   if (again.hash !== found.hash || again.failure === undefined)

@@ -21,9 +21,9 @@ export interface SentAnswer extends Pick<SentRequest, 'headers' | 'body'> {
 
 export interface HttpServer {
   readonly name: string
-  /** `'starting'`: for the first time, and requests wait for that. `'mute'`: its `main` has returned no handler. */
+  /** Requests wait while it is `starting` for the first time. It is `mute` if its `main` has returned no handler. */
   readonly state: 'starting' | 'serving' | 'down' | 'mute'
-  /** Calls `done` once: without an answer if the process dies first. */
+  /** Calls `done` once, without an answer if the process dies first. */
   answer(request: SentRequest, done: (answer?: SentAnswer) => void): void
 }
 
@@ -38,10 +38,10 @@ interface Exchange {
 }
 
 const maxRedirects = 20
-/** A caller without a time limit of its own learns after so long that a partition has swallowed its request. */
+/** A caller without a timeout learns after this long that a partition has swallowed its request. */
 const giveUpMs = 10_000
 
-/** HTTP between simulated processes. */
+/** Carries `fetch` calls between simulated processes, and may lose or delay the request or the answer. */
 export class SimulatedHttp {
   readonly #simulation: Simulation
   readonly #faults: Faults
@@ -177,7 +177,7 @@ function responseOf(
   return Object.defineProperties(response, { url: { value: url }, redirected: { value: redirected } })
 }
 
-/** For `althing.resilience`'s calls between services. */
+/** The HTTP client for calls between services through `althing.resilience`. */
 export function httpClientOver(fetch: Life['fetch']): HttpClient {
   return {
     async send(address, { method, target, headers, body, signals }) {

@@ -19,17 +19,17 @@ interface Servers {
 
 interface Wanted {
   readonly engine: string
-  /** Stores that share one of these share their servers. */
+  /** Two stores that have one of these keys in common share their servers. */
   readonly keys: readonly string[]
   readonly size: number
   readonly clusterId?: string | undefined
   readonly losesWrites?: boolean
 }
 
-/** Fewer heartbeats and smaller files than in production: idle nodes and their restarts take most of a run's real time. */
-const thrifty = { raft: { heartbeatMs: 250 }, files: { segmentBytes: 64 * 1024 } }
+/** Fewer heartbeats and smaller files than in production, since idle nodes and restarts take most of the real time. */
+const cheapSettings = { raft: { heartbeatMs: 250 }, files: { segmentBytes: 64 * 1024 } }
 
-/** The servers behind URLs. Each starts when a process first opens it. */
+/** Simulates the servers behind the URLs that a scenario opens. Each starts when a process first opens it. */
 export class SimulatedServers {
   readonly #simulation: Simulation
   readonly #faults: Faults
@@ -84,12 +84,16 @@ export class SimulatedServers {
     const before = this.#counts.get(engine) ?? 0
     this.#counts.set(engine, before + size)
     const members = Array.from({ length: size }, (_, i) => {
-      // No process of a scenario can have this name.
+      // A scenario's process cannot have this name, because of the underscore.
       const name = `${engine}_${before + i + 1}`
       return { id: i + 1, name, address: `${name}:7400` }
     })
     const lossy = losesWrites === true ? new LossyServer(this.#simulation) : undefined
-    const settings = { clusterId, members: members.map(({ id, address }) => ({ id, address })), ...thrifty }
+    const settings = {
+      clusterId,
+      members: members.map(({ id, address }) => ({ id, address })),
+      ...cheapSettings,
+    }
     const nodes = members.map(({ id, name }) =>
       this.#simulation.process(name, async (world) => {
         await openClusterNode({ ...settings, id, world: lossy?.started(world) ?? world })
@@ -100,7 +104,7 @@ export class SimulatedServers {
   }
 }
 
-/** One server holds many stores: by database, schema or prefix. */
+/** One server holds many stores, which differ by database, schema or prefix. */
 function storeNameIn(rest: string): string {
   const { pathname, searchParams } = new URL(rest, 'http://host')
   return `${pathname.replace(/^\/0?$/, '')}?${searchParams.get('schema') ?? searchParams.get('prefix') ?? 'althing'}`

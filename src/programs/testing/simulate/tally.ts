@@ -3,12 +3,12 @@ import type { FaultKind } from './faults.ts'
 import type { Plan } from './options.ts'
 import type { Outcome } from './seed-run.ts'
 
-/** What counts of one run. It can go from thread to thread. */
+/** The result of one seed, as plain data that can be sent between threads. */
 export interface Summary {
   readonly index: number
   readonly hash: string
   readonly kinds: readonly FaultKind[]
-  /** Only of a run that has failed, and of the last seed. */
+  /** Present only for a run that has failed, and for the last seed. */
   readonly outcome: Outcome | undefined
 }
 
@@ -24,7 +24,7 @@ export function summaryOf(index: number, outcome: Outcome, { seeds }: Plan): Sum
   }
 }
 
-/** Adds up runs, in whatever order they end. */
+/** Adds up the results of seeds, in whatever order they arrive. */
 export class Tally {
   readonly faults: Partial<Record<FaultKind, number>> = {}
   readonly hashes: string[] = []
@@ -38,7 +38,7 @@ export class Tally {
     this.#whenAdded?.()
   }
 
-  /** Resolves when all seeds up to `last` have run. That may fall meanwhile. */
+  /** Resolves once all seeds up to index `last()` have run. That index may decrease meanwhile. */
   async complete(last: () => number): Promise<void> {
     for (let index = 0; index <= last(); ) {
       if (this.hashes[index] !== undefined) index++

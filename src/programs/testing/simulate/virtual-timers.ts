@@ -23,7 +23,7 @@ export class VirtualTimer {
     const delayMs = Number(delay)
     this.#life = life
     this.#kind = kind
-    // As in Node.js: a delay that is too long, too short or no number is 1 ms.
+    // As in Node.js, a delay that is too long, too short or not a number becomes 1 ms.
     this.#delayMs = delayMs >= 1 && delayMs <= maxDelayMs ? Math.trunc(delayMs) : 1
     this.#callback = callback
     this.#id = life.nextTimerId()
@@ -105,7 +105,7 @@ export function timerPromise(
   })
 }
 
-/** `setInterval` of `node:timers/promises`. Turns that the reader has missed come at once, as in Node.js. */
+/** `setInterval` of `node:timers/promises`. Ticks that the reader has missed come at once, as in Node.js. */
 export async function* timerTurns(life: Life, delay: unknown, value?: unknown, options?: Abortable) {
   const { clock } = life.world
   const periodMs = Math.max(1, Number(delay) || 1)

@@ -14,7 +14,7 @@ import { attempt, think } from '../../../testing/store-simulation/client-calls.t
 export interface AdministratorOptions {
   readonly cluster: StoreCluster
   readonly survival: Survival
-  /** A group serves: clients may come. */
+  /** Called once the first named group serves, so that its clients can start. */
   groupCreated(id: number, name: string): void
 }
 
@@ -26,58 +26,59 @@ const maxGroups = 4
 const maxGroupNames = 8
 const maxRemovals = 5
 const callTimeoutMs = 8_000
-/** A call without an answer may still be carried out: leaders come and go, and hand on. */
+/** A call that got no answer may still take effect for this long, since nodes forward it across changes of leader. */
 const unsettledMs = 30_000
 const waitMs = 4_000
-/** What the cluster may say to a change that does not fit in now. */
+/** The errors with which the cluster may refuse a change that is not possible now. */
 const refusals = ['conflict', 'not-found', 'incompatible-peer', 'not-member']
 
-/** Changes who belongs to the cluster, and which groups there are, as operators do, while everything else goes on. */
+/** A simulated operator, who changes the cluster's members and groups while clients and faults go on. */
 export class Administrator {
   readonly #options: AdministratorOptions
-  #groupNumber = 0
-  #groupNames = 0
+  #groupsCreated = 0
+  #groupNamesUsed = 0
 
   constructor(options: AdministratorOptions) {
     this.#options = options
   }
 
-  /** Members come and go. */
+  /** Adds, removes, replaces, promotes and wipes members at random. */
   readonly changeMembers: ClientProgram = async (context) => {
-    while (context.configuration.sync !== undefined && this.#groupNumber === 0) await think(context, retryMs)
+    while (context.configuration.sync !== undefined && this.#groupsCreated === 0)
+      await think(context, retryMs)
     while (!context.isStopping()) {
       await think(context, context.configuration.membersMsMean)
       if (!context.isStopping()) await this.#changeMembers(context)
     }
   }
 
-  /** Groups come and go. */
+  /** Creates and removes groups at random. */
   readonly changeGroups: ClientProgram = async (context) => {
     const { cluster } = this.#options
-    // Another protocol than raft is refused until every member is known to have it.
+    // A protocol other than Raft is refused until every member is known to support it.
     const areSeen = (): boolean =>
-      this.#groupNumber > 0 || cluster.processes.every((process) => cluster.wasSeen(process))
+      this.#groupsCreated > 0 || cluster.processes.every((process) => cluster.wasSeen(process))
     while (groupShapeOf(context.configuration).protocol !== undefined && !areSeen() && !context.isStopping())
       await think(context, retryMs)
     while (!context.isStopping()) {
-      if (this.#groupNames >= maxGroupNames) return
-      if (this.#groupNumber === 0) await this.#createGroup(context)
-      else if (this.#groupNumber < maxGroups) await this.#createAndRemoveGroup(context)
+      if (this.#groupNamesUsed >= maxGroupNames) return
+      if (this.#groupsCreated === 0) await this.#createGroup(context)
+      else if (this.#groupsCreated < maxGroups) await this.#createAndRemoveGroup(context)
       await think(context, context.configuration.groupsMsMean)
     }
   }
 
-  /** The first group goes to other nodes, or gets another leader. */
+  /** Moves the first named group to other nodes, or gives it another leader. */
   readonly moveGroup: ClientProgram = async (context) => {
     const { cluster } = this.#options
     const { random, configuration } = context
     while (!context.isStopping()) {
       await think(context, configuration.sync?.moveMsMean ?? 0)
       const [group] = cluster.records.groups
-      const able = cluster.own.configuration.voters.filter((id) => !cluster.isOut(id))
+      const liveVoters = cluster.own.configuration.voters.filter((id) => !cluster.isOut(id))
       if (group === undefined || context.isStopping()) continue
-      const nodes = random.shuffle(random.chance(0.4) ? group.members : able).slice(0, group.replicas)
-      // The members may be others by the time that it is read.
+      const nodes = random.shuffle(random.chance(0.4) ? group.members : liveVoters).slice(0, group.replicas)
+      // The members may have changed by the time that the call arrives.
       await this.#change(context, 'group.move', { name: group.name, nodes }, ['invalid-argument'])
     }
   }
@@ -103,8 +104,8 @@ export class Administrator {
   }
 
   /**
-   * A machine loses its disk, and its node comes back as if it were new: nobody may take it for the member that it was. Waits for a moment in which that may be: most of the time
-   * something else is just being changed.
+   * Erases a voter's disk. Its node comes back as if it were new, and nobody may take it for the former member. It
+   * retries until that is safe, since another change is usually in progress.
    */
   async #wipe(context: ClientContext): Promise<void> {
     const { cluster } = this.#options
@@ -130,7 +131,7 @@ export class Administrator {
     if (await this.#change(context, 'member.promote', { id, waitMs })) context.counts.promotions++
   }
 
-  /** Any member, the leader as well as others; but who is left must be able to go on. */
+  /** Removes any member, the leader included, provided that the remaining ones can still make progress. */
   async #remove(context: ClientContext): Promise<void> {
     const { cluster, survival } = this.#options
     const { voters } = cluster.own.configuration
@@ -160,15 +161,15 @@ export class Administrator {
   }
 
   async #createGroup(context: ClientContext): Promise<string | undefined> {
-    // One whose answer was lost may be there: its name is not used again.
-    const name = `group${++this.#groupNames}`
+    // A group whose answer was lost may exist, so its name is not used again.
+    const name = `group${++this.#groupNamesUsed}`
     const shape = groupShapeOf(context.configuration)
     const answer = await this.#change(context, 'group.create', { name, replicas: 3, waitMs, ...shape })
     if (answer === undefined) return undefined
-    this.#groupNumber++
+    this.#groupsCreated++
     context.counts.groupsCreated++
     const { id } = answer as { id: number }
-    if (this.#groupNumber === 1) this.#options.groupCreated(id, name)
+    if (this.#groupsCreated === 1) this.#options.groupCreated(id, name)
     return name
   }
 
@@ -183,7 +184,7 @@ export class Administrator {
     }
   }
 
-  /** The answer, or `undefined` where there was none, or a refusal. */
+  /** Makes one administrative call. Resolves with `undefined` if that got no answer, or was refused. */
   async #change(
     context: ClientContext,
     name: string,
@@ -193,7 +194,7 @@ export class Administrator {
     const settled = this.#options.survival.keepQuiet(callTimeoutMs + unsettledMs)
     return attempt(context, async () => {
       try {
-        // Any node hands the call on to the leader.
+        // Any node forwards the call to the leader.
         const address = context.random.pick(context.endpoints)
         const answer = await atNode(context, address, callTimeoutMs, (client) =>
           client.operate(name, argument),

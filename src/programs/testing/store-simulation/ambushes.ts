@@ -6,15 +6,15 @@ import type { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import type { StoreCluster } from '../../../testing/store-simulation/store-cluster.ts'
 
 interface Ambush {
-  /** Its chances when its moment comes, of which a run draws one. */
+  /** Probabilities of striking when it is due. Each run draws one of them. */
   readonly chances: readonly number[]
   isDue(step: MemberStep): boolean
   strike(step: MemberStep): void
 }
 
 /**
- * Faults at the worst moments. A broken rule of consensus reaches a client only if the right nodes fail within milliseconds, and random faults hardly ever do that.
- * Ambushes look inside the nodes to take aim, and judge nothing.
+ * Injects faults at the worst moments. A consensus bug reaches a client only if the right nodes fail within
+ * milliseconds, which random faults hardly ever achieve. Ambushes look inside the nodes to aim, but check nothing.
  */
 export class Ambushes {
   readonly #cluster: StoreCluster
@@ -39,7 +39,7 @@ export class Ambushes {
       if (ambush.isDue(step) && this.#random.chance(chance)) this.#injector.soon(0, () => ambush.strike(step))
   }
 
-  /** The injector undoes what is left. */
+  /** Starts no more ambushes. The injector heals those that remain. */
   end(): void {
     this.#isOver = true
   }
@@ -65,7 +65,7 @@ export class Ambushes {
           this.#injector.soon(this.#random.exponential(30), () => this.#isolate(member.id)),
       },
       {
-        // Some never hear of a campaign, and may begin their own in the same term.
+        // Some members never hear of a campaign, and may begin their own in the same term.
         chances: [0, 0.7],
         isDue: ({ before, after }) => after.role === 'pre-candidate' && before?.role === 'follower',
         strike: ({ member }) => {
@@ -79,7 +79,7 @@ export class Ambushes {
         isDue: wins,
         strike: ({ member }) => {
           this.#cut([member.id], this.#others([member.id]), true)
-          this.#blink(this.#others([member.id]))
+          this.#cutPowerBriefly(this.#others([member.id]))
         },
       },
       { chances: [0, 0.02, 0.1], isDue: commits, strike: (step) => this.#loseTheNewest(step) },
@@ -96,14 +96,17 @@ export class Ambushes {
     ]
   }
 
-  /** Right after an acknowledgement the power fails, and the minority with the longest logs stays away from the election. */
+  /**
+   * Cuts the power right after an acknowledgement, and keeps the minority with the longest logs out of the election.
+   */
   #loseTheNewest({ after }: MemberStep): void {
     const voters = votersOf(after.configuration)
-    const reach = (id: NodeId): number => this.#cluster.own.view.members.get(id)?.durable.lastIndex ?? 0
+    const lastDurableIndex = (id: NodeId): number =>
+      this.#cluster.own.view.members.get(id)?.durable.lastIndex ?? 0
     const newest = voters
-      .toSorted((a, b) => reach(b) - reach(a))
+      .toSorted((a, b) => lastDurableIndex(b) - lastDurableIndex(a))
       .slice(0, Math.floor((voters.length - 1) / 2))
-    this.#blink(voters)
+    this.#cutPowerBriefly(voters)
     this.#cut(newest, this.#others(newest), true)
   }
 
@@ -116,7 +119,7 @@ export class Ambushes {
     return [...this.#cluster.own.view.members.keys()].filter((id) => !ids.includes(id))
   }
 
-  /** For long enough that the others can elect a leader and serve. */
+  /** Blocks these links for long enough that the other members can elect a leader and serve. */
   #cut(from: readonly NodeId[], to: readonly NodeId[], isBothWays: boolean): void {
     const { simulation } = this.#injector
     const a = this.#hostsOf(from)
@@ -128,7 +131,7 @@ export class Ambushes {
     this.#quietUntilMs = simulation.nowMs + durationMs / 2
   }
 
-  #blink(ids: readonly NodeId[]): void {
+  #cutPowerBriefly(ids: readonly NodeId[]): void {
     for (const process of ids.flatMap((id) => this.#cluster.processOf(id) ?? [])) {
       if (!process.isRunning) continue
       this.#injector.note('restart', process.name, 'power')

@@ -26,7 +26,7 @@ const callTimeoutMs = 5_000
 const restoredId = 'restored'
 const invariant = 'backup-is-the-store'
 
-/** Takes backups while everything else goes on, compares each with the log, and lets a new cluster begin from the first. */
+/** Takes backups under faults, compares each with the committed log, and restores a new cluster from the first. */
 export class BackupClient {
   readonly #cluster: StoreCluster
   #isRestored = false
@@ -63,7 +63,7 @@ export class BackupClient {
     })
   }
 
-  /** Each group is as the log had it at the revision that the backup names. */
+  /** Each group in the backup must match the log at the revision that the backup names. */
   #compareWithLog({ observations }: ClientContext, { groups }: VerifiedBackup): void {
     for (const { group, revision, state } of groups) {
       const log = this.#cluster.group(group).log
@@ -91,12 +91,12 @@ export class BackupClient {
     )
     await this.#compareRestored(context, members, backup)
     for (const { id, state } of plan.groups) {
-      for (const node of nodes.values()) this.#compareCopy(context, node, id, state)
+      for (const node of nodes.values()) this.#compareReplica(context, node, id, state)
     }
     for (const process of processes) process.crash('power')
   }
 
-  /** What a client of the new cluster reads; leases may have ended there, and their keys with them. */
+  /** Checks what a client of the new cluster reads. Leases may have ended there, so their keys are left out. */
   async #compareRestored(
     context: ClientContext,
     members: readonly Member[],
@@ -114,11 +114,16 @@ export class BackupClient {
     await store.close()
     const state = groups.find(({ group }) => group === 1)?.state
     if (state === undefined) return
-    const problem = differenceOf(lastingOf(state), lasting(kvs.map((kv) => [kv.key, kv])))
+    const problem = differenceOf(lastingOf(state), withoutLeased(kvs.map((kv) => [kv.key, kv])))
     if (problem !== undefined) observations.violated(invariant, `the restored cluster ${problem}`)
   }
 
-  #compareCopy({ observations }: ClientContext, node: ClusterNode, group: GroupId, state: StoreState): void {
+  #compareReplica(
+    { observations }: ClientContext,
+    node: ClusterNode,
+    group: GroupId,
+    state: StoreState,
+  ): void {
     const copy = node.groups.get(group)?.model.freeze()
     if (copy === undefined) return
     const problem = differenceOf(lastingOf(state), lastingOf(copy))
@@ -162,15 +167,15 @@ async function allOf(store: ReturnType<typeof openClusterStore>): Promise<readon
 }
 
 function lastingOf(state: StoreState): Map<string, KeyValue> {
-  return lasting(entriesOf(state))
+  return withoutLeased(entriesOf(state))
 }
 
 function entriesOf({ keys }: StoreState): [string, KeyValue][] {
   return [...keys.current.values()].map((kv) => [kv.key, kv])
 }
 
-/** Keys of clients that hang on no lease. */
-function lasting(entries: Iterable<readonly [string, KeyValue]>): Map<string, KeyValue> {
+/** Keeps only the clients' keys that have no lease. */
+function withoutLeased(entries: Iterable<readonly [string, KeyValue]>): Map<string, KeyValue> {
   return new Map([...entries].filter(([key, { lease }]) => lease === 0 && !isSystemKey(key)))
 }
 

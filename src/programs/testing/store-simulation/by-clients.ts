@@ -1,4 +1,3 @@
-/** A run of the store that is judged as from outside: by the calls of clients and their answers, and by nothing that the nodes hold. */
 import type { Clock } from '../../../core/contracts/world.ts'
 import type { MemberStep } from '../../../testing/invariants/cluster-view.ts'
 import { checkRealTimeOrder } from '../../../testing/invariants/real-time-order.ts'
@@ -12,9 +11,10 @@ import { type Judgement, keepLooking } from '../../../testing/store-simulation/r
 import type { StoreRun } from './simulate-store.ts'
 import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
-const lookEveryMs = 250
+// A black-box simulation of the store: it checks only the clients' calls and answers, and nothing inside the nodes.
+const checkEveryMs = 250
 
-/** A client that never writes is never sent to a new leader by a refused write. So it stays with an old one for as long as that one answers. */
+/** No refused write redirects a pure reader, so it stays with a deposed leader for as long as that one answers. */
 const runReader: ClientProgram = async (context) => {
   const { name, random, configuration } = context
   const calls = recordedCalls(context, name, observedStore(context, name))
@@ -24,12 +24,12 @@ const runReader: ClientProgram = async (context) => {
   }
 }
 
-/** Of the checks that run beside the nodes, only this one is about an answer that a client got. */
+/** Of the checks that run beside the nodes, only this one concerns an answer that a client got. */
 export function isSeenByClients({ invariant }: InvariantViolation): boolean {
   return invariant === 'expected-failures'
 }
 
-/** Plays a run out whose random faults have begun. `watchers` see every step of group 1. */
+/** Finishes a run whose random faults have begun. `watchers` see every step of group 1. */
 export async function playByClients(
   run: StoreRun,
   watchers: ((step: MemberStep) => void)[],
@@ -43,7 +43,7 @@ export async function playByClients(
   for (const { disk } of cluster.processes) disk.conditions.slowness = random.pick([1, 10, 100])
   const ambushes = new Ambushes(cluster, faulty.injector, electionTimeoutMs)
   watchers.push((step) => ambushes.stepped(step))
-  keepLooking(simulation, lookEveryMs, () => {
+  keepLooking(simulation, checkEveryMs, () => {
     const violation = checkRealTimeOrder(observations.answers)
     if (violation !== undefined) simulation.fail(violation.message, violation)
   })

@@ -16,12 +16,12 @@ import { openClusterStore } from '../../../blocks/open-stores.ts'
 export interface ClientContext extends ClientOptions {
   readonly world: World
   readonly store: ClusterStore
-  /** Of this life of the process: never the same twice. */
+  /** Unique to this start of the process. */
   readonly name: string
   readonly random: SeededRandom
-  /** Where access control is on. */
+  /** Present if access control is on. */
   readonly credentials?: Credentials
-  /** True time. */
+  /** The true simulated time, which clock faults do not affect. */
   nowMs(): number
 }
 
@@ -32,17 +32,17 @@ export interface ClientOptions {
   readonly configuration: StoreConfiguration
   readonly observations: Observations
   readonly counts: ClientCounts
-  /** Of the nodes 1, 2, … */
+  /** The addresses of the nodes 1, 2, … */
   readonly endpoints: readonly string[]
   /** The group whose store the clients use. Default: the cluster's own. */
   readonly group?: string
-  /** Where access control is on: they are there once it is. */
+  /** Present if the run uses access control. The tokens are filled in once that is on. */
   readonly tokens?: Tokens
-  /** The clients are asked to come to an end. */
+  /** True once the clients are asked to finish. */
   isStopping(): boolean
 }
 
-/** One client on a machine of its own. Started anew after a crash, its program begins again under a new name. */
+/** A simulated client of the store, on a machine of its own. After a crash, its program restarts under a new name. */
 export class ClientProcess {
   readonly process: SimulatedProcess
   #isDone = false
@@ -51,15 +51,15 @@ export class ClientProcess {
     this.process = options.simulation.process(name, (world) => this.#run(options, name, program, world))
   }
 
-  /** Its program came to its end in the present life of the process. */
+  /** True once its program has finished since the process last started. */
   get isDone(): boolean {
     return this.#isDone
   }
 
   async #run(options: ClientOptions, name: string, program: ClientProgram, world: World): Promise<void> {
     const { simulation, configuration, endpoints, group, tokens } = options
-    const life = `${name}.${this.process.startCount}`
-    const random = simulation.random(`client/${life}`)
+    const uniqueName = `${name}.${this.process.startCount}`
+    const random = simulation.random(`client/${uniqueName}`)
     this.#isDone = false
     while (tokens !== undefined && tokens.reader === undefined) await pause(world, 20)
     const credentials = tokens?.root === undefined ? undefined : { token: tokens.root }
@@ -70,7 +70,7 @@ export class ClientProcess {
       credentials,
     })
     const nowMs = (): number => simulation.nowMs
-    await program({ ...options, world, store, name: life, random, credentials, nowMs })
+    await program({ ...options, world, store, name: uniqueName, random, credentials, nowMs })
     await store.close()
     this.#isDone = true
   }

@@ -3,11 +3,11 @@ import { minQuotaBytes } from '../../../cluster/store/store-admission.ts'
 import type { ClientContext, ClientProgram } from './client-process.ts'
 import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
-/** Of a value of the filler: a few fill the smallest quota that there is. */
+/** The size of each value. A few of them fill the smallest allowed quota. */
 const fillBytes = 1_000_000
 const maxFillKeys = 2 * Math.ceil(minQuotaBytes / fillBytes)
 
-/** Fills the store until it refuses, makes room as it is told to, and must then be let in again. */
+/** A client that fills the store until writes are refused, then frees space, and tries to write again. */
 export const runFiller: ClientProgram = async (context) => {
   while (!context.isStopping()) {
     if (await fill(context)) {
@@ -20,7 +20,7 @@ export const runFiller: ClientProgram = async (context) => {
   await makeRoom(context)
 }
 
-/** Whether the store refused for want of room. */
+/** Resolves with whether the store has refused a write for lack of space. */
 async function fill(context: ClientContext): Promise<boolean> {
   for (let i = 0; i < maxFillKeys && !context.isStopping(); i++) {
     const answer = await put(context, `f/${i % 24}`)
@@ -38,7 +38,7 @@ async function put({ store }: ClientContext, key: string): Promise<'done' | 'ref
   }
 }
 
-/** Deletes go through a full store, and so does the compaction that frees what they leave. */
+/** A full store still accepts deletes, and the compaction that frees their space. */
 async function makeRoom(context: ClientContext): Promise<void> {
   const { store } = context
   await attempt(context, async () => {

@@ -29,14 +29,11 @@ export const healingLimits = {
   convergeMs: 30_000,
   /** The time allowed for removed nodes and groups to disappear. */
   tidyMs: 40_000,
-  /**
-   * The time allowed, after the last fault, for every replication group to have all its replicas again, and
-   * for each node to confirm the deletion of replicas that it no longer needs.
-   */
+  /** The time allowed for every group to regain its replicas, and for nodes to confirm deleting surplus ones. */
   copiesMs: 60_000,
 } as const
 
-/** All faults end. The cluster must serve again, every call end, every watcher be told all, leases end, and all copies become equal. */
+/** Ends all faults. The cluster must serve again, calls and leases end, watchers catch up, and replicas converge. */
 export async function heal(run: StoreRun): Promise<void> {
   const { simulation, cluster } = run
   const { leasesMs, watchesMs, convergeMs, tidyMs, copiesMs } = healingLimits
@@ -45,7 +42,7 @@ export async function heal(run: StoreRun): Promise<void> {
   await mustEndLeases(simulation, run.log, leasesMs)
   const groups = [...cluster.groups.values()]
   await mustCome('watch-delivery', 'every watcher has received all events', watchesMs, () =>
-    groups.every(hasToldAll),
+    groups.every(haveWatchesCaughtUp),
   )
   await mustCome('replicas-converge', 'all nodes have applied the same log entries', convergeMs, () =>
     haveConverged(run),
@@ -57,7 +54,7 @@ export async function heal(run: StoreRun): Promise<void> {
   mustHold(simulation, cluster.checkReplicas())
 }
 
-/** All faults end. A new client must be served, and every call end. */
+/** Ends all faults. A new client must then be served, and every call must end. */
 export async function expectServing(run: StoreRun): Promise<void> {
   const { simulation, clients } = run
   const { servesMs, callsEndMs } = healingLimits
@@ -76,8 +73,8 @@ const useAll: ClientProgram = async (context) => {
     while ((await attempt<unknown>(context, call)) === undefined);
 }
 
-/** Who still listens has heard of the last event of its range. */
-function hasToldAll({ observations, log }: GroupUnderTest): boolean {
+/** Whether every live watch has received the last event of its range. */
+function haveWatchesCaughtUp({ observations, log }: GroupUnderTest): boolean {
   return observations.watches.every(
     (watch) => !watch.isLive || watch.toldUntil >= lastRevisionOf(log.events, watch.request),
   )
@@ -91,7 +88,7 @@ export function lastRevisionOf(events: EventLog, range: KeyRange): number {
   return 0
 }
 
-/** Every member that is not out has applied the whole log of each group that it belongs to, and no change of the members is left half-way. */
+/** Whether every live member has applied the whole log of each of its groups, with no membership change half done. */
 function haveConverged({ cluster }: StoreRun): boolean {
   const existing = new Set([1, ...cluster.records.groups.map(({ id }) => id)])
   const nodes = new Map(cluster.nodes.map((node) => [node.id, node]))
@@ -100,14 +97,14 @@ function haveConverged({ cluster }: StoreRun): boolean {
     if (isJoint(configuration)) return false
     for (const member of membersOf(configuration)) {
       if (cluster.isOut(member)) continue
-      const copy = nodes.get(member)?.groups.get(id)
-      if (copy === undefined || copy.group.appliedIndex !== log.index) return false
+      const replica = nodes.get(member)?.groups.get(id)
+      if (replica === undefined || replica.group.appliedIndex !== log.index) return false
     }
   }
   return true
 }
 
-/** Who was removed has ended, and groups that were removed are on no node any more. */
+/** Whether every removed member has stopped, and no node still has a removed group. */
 function isTidy({ cluster }: StoreRun): boolean {
   const members = membersOf(cluster.own.configuration)
   const groups = new Set([1, ...cluster.records.groups.map(({ id }) => id)])
@@ -120,8 +117,8 @@ function isTidy({ cluster }: StoreRun): boolean {
 }
 
 /**
- * Every group has as many copies as it wants and there are members for, all of them among its voters, and who gave up one has said so. A group that waits for a node
- * which is out cannot be helped.
+ * Whether every group has all the replicas that it wants and can have, all of them voters, and every former holder
+ * has confirmed its deletion. A group that waits for a node which is out for good is exempt.
  */
 function areWhole({ cluster }: StoreRun): boolean {
   const members = cluster.own.configuration.voters.filter((id) => cluster.isInvited(id))
@@ -130,7 +127,9 @@ function areWhole({ cluster }: StoreRun): boolean {
     const holders = [...new Set([...group.members, ...group.placed])]
     if (holders.some((id) => cluster.isOut(id))) return true
     const able = members.filter(isAble)
-    const copies = group.members.filter(isAble).length
-    return copies === Math.min(group.replicas, able.length) && isSettled(group) && !group.former.some(isAble)
+    const replicas = group.members.filter(isAble).length
+    return (
+      replicas === Math.min(group.replicas, able.length) && isSettled(group) && !group.former.some(isAble)
+    )
   })
 }

@@ -21,11 +21,11 @@ import type { Judgement } from '../../../testing/store-simulation/run-report.ts'
 import type { StoreRun } from './simulate-store.ts'
 import { lastRevisionOf } from './healing.ts'
 
-/** By how much a clock of the simulated world may run fast at most (see the fault `clock-drift`). */
+/** The most by which a simulated clock may run fast (see the fault `clock-drift`). */
 const maxDriftRatio = 0.0101
 const historyLimitMs = 20_000
 
-/** Judges what the clients of a run saw, of each group, once it has ended. */
+/** Checks what the clients of each group saw, once the run has ended. */
 export function judgeObservations(run: StoreRun, clock: Pick<Clock, 'monotonicMs'>): Judgement {
   let isUnknown = false
   for (const group of run.cluster.groups.values()) {
@@ -64,7 +64,7 @@ export function judgeHistories(observations: Observations, clock: Pick<Clock, 'm
   return { violation: txns.violation, isUnknown: keys.isUnknown || txns.isUnknown }
 }
 
-/** Who listened to the end must have heard all of it: all but what concerns the cluster's own keys, which no client sees. */
+/** A watch that stayed live must have every event, except those of the cluster's own keys, which no client sees. */
 function completed({ observations, log }: GroupUnderTest): readonly LiveWatch[] {
   return observations.watches.map((watch) => {
     const request = clientRange(watch.request)

@@ -8,7 +8,7 @@ import { attempt, think } from '../../../testing/store-simulation/client-calls.t
 export const keyRange = { key: 'k', end: 'l' } as const
 export const txnRange = { key: 'm', end: 'n' } as const
 
-/** Reads and writes keys that other clients read and write too, with several calls under way. */
+/** A client that reads and writes keys which other clients use too, with several calls in flight. */
 export const runKeyClient: ClientProgram = async (context) => {
   const { concurrency } = context.configuration
   await Promise.all(
@@ -53,7 +53,7 @@ async function callOnce(
   return store.range(random.chance(0.5) ? keyRange : txnRange)
 }
 
-/** Forgets all but the last few revisions. */
+/** Compacts away all but the last few revisions. */
 async function compact(context: ClientContext): Promise<void> {
   const { store, random } = context
   await attempt(context, async () => {

@@ -3,18 +3,17 @@ import type { LeaseId } from '../../../core/contracts/store.ts'
 import type { ClientContext, ClientProgram } from './client-process.ts'
 import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
-/** The longest ttl that is asked for. */
 export const maxLeaseTtlMs = 4_000
 
-/** Takes leases, hangs keys on them, keeps them alive for a while, and then revokes or forgets them. */
+/** A client that takes leases, attaches keys, renews them for a while, and then revokes them or lets them expire. */
 export const runLeaseClient: ClientProgram = async (context) => {
   for (let number = 1; !context.isStopping(); number++) {
-    await liveOnce(context, number)
+    await useOneLease(context, number)
     await think(context, context.configuration.thinkMsMean)
   }
 }
 
-async function liveOnce(context: ClientContext, number: number): Promise<void> {
+async function useOneLease(context: ClientContext, number: number): Promise<void> {
   const { random, store } = context
   const ttlMs = random.integer(300, maxLeaseTtlMs)
   const sentAt = context.nowMs()

@@ -7,10 +7,10 @@ import type { ClientContext, ClientProgram } from './client-process.ts'
 import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 import { guardedKey } from '../../../testing/invariants/lock-exclusive.ts'
 
-/** The ttl of locks: with it a dead holder's lock passes on within the run. */
+/** Short enough that a dead holder's lock passes on within the run. */
 export const lockTtlMs = 1_500
 
-/** Takes locks, works under them, and at times goes on to write after it lost them. */
+/** A client that takes locks and writes under them. Sometimes it goes on writing after it has lost one. */
 export const runLockClient: ClientProgram = async (context) => {
   const service = new LockService({ store: context.store, world: context.world })
   while (!context.isStopping()) {
@@ -47,7 +47,7 @@ async function write(context: ClientContext, lock: Lock, number: number): Promis
   await attempt(context, () => lock.txn({ then }), ['lost', 'stale-token'])
 }
 
-/** As a program would that knows nothing of its loss: only the store can refuse it. */
+/** Writes like a process that does not know of its loss, so only the store's fencing can refuse it. */
 async function writeLate(context: ClientContext, lock: Lock): Promise<void> {
   const value = bytesFromText(`${lock.token}:${context.name}-late`)
   const then = [{ op: 'put' as const, key: guardedKey(lock.name), value }]

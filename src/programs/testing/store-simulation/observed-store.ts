@@ -9,7 +9,7 @@ import type { ClientContext } from './client-process.ts'
 type OpenWrite = { -readonly [Field in keyof WriteAnswer]: WriteAnswer[Field] }
 type ObservedStore = Pick<Store, 'range' | 'txn'>
 
-/** The client's store, which writes down what it was asked, when, and what it answered. */
+/** Wraps the client's store, and records each call with its times and its answer, for the invariants. */
 export function observedStore(
   { store, observations: { answers }, nowMs }: ClientContext,
   client: string,
@@ -33,7 +33,7 @@ export function observedStore(
         answers.push({ kind: 'revision', client, calledAt, returnedAt: nowMs(), revision })
         return reply
       }
-      // Written down at once: a client that dies in the call leaves an unknown outcome.
+      // It is recorded before the call, so a client that dies meanwhile leaves an unknown outcome.
       const answer: OpenWrite = {
         kind: 'write',
         client,
@@ -57,7 +57,7 @@ export function observedStore(
   }
 }
 
-/** Calls on it that are in the histories too. */
+/** Returns calls on that store which are also recorded in the histories for the linearizability check. */
 export function recordedCalls(context: ClientContext, name: string, store: ObservedStore): RecordedCalls {
   let count = 0
   const { paddingBytes } = context.configuration

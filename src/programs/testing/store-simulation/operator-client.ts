@@ -3,7 +3,7 @@ import { attempt, think } from '../../../testing/store-simulation/client-calls.t
 
 const callTimeoutMs = 1_000
 
-/** Has the leadership handed over now and then: a change of leader that waits for no silence. */
+/** A client that transfers the leadership now and then, which changes the leader without an election timeout. */
 export const runOperator: ClientProgram = async (context) => {
   const { transferMsMean } = context.configuration
   while (!context.isStopping()) {

@@ -10,7 +10,7 @@ import { keyRange } from './key-client.ts'
 import { openClusterStore } from '../../../blocks/open-stores.ts'
 import { think } from '../../../testing/store-simulation/client-calls.ts'
 
-/** What clients show of themselves once access control is on. */
+/** The clients' credentials, once access control is on. */
 export interface Tokens {
   root?: string
   /** May read the keys of the key clients, and nothing else. */
@@ -20,7 +20,7 @@ export interface Tokens {
 const callTimeoutMs = 5_000
 const setUpLimitMs = 60_000
 
-/** Turns access control on and makes a user who may only read; before any fault, since a root token whose answer is lost is lost for good. */
+/** Turns access control on, and creates a read-only user. Call it before any fault: a lost root token stays lost. */
 export async function enableAccess(
   simulation: Simulation,
   endpoints: readonly string[],
@@ -36,7 +36,7 @@ export async function enableAccess(
     }
     const { token: root = '' } = await call('access.enable', null)
     tokens.root = root
-    // Connections between nodes that were made before are made anew.
+    // The nodes reopen their earlier connections to each other.
     await pause(world, 2_000)
     await call('access.role.add', { name: 'reader' })
     const grant = { ...keyRange, rights: ['read'] }
@@ -47,7 +47,7 @@ export async function enableAccess(
   await simulation.runUntil(() => tokens.reader !== undefined, { limitMs: setUpLimitMs })
 }
 
-/** `undefined`: nobody led yet. */
+/** Resolves with `undefined` if there is no leader yet. */
 async function callOnce(
   world: World,
   [endpoint = '']: readonly string[],
@@ -68,7 +68,7 @@ async function callOnce(
   }
 }
 
-/** Tries what it may not, again and again: at every node, whoever leads and however far behind its copy is, it must be refused. */
+/** A client that keeps making forbidden calls. Every node must refuse them, however far behind its replica is. */
 export const runOutsider: ClientProgram = async (context) => {
   const { world, random, endpoints, configuration, tokens, counts } = context
   while (!context.isStopping()) {

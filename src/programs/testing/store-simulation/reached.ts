@@ -9,18 +9,18 @@ export function sumOver({ groups }: StoreCluster, count: (group: GroupUnderTest)
   return sum
 }
 
-/** Zeros of what clients count themselves. */
+/** The counters that the clients keep, all at zero. */
 export const clientCounts = {
   backups: 0,
   restores: 0,
   refusedStrangers: 0,
   refusedReaders: 0,
-  /** The store refused for want of room, and let in again who had made some. */
+  /** How often the store refused a write for lack of space, and accepted one again after space was freed. */
   quotaHit: 0,
   quotaFreed: 0,
   invitations: 0,
   removals: 0,
-  /** Of a member that led when it was asked for. */
+  /** Removals of a member that was the leader at the time. */
   leaderRemovals: 0,
   replacements: 0,
   promotions: 0,
@@ -31,7 +31,7 @@ export const clientCounts = {
 
 export type ClientCounts = typeof clientCounts
 
-/** How often things happened that should happen in some runs: what did not happen has shown nothing. */
+/** Counts the rare events that a run has reached. A sweep proves nothing about an event that never happened. */
 export function reachedIn({ observations, cluster, log, clientOptions }: StoreRun): Record<string, number> {
   const { watches, locks, answers } = observations
   const { configuration, counts } = clientOptions

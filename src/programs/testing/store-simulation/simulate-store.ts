@@ -45,10 +45,10 @@ export interface SeedReport extends RunReport {
   readonly configuration: Omit<StoreConfiguration, 'faultPlan'> & { readonly faults: readonly FaultClass[] }
 }
 
-/** One run: everything that takes part in it. */
+/** Everything that takes part in one run. */
 export type StoreRun = ReturnType<typeof setUp>
 
-const lookEveryMs = 40
+const sampleEveryMs = 40
 const firstGroupMs = 60_000
 const clientFaultKinds = [
   'crash',
@@ -83,7 +83,7 @@ export async function simulateStore(options: StoreSimulationOptions, hooks: RunH
       crashed: (process) => run.observations.died(simulation.nowMs, process.name),
     })
     if (options.judge === 'clients') return playByClients(run, watchers, hooks.clock)
-    keepLooking(simulation, lookEveryMs, () => look(run))
+    keepLooking(simulation, sampleEveryMs, () => sample(run))
     await simulation.runUntil(faultsFromMs + configuration.seconds * 1000)
     await heal(run)
     return judgeObservations(run, hooks.clock)
@@ -125,13 +125,14 @@ function setUp(options: StoreSimulationOptions, stepped: RunHooks['stepped']) {
     cluster,
     survival,
     groupCreated: (id, group) => {
-      const own = { ...clientOptions, observations: cluster.group(id).observations, group }
-      clients.push(new ClientProcess(own, `${group}-keys`, runKeyClient))
-      if (configuration.sync !== undefined) clients.push(...startSome(own, `${group}-keys`, 2, runKeyClient))
-      watchers.push(new ClientProcess(own, `${group}-watches`, runWatchClient))
+      const groupOptions = { ...clientOptions, observations: cluster.group(id).observations, group }
+      clients.push(new ClientProcess(groupOptions, `${group}-keys`, runKeyClient))
+      if (configuration.sync !== undefined)
+        clients.push(...startSome(groupOptions, `${group}-keys`, 2, runKeyClient))
+      watchers.push(new ClientProcess(groupOptions, `${group}-watches`, runWatchClient))
     },
   })
-  /** They become more: a new group gets clients of its own. */
+  /** This list grows, since a new group gets clients of its own. */
   const clients = startClients(clientOptions, cluster, administrator)
   const watchers = startSome(clientOptions, 'watches', configuration.watchClients, runWatchClient)
   const processes = [...clients, ...watchers].map(({ process }) => process)
@@ -173,8 +174,8 @@ function startSome(
   return Array.from({ length: count }, (_, i) => new ClientProcess(options, `${kind}${i + 1}`, program))
 }
 
-/** Looks at locks and at the copies of the nodes. */
-function look({ simulation, observations, cluster }: StoreRun): void {
+/** Samples the locks' holders and the revisions of the nodes' replicas, for the invariants. */
+function sample({ simulation, observations, cluster }: StoreRun): void {
   observations.locks.look(simulation.nowMs)
   cluster.lookAtWiped()
   for (const node of cluster.nodes) {

@@ -8,7 +8,9 @@ import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 
 const everything = { key: '', end: null } as const
 
-/** Listens: ends watches, sets them anew from where it was, or from earlier, and is slow at times. */
+/**
+ * A client that watches keys. It closes its watches, resumes them from the same or an earlier revision, and may lag.
+ */
 export const runWatchClient: ClientProgram = async (context) => {
   await Promise.all([watchOn(context, 1), watchOn(context, 2)])
 }
@@ -27,7 +29,7 @@ async function watchOn(context: ClientContext, number: number): Promise<void> {
     }
     const observation: LiveWatch = {
       name: `${context.name}/${number}.${turn}`,
-      // The cluster's own keys are shown to nobody.
+      // No client sees the cluster's own keys.
       request: clientRange(request),
       batches: [],
       toldUntil: (fromRevision ?? 1) - 1,
@@ -44,13 +46,13 @@ async function watchOn(context: ClientContext, number: number): Promise<void> {
   }
 }
 
-/** Where the last watch ended, somewhat before, or from now on. */
+/** Starts where the last watch ended or somewhat before. A first watch starts now, or at revision 1. */
 function chooseRevision({ random }: ClientContext, toldUntil: number | undefined): number | undefined {
   if (toldUntil === undefined) return random.chance(0.5) ? undefined : 1
   return random.chance(0.7) ? toldUntil + 1 : Math.max(1, toldUntil - random.integer(0, 20))
 }
 
-/** Until the clients are asked to stop listening, or for so long. */
+/** Records the watch's batches for `forMs`, or until the watch ends. */
 async function listen(
   context: ClientContext,
   request: WatchRequest,

@@ -1,4 +1,5 @@
-// While a workflow test runs, the globals below note a call from a workflow's function. They still do their real work.
+// Detects a workflow function that uses a clock, randomness, a timer or I/O outside a step. While a workflow test
+// runs, the globals below are wrapped to note such a call. They still do their real work.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import childProcess from 'node:child_process'
 import nodeCrypto from 'node:crypto'
@@ -18,7 +19,7 @@ const advice = {
   io: 'move it into workflow.step()',
 }
 
-/** The loop of an agent SDK runs between its steps. Loggers, tracers and loaders do not steer a workflow. */
+/** Callers that are not reported: agent SDKs, whose loop runs between steps, and loggers, tracers and loaders. */
 const harmless =
   /^node:internal\/(modules|console)|\/node_modules\/(ai|@ai-sdk|@openai\/agents-core|@opentelemetry|@sentry|pino|sonic-boom|winston|logform|bunyan|consola|debug|@nestjs\/common|vitest|@jest|source-map-support)\//
 
@@ -26,14 +27,14 @@ const harmless =
 export const mistakesOfTest = new AsyncLocalStorage<Set<string>>()
 
 const undos: (() => void)[] = []
-let tests = 0
-let isLooking = false
+let runningTests = 0
+let isReadingStack = false
 
-/** Returns what ends the watch. Tests may overlap: the last to end puts the globals back. */
+/** Returns a function that ends the watch. Tests may overlap, and the last to end restores the globals. */
 export function watchDeterminism(): () => void {
-  if (tests++ === 0) install()
+  if (runningTests++ === 0) install()
   return () => {
-    if (--tests > 0) return
+    if (--runningTests > 0) return
     for (const undo of undos.splice(0).toReversed()) undo()
     syncBuiltinESMExports()
   }
@@ -64,7 +65,7 @@ function install(): void {
     'write',
     (_, socket) => (socket as Socket).remotePort && note('socket.write()', 'io'),
   )
-  // A worker outlives the error of a helper that is awaited later, so the test runner must not hear of it.
+  // A real worker survives the error of a helper that is awaited later, so the test runner must not see it.
   intercept(process, 'emit', ([event, error, promise]) => {
     const turn = event === 'unhandledRejection' ? currentTurn() : undefined
     turn?.keep(error, promise as Promise<unknown>)
@@ -95,20 +96,20 @@ function intercept(owner: object, key: string, before: (args: unknown[], self?: 
 function note(call: string, kind: keyof typeof advice): void {
   const turn = currentTurn()
   const mistakes = mistakesOfTest.getStore()
-  if (turn === undefined || mistakes === undefined || isLooking) return
-  isLooking = true
+  if (turn === undefined || mistakes === undefined || isReadingStack) return
+  isReadingStack = true
   const place = callerOf(callSites())
-  isLooking = false
+  isReadingStack = false
   // A client library often reaches its socket in a later tick, with no caller left on the stack.
   if (place === undefined || (place === '' && kind !== 'io')) return
   mistakes.add(`${placeOf(turn.path).name} calls ${call} outside a step${place}; ${advice[kind]}`)
 }
 
-/** The application's innermost frame, or empty if it has none. `undefined`: Althing or a harmless package has called. */
+/** Describes the application's innermost frame, if any. Returns `undefined` if Althing or a harmless package called. */
 function callerOf(sites: readonly NodeJS.CallSite[]): string | undefined {
   const files = sites.map((site) => (site.getFileName() ?? '').replace('file://', '').replaceAll('\\', '/'))
-  const [own = ''] = /^.*\/dist\//.exec(files[0] ?? '') ?? /^.*\/src\//.exec(files[0] ?? '') ?? []
-  const isOwn = (file: string): boolean => file.startsWith(own) && !file.endsWith('.test.ts')
+  const [althingFolder = ''] = /^.*\/dist\//.exec(files[0] ?? '') ?? /^.*\/src\//.exec(files[0] ?? '') ?? []
+  const isOwn = (file: string): boolean => file.startsWith(althingFolder) && !file.endsWith('.test.ts')
   // The first frames are `callSites`, `note`, the callback of `intercept` and its trap.
   for (const [i, file] of [...files.entries()].slice(4)) {
     if (isOwn(file) || harmless.test(file)) return undefined

@@ -19,7 +19,7 @@ interface Repeat {
   listed: RepeatedJob
 }
 
-/** The schedules of workflows, on the test's clock. */
+/** Stands in for the schedules of workflows in `testWorkflow`, on the test's clock. */
 export class SkippedRepeats {
   readonly #repeats = new Map<string, Repeat>()
   readonly #nowMs: () => number

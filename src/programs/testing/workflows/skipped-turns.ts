@@ -11,7 +11,7 @@ interface Turn extends Wake {
   isOver?: boolean
 }
 
-/** The `perKey` limits of workflows, on the test's clock. */
+/** Stands in for the queue that enforces `perKey` limits in `testWorkflow`. A turn lets one run of a key begin. */
 export class SkippedTurns {
   /** By queue. */
   readonly limits = new Map<string, TurnLimits | undefined>()
@@ -21,21 +21,21 @@ export class SkippedTurns {
     if (turn !== undefined) this.#turns.push({ queue, path, id: turn.job, key: turn.key, priority })
   }
 
-  /** Returns the jobs of the runs whose turn has come, or waits only for the rate. */
+  /** Returns the jobs of the runs whose turn has come, or that wait only for the rate limit. */
   async next(store: Store, nowMs: number): Promise<(Wake & { dueMs: number })[]> {
     for (const turn of this.#turns.filter(({ isOver }) => !isOver)) {
       const record = (await readHead(store, turn.path))?.record
       turn.isOver = record?.dispatch.turn?.job !== turn.id || hasEnded(record)
     }
-    const lines = grouped(this.#turns, ({ queue, key }) => `${queue}\n${key}`).values()
-    return [...lines].flatMap((line) => {
-      const [first] = line
+    const turnsByKey = grouped(this.#turns, ({ queue, key }) => `${queue}\n${key}`).values()
+    return [...turnsByKey].flatMap((turns) => {
+      const [first] = turns
         .filter(({ dueMs, isOver }) => dueMs === undefined && !isOver)
         .sort((a, b) => (b.priority ?? 0) - (a.priority ?? 0))
       const limits = first && this.limits.get(first.queue)
       if (first === undefined || limits === undefined) return []
       const { concurrency = Infinity, rate } = queueSettings(limits).perKey ?? {}
-      const begun = line
+      const begun = turns
         .filter(({ dueMs }) => dueMs !== undefined)
         .sort((a, b) => Number(a.dueMs) - Number(b.dueMs))
       if (begun.filter(({ isOver }) => !isOver).length >= concurrency) return []

@@ -32,16 +32,16 @@ import type { FlatRun } from '../../../blocks/workflows/model/flat-run.ts'
 interface Job extends Wake {
   dueMs: number
   attempt: number
-  /** Of an occurrence of a schedule. */
+  /** Present for an occurrence of a schedule. */
   readonly data?: RepeatedStart
-  /** While it is active. */
+  /** Present while the job is active. */
   lost?: AbortController | undefined
 }
 
 interface Caller {
   readonly path: string
   readonly replyId: string | undefined
-  /** Otherwise it is background work, such as the handler of a job. */
+  /** False for background work, such as the handler of a job. */
   readonly isTest: boolean
   reject(error: Error): void
 }
@@ -59,17 +59,20 @@ const queuePollMs = 5
 /** Set while the test's own code runs. */
 export const inTest = new AsyncLocalStorage<true>()
 
-/** Takes the place of the queues. When the test waits and no saga can move, it sets the clock to the next timer. */
+/**
+ * Stands in for the job queues in `testWorkflow`. When the test waits and no run can move, it skips to the next
+ * timer.
+ */
 export class SkippingJobs implements KeyedJobs {
-  /** Sees the commits of the workers. */
+  /** Wraps the real store, to count the workers' commits and calls in flight. */
   readonly store: Store
   commits = 0
-  /** Where it has crashed. */
+  /** Describes the commit at which the worker has crashed. */
   crashedAt: string | undefined
   /** Wraps each task of a worker. */
   inTask = (task: () => Promise<void>): Promise<void> => task()
-  readonly #raw: Store
-  readonly #real: World
+  readonly #realStore: Store
+  readonly #realWorld: World
   readonly #crash: Crash | undefined
   readonly #ids: Uuids
   readonly #jobs = new Set<Job>()
@@ -82,17 +85,17 @@ export class SkippingJobs implements KeyedJobs {
   readonly #clock: TestClock
   #hasSkipped = false
   #skips = 0
-  #busy = 0
+  #inFlight = 0
   #changes = 0
   #isClosed = false
 
   constructor(raw: Store, real: World, clock: TestClock, crash: Crash | undefined) {
     this.store = decorated(raw, {
-      txn: (request, options) => this.#during(this.#commit(request, () => raw.txn(request, options))),
-      range: (request, options) => this.#during(raw.range(request, options)),
+      txn: (request, options) => this.#tracked(this.#commit(request, () => raw.txn(request, options))),
+      range: (request, options) => this.#tracked(raw.range(request, options)),
     })
-    this.#raw = raw
-    this.#real = real
+    this.#realStore = raw
+    this.#realWorld = real
     this.#clock = clock
     this.#crash = crash
     this.#ids = new Uuids(real)
@@ -109,20 +112,20 @@ export class SkippingJobs implements KeyedJobs {
   async write(write: Write, wake: Wake): Promise<boolean> {
     const commit = async (): Promise<TxnReply> => {
       if (wake.isNewWork === true) await this.#freeId(keys.ended + wake.path, write)
-      const reply = await this.#raw.txn(write)
+      const reply = await this.#realStore.txn(write)
       if (reply.succeeded) this.#jobs.add({ ...wake, dueMs: this.#nowMs + (wake.delayMs ?? 0), attempt: 0 })
       if (reply.succeeded) this.#turns.add(wake)
       return reply
     }
-    return (await this.#during(this.#commit(write, commit))).succeeded
+    return (await this.#tracked(this.#commit(write, commit))).succeeded
   }
 
-  /** Even where an expired run can still be read, a start may take its id. */
+  /** Deletes an expired run, which a real store would have swept by now, so that a start may take its id. */
   async #freeId(key: string, { then }: Write): Promise<void> {
     if (!this.#hasSkipped || then.some((each) => each.key === key)) return
-    const [kv] = await readKeys(this.#raw, [key])
+    const [kv] = await readKeys(this.#realStore, [key])
     const { endMs = Infinity, keepMs = 0 } = kv ? recordIn<FlatRun>(kv) : {}
-    if (endMs + keepMs < this.#nowMs) await this.#raw.txn({ then: [deleteKey(key)] })
+    if (endMs + keepMs < this.#nowMs) await this.#realStore.txn({ then: [deleteKey(key)] })
   }
 
   remove(_queue: string, id: string): Promise<void> {
@@ -131,7 +134,7 @@ export class SkippingJobs implements KeyedJobs {
   }
 
   async interrupt(_queue: string, id: string): Promise<void> {
-    await this.#during(this.#lose([...this.#jobs].filter((job) => job.id === id)))
+    await this.#tracked(this.#lose([...this.#jobs].filter((job) => job.id === id)))
   }
 
   work(
@@ -143,7 +146,7 @@ export class SkippingJobs implements KeyedJobs {
     this.#handlers.set(queue, (job, data) =>
       data === undefined ? this.inTask(() => handle(job)) : store(data, job.id),
     )
-    this.#look()
+    this.#scheduleCheck()
   }
 
   schedules(queue: string): Schedules {
@@ -163,18 +166,18 @@ export class SkippingJobs implements KeyedJobs {
     const caller = { path, replyId, isTest: inTest.getStore() === true, reject: stuck.reject }
     this.#callers.add(caller)
     this.#skips = 0
-    this.#look()
+    this.#scheduleCheck()
     return Promise.race([end, stuck.promise]).finally(() => {
       this.#callers.delete(caller)
-      this.#look()
+      this.#scheduleCheck()
     })
   }
 
-  /** Resolves once the sagas have done all that is due by then. */
+  /** Resolves once the runs have done everything that is due by then. */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
       this.#sleepers.add({ dueMs: this.#nowMs + ms, resolve })
-      this.#look()
+      this.#scheduleCheck()
     })
   }
 
@@ -189,7 +192,7 @@ export class SkippingJobs implements KeyedJobs {
     return Promise.resolve()
   }
 
-  /** Locks and the starts of children go past the journal, under the fence of a job. */
+  /** Counts a write under a job's fence as a worker's commit. Locks and starts of children bypass the journal so. */
   #commit(request: TxnRequest, commit: () => Promise<TxnReply>): Promise<TxnReply> {
     const isOfWorker =
       request.then !== undefined && request.compare?.some(({ key }) => key.startsWith(fencePrefix))
@@ -209,28 +212,30 @@ export class SkippingJobs implements KeyedJobs {
     for (const { lost } of active)
       lost?.abort(refusal('lost', "the workflow's job was reassigned to another worker"))
     await Promise.all(
-      active.map(({ id }) => this.#raw.txn({ then: [deleteKey(fencePrefix + encodeURIComponent(id))] })),
+      active.map(({ id }) =>
+        this.#realStore.txn({ then: [deleteKey(fencePrefix + encodeURIComponent(id))] }),
+      ),
     )
   }
 
-  async #during<T>(work: Promise<T>): Promise<T> {
-    this.#busy += 1
+  async #tracked<T>(work: Promise<T>): Promise<T> {
+    this.#inFlight += 1
     try {
       return await work
     } finally {
-      this.#busy -= 1
-      this.#look()
+      this.#inFlight -= 1
+      this.#scheduleCheck()
     }
   }
 
-  #look(): void {
+  #scheduleCheck(): void {
     const changes = ++this.#changes
     const isLatest = (): boolean => changes === this.#changes && !this.#isClosed
-    // Reads wait for one turn of the loop before they reach the store.
+    // A read waits one turn of the event loop before it reaches the store, so the check for idleness waits two.
     this.#clock.afterTurn(() => {
       if (!isLatest()) return
       this.#startDue()
-      this.#clock.afterTurn(() => void this.#skip(() => isLatest() && this.#busy === 0).catch(() => {}))
+      this.#clock.afterTurn(() => void this.#skip(() => isLatest() && this.#inFlight === 0).catch(() => {}))
     })
   }
 
@@ -242,7 +247,7 @@ export class SkippingJobs implements KeyedJobs {
       const handle = this.#handlers.get(job.queue)
       if (handle === undefined || job.dueMs > this.#nowMs || taken.has(job.path)) continue
       taken.add(job.path)
-      void this.#during(this.#run(job, handle))
+      void this.#tracked(this.#run(job, handle))
     }
   }
 
@@ -251,7 +256,7 @@ export class SkippingJobs implements KeyedJobs {
     job.lost = new AbortController()
     const { signal } = job.lost
     try {
-      const { revision: token } = await this.#raw.txn({ then: [putJson(key, 0)] })
+      const { revision: token } = await this.#realStore.txn({ then: [putJson(key, 0)] })
       await handle(
         { id: job.id, data: job.path, attempt: ++job.attempt, fence: { key, token }, signal },
         job.data,
@@ -260,37 +265,41 @@ export class SkippingJobs implements KeyedJobs {
     } catch {
       job.dueMs = this.#nowMs + (signal.aborted ? 0 : againMs)
     }
-    await this.#raw.txn({ then: [deleteKey(key)] }).catch(() => {})
+    await this.#realStore.txn({ then: [deleteKey(key)] }).catch(() => {})
     job.lost = undefined
   }
 
-  /** The user's own jobs may be about to signal a saga. A handler that waits for one needs the time to pass. */
+  /** The user's own jobs may be about to signal a run. But a handler that waits for a run needs time to be skipped. */
   async #areQueuesBusy(): Promise<boolean> {
     const waits = [...this.#callers].filter(({ isTest }) => !isTest).length
-    // Workers have taken all that they may. The other jobs wait for time to pass.
+    // Only active jobs count. Workers have taken all that they may, and the others wait for time to pass.
     let jobs = 0
-    for (const { active } of await new QueueOverview(this.#raw, this.#clock.world).list()) jobs += active
+    for (const { active } of await new QueueOverview(this.#realStore, this.#clock.world).list())
+      jobs += active
     return jobs > waits || (waits === 0 && this.#clock.isBusy)
   }
 
   async #skip(isIdle: () => boolean): Promise<void> {
     if (!isIdle()) return
-    const turns = await this.#turns.next(this.#raw, this.#nowMs)
+    const turns = await this.#turns.next(this.#realStore, this.#nowMs)
     for (const turn of turns) this.#jobs.add({ ...turn, attempt: 0 })
-    if (turns.length > 0) return this.#look()
+    if (turns.length > 0) return this.#scheduleCheck()
     if (this.#callers.size + this.#sleepers.size > 0 && (await this.#areQueuesBusy()))
-      return void this.#real.timers.after(queuePollMs, () => this.#look())
+      return void this.#realWorld.timers.after(queuePollMs, () => this.#scheduleCheck())
     if (!isIdle()) return
     const next = earliest([...this.#jobs].filter(({ queue }) => this.#handlers.has(queue)))
     const sleeper = earliest([...this.#sleepers])
     const paths = [...this.#callers, ...(next === undefined ? [] : [next])].map(({ path }) => path)
     const records = await Promise.all(
-      paths.map(async (path) => (await readKeys(this.#raw, [keys.open + path]))[0]),
+      paths.map(async (path) => (await readKeys(this.#realStore, [keys.open + path]))[0]),
     )
     for (const { replyId } of this.#callers)
-      if (replyId !== undefined && (await readKeys(this.#raw, [keys.replies + replyId]))[0] !== undefined)
+      if (
+        replyId !== undefined &&
+        (await readKeys(this.#realStore, [keys.replies + replyId]))[0] !== undefined
+      )
         return
-    // A caller that has its reply, or whose saga has ended, is about to go on.
+    // A caller that has its reply, or whose run has ended, is about to continue.
     if (!isIdle() || records.slice(0, this.#callers.size).includes(undefined)) return
     const jobMs = next?.dueMs ?? Infinity
     const timerMs = Math.min(this.#clock.nextMs, this.#repeats.nextMs(this.#hasWorker))
@@ -298,24 +307,24 @@ export class SkippingJobs implements KeyedJobs {
     if (sleeper !== undefined && sleeper.dueMs <= this.#nowMs && sleeper.dueMs < dueMs) {
       this.#sleepers.delete(sleeper)
       sleeper.resolve()
-      return this.#look()
+      return this.#scheduleCheck()
     }
     if (sleeper === undefined) {
       if (this.#callers.size === 0) return
-      // Other blocks' timers on the way to a workflow's own are no sign of an endless wait.
+      // Only skips to a workflow's own timers count towards an endless wait, not those to other blocks' timers.
       if (next === undefined || jobMs <= timerMs) this.#skips += 1
       const open = records.flatMap((kv, i) => (kv ? [statusOf(paths[i] as string, headIn(kv).record)] : []))
       const error = endlessWait(open, dueMs === Infinity || this.#skips > maxSkips)
       if (error !== undefined) return this.#callers.forEach(({ reject }) => reject(error))
     }
-    await this.#during(this.#advance(Math.min(dueMs, sleeper?.dueMs ?? Infinity)))
+    await this.#tracked(this.#advance(Math.min(dueMs, sleeper?.dueMs ?? Infinity)))
   }
 
-  /** Whatever expires by then is gone before any workflow sees the new time. */
+  /** Sweeps whatever expires by then, before any workflow sees the new time. */
   async #advance(toMs: number): Promise<void> {
     if (toMs <= this.#nowMs) return
     for (const expiry of [{ sweep: sweepRuns }, storedAnswers])
-      await expiry.sweep(this.#raw, toMs, new AbortController().signal)
+      await expiry.sweep(this.#realStore, toMs, new AbortController().signal)
     this.#hasSkipped = true
     this.#clock.moveTo(toMs)
   }

@@ -5,13 +5,13 @@ import { type FakeClock, fakeClock, realImmediate } from '../../../world/fake-cl
 import { briefMs, FakeableTime } from '../../../world/fakeable-time.ts'
 
 /**
- * The clock of a workflow test. It stands still, but a timer that is waited out in real time moves it that far.
- * It moves the store and every block, as a test runner's fake timers would, but replaces no global.
+ * The clock of a workflow test. It stands still until it is skipped, or until a timer has been waited out in real
+ * time. The store and every block follow it, as with a test runner's fake timers, but it replaces no global.
  */
 export class TestClock extends FakeableTime implements SkippingClock {
   readonly world: World
   readonly realTimers: Timers
-  /** Calls back once the work that needs no timer has had its turn. */
+  /** Calls back in the next turn of the real event loop. */
   readonly afterTurn = realImmediate
   readonly #startMs: number
   readonly #source: FakeClock
@@ -51,7 +51,7 @@ export class TestClock extends FakeableTime implements SkippingClock {
     return this.#nowMs
   }
 
-  /** Never moves it back. */
+  /** Advances the clock to this time. It never goes back. */
   moveTo(wallMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, Math.ceil(wallMs))
     this.#pacer?.timer?.cancel()
@@ -72,7 +72,7 @@ export class TestClock extends FakeableTime implements SkippingClock {
     return this.#source
   }
 
-  /** Without a skip, the next timer is due in real time: a step's timeout, or the retry of a job that the test awaits. */
+  /** Without a skip, the next timer fires in real time. It may be a step's timeout, or the retry of an awaited job. */
   #pace(): void {
     const dueMs = this.nextMs
     if (dueMs === this.#pacer?.dueMs) return

@@ -69,7 +69,7 @@ export async function testWorkflow(
   }
 }
 
-/** Such a mistake is the likely reason if the test has failed too. */
+/** Also called if the test has failed, since such a mistake is then the likely reason. */
 function assertDeterministic(mistakes: ReadonlySet<string> = new Set(), cause?: unknown): void {
   if (mistakes.size === 0) return
   const message = `workflow code must do the same in every replay:\n${[...mistakes].join('\n')}`
@@ -82,7 +82,7 @@ async function runOnce(
   mistakes: Set<string> | undefined,
   crash?: Crash,
 ): Promise<number> {
-  // The runs with a crash would only repeat the lines of the first.
+  // The runs with a crash would only repeat the log lines of the first run.
   const logger = crash === undefined ? new NodeLogger('error') : { log: () => {} }
   const real = withFakeableTime(createNodeWorld({ dataFolder: '.', logger }), false)
   const ended = createDeferred<void>()

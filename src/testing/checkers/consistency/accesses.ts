@@ -6,19 +6,17 @@ import type { FindingsCollector } from '../verdict.ts'
 
 /** Options for the checkers that group operations into client sessions. */
 export interface SessionOptions {
-  /**
-   * Returns the client session that an operation belongs to. Default: its process name up to the first `#`.
-   */
+  /** Returns the client session that an operation belongs to. Default: its process name up to the first `#`. */
   readonly sessionOf?: (operation: Operation) => string
 }
 
 /** An operation that took effect: it returned `ok`, or somebody read its write. */
 export interface Access {
-  /** Its place in the list of all, which is in the order of the calls. */
+  /** Its index among all accesses, which are in the order of their calls. */
   readonly id: number
   readonly operation: Operation
   readonly session: string
-  /** Who wrote each value that it read. `undefined`: the key had no value. */
+  /** For each key that it read: the access that wrote the value, or `undefined` if the key had none. */
   readonly reads: ReadonlyMap<string, Access | undefined>
   readonly writes: ReadonlyMap<string, CanonicalValue>
 }
@@ -32,8 +30,9 @@ interface Decoded {
 const model = 'unique-values'
 
 /**
- * Traces each read of `get`, `put` and `txn` (as in the model `kv`) to its write. Reads that no write explains are findings of `written-values`, and are left out. Throws
- * `invalid-argument` for other operations, for a value that is put twice into one key, and for operations of a session that overlap.
+ * Traces each read of `get`, `put` and `txn` (as in the model `kv`) to its write. A read that no write explains is
+ * reported as `written-values`, and left out. Throws `invalid-argument` for other operations, for a value that is put
+ * twice into one key, and for overlapping operations of one session.
  */
 export function traceAccesses(
   operations: readonly Operation[],
@@ -59,7 +58,7 @@ export function traceAccesses(
   return [...accesses.values()]
 }
 
-/** Each access with the last acknowledged one of its session. A write of unknown outcome may take effect at any later time, so nothing follows it. */
+/** Pairs each access with its session's last acknowledged one. Nothing follows a write of unknown outcome. */
 export function* inSessionOrder(accesses: readonly Access[]): Generator<[Access | undefined, Access]> {
   const last = new Map<string, Access>()
   for (const access of accesses) {
@@ -96,12 +95,12 @@ function decode(operation: Operation, findings: FindingsCollector): Decoded {
         'only gets and puts are allowed, with at most one put per key and no null values',
       )
     else if (cell.value !== undefined) {
-      const due = writes.get(key) ?? seen.get(key)
-      if (due === undefined) seen.set(key, cell.value)
-      else if (due !== cell.value)
+      const expected = writes.get(key) ?? seen.get(key)
+      if (expected === undefined) seen.set(key, cell.value)
+      else if (expected !== cell.value)
         findings.add(
           'written-values',
-          `${placeOf(operation)} read ${cell.value} in ${key}, right after ${due}`,
+          `${placeOf(operation)} read ${cell.value} in ${key}, right after ${expected}`,
         )
     }
   }

@@ -19,7 +19,7 @@ export function checkCausalConsistency(
   return findings.result()
 }
 
-/** A write in the past of a read is older than the write that was read. Adds that to `order`, and closes it. */
+/** A write in a read's causal past must precede the write that was read. Adds those edges to `order`, and closes it. */
 export function orderOverwritten(order: Precedence): {
   readonly hasGrown: boolean
   readonly contradiction: string | undefined

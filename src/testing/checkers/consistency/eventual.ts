@@ -6,10 +6,7 @@ import { missedWrites, type WriteOrderOptions } from './staleness.ts'
 
 /** Options for {@link checkEventualConsistency}. */
 export interface EventualOptions extends WriteOrderOptions {
-  /**
-   * The time from which replicas must agree. All writes must have ended by then, and later reads count as
-   * final.
-   */
+  /** The time from which replicas must agree. All writes must have ended by then, and later reads count as final. */
   readonly settledAt: number
 }
 

@@ -5,7 +5,7 @@ export interface Edge<Reason> {
   readonly reason: Reason
 }
 
-/** Nodes 0 to `size - 1`, and what is known of their order. */
+/** A directed graph of "comes before" edges between the nodes 0 to `size - 1`. */
 export class OrderGraph<Reason> {
   readonly #into: Edge<Reason>[][]
 
@@ -21,16 +21,16 @@ export class OrderGraph<Reason> {
     return this.#into[node] ?? []
   }
 
-  /** All nodes, each after those that come before it. Where no such order exists: a cycle. */
+  /** Sorts the nodes topologically, or returns a cycle if that is impossible. */
   sort(): { readonly order: readonly number[] } | { readonly cycle: readonly Edge<Reason>[] } {
     const order: number[] = []
-    const taken = new Int32Array(this.#into.length)
+    const edgesVisited = new Int32Array(this.#into.length)
     const states = new Array<'open' | 'done' | undefined>(this.#into.length)
     for (let root = 0; root < states.length; root++) {
       const path = states[root] === undefined ? [root] : []
       for (let node = path.at(-1); node !== undefined; node = path.at(-1)) {
         states[node] = 'open'
-        const edge = this.into(node)[(taken[node] as number)++]
+        const edge = this.into(node)[(edgesVisited[node] as number)++]
         if (edge === undefined) {
           states[node] = 'done'
           order.push(path.pop() as number)
@@ -41,7 +41,7 @@ export class OrderGraph<Reason> {
     return { order }
   }
 
-  /** Breadth first, backwards from the start of `closing` to its end. */
+  /** Searches breadth first, backwards from the start of `closing` to its end. */
   #shortestCycle(closing: Edge<Reason>): Edge<Reason>[] {
     const onward = new Map([[closing.from, closing]])
     for (const node of onward.keys())

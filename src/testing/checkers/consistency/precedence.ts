@@ -7,8 +7,8 @@ const sessionOrder = 'comes in its session before'
 const maxStepsShown = 12
 
 /**
- * Which accesses must come before which. It begins as causal order: the order of each session, and each write before its reads. Accesses lie on chains, one for each session and one
- * for each write of unknown outcome, so that the past of an access is a vector clock.
+ * A partial order of the accesses in a history. It begins as causal order: session order, and each write before its
+ * reads. Each session forms a chain, as does each write of unknown outcome, so an access's past is a vector clock.
  */
 export class Precedence {
   readonly accesses: readonly Access[]
@@ -55,7 +55,7 @@ export class Precedence {
     this.#graph.add(first.id, second.id, reason)
   }
 
-  /** Works out what follows from all that was added. Returns a contradiction, if there is one. */
+  /** Computes the transitive closure of the added edges. Returns a description of a cycle, if there is one. */
   close(): string | undefined {
     const sorted = this.#graph.sort()
     if ('cycle' in sorted) {
@@ -71,14 +71,14 @@ export class Precedence {
     return undefined
   }
 
-  /** Of each chain, the last writer of `key` before `access`. */
+  /** For each chain, the last writer of `key` before `access`. */
   lastWritersBefore(key: string, access: Access): Access[] {
     return (this.#writers.get(key) ?? []).flatMap(
       (chain) => chain[firstWhere(chain.length, (i) => !this.isBefore(chain[i] as Access, access)) - 1] ?? [],
     )
   }
 
-  /** Of each chain, the first writer of `key` after `access`, or the first of all. */
+  /** For each chain, the first writer of `key` after `access`, or the first of all. */
   firstWritersAfter(key: string, access: Access | undefined): Access[] {
     const isAfter = (writer: Access): boolean => access === undefined || this.isBefore(access, writer)
     return (this.#writers.get(key) ?? []).flatMap(

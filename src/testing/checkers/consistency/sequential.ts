@@ -41,7 +41,7 @@ export function checkSequentialConsistency(
   return result.verdict === 'ok' ? { ...result, verdict } : result
 }
 
-/** No other write of the key lies between a write and its read. Applies that until nothing more follows, or a contradiction does. */
+/** No other write of a key may come between a write and its read. Applies that to a fixpoint or a contradiction. */
 function infer(order: Precedence): string | undefined {
   for (;;) {
     const older = orderOverwritten(order)
@@ -52,7 +52,7 @@ function infer(order: Precedence): string | undefined {
   }
 }
 
-/** A read comes before the writes that follow the one that it read. True when that is news. */
+/** A read comes before the writes that follow the one that it read. Returns true if that adds an edge. */
 function orderMissed(order: Precedence): boolean {
   let hasGrown = false
   for (const reader of order.accesses)

@@ -3,16 +3,17 @@ import type { Access } from './accesses.ts'
 import type { Precedence } from './precedence.ts'
 
 /**
- * Searches for one order of all accesses in which each read returns the last write. A write is placed only when the value before it has no reads left, so the state is no more than
- * how far each chain has come (Biswas and Enea, "On the Complexity of Checking Transactional Consistency", 2019).
+ * Searches for a total order of all accesses in which each read returns the last write. A write is placed only when
+ * the value before it has no reads left, so the search state is just how far each chain (session) has come (Biswas
+ * and Enea, "On the Complexity of Checking Transactional Consistency", 2019).
  */
 export class SerialSearch {
   readonly #order: Precedence
-  /** Of each chain, how many are placed. */
+  /** For each chain: how many of its accesses are placed. */
   readonly #placed: Int32Array
-  /** Of each key, the reads of its present value that are not placed. */
+  /** For each key: how many reads of its current value are not placed yet. */
   readonly #readsLeft = new Map<string, number>()
-  /** For each writer, the key of each read of it. */
+  /** For each writer: the key of each read that returned its value. */
   readonly #keysRead = new Map<Access | undefined, string[]>()
 
   constructor(order: Precedence) {
@@ -49,7 +50,7 @@ export class SerialSearch {
     return 'ok'
   }
 
-  /** Earlier calls first: real time is a good guess. An access that nobody reads blocks nothing, so no other choice can be better. */
+  /** Tries earlier calls first, as real time is a good guess. An access that nobody reads is always a best choice. */
   #choices(): Access[] {
     const ready = this.#order.chains
       .flatMap((chain, i) => chain[this.#placed[i] as number] ?? [])
@@ -64,7 +65,7 @@ export class SerialSearch {
     return [...writes.keys()].every((key) => (this.#readsLeft.get(key) ?? 0) === (reads.has(key) ? 1 : 0))
   }
 
-  /** Places it, or takes that back. */
+  /** Places the access (1), or takes that back (-1). */
   #move(access: Access, by: 1 | -1): void {
     ;(this.#placed[this.#order.chainOf(access)] as number) += by
     this.#count(access.reads.keys(), -by)

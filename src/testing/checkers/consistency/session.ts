@@ -10,16 +10,16 @@ import {
 } from './accesses.ts'
 import { OrderGraph } from './order-graph.ts'
 
-/** A session reads or writes one version of a key. */
+/** A session's read or write of one version of a key. */
 interface Touch {
   readonly key: string
   readonly access: Access
   readonly kind: 'read' | 'write'
-  /** Its writer. `undefined`: the key before its first write. */
+  /** The access that wrote the version, or `undefined` for the key before its first write. */
   readonly version: Access | undefined
 }
 
-/** By what a session did first, and what it did then. */
+/** The guarantee that applies, by what a session did first and what it did next. */
 const guarantees = {
   write: { read: 'read-your-writes', write: 'monotonic-writes' },
   read: { read: 'monotonic-reads', write: 'writes-follow-reads' },
@@ -42,15 +42,15 @@ export function checkSessionGuarantees(
   )
   for (const [key, ofKey] of grouped(touches, (touch) => touch.key)) {
     const steps = contradictionIn(ofKey)
-    const told = steps.map((step) => step.map(({ access }) => describeAccess(access)).join(', then '))
-    // A history does not show which of the steps went back.
+    const descriptions = steps.map((step) => step.map(({ access }) => describeAccess(access)).join(', then '))
+    // A history does not show which of the steps went backwards, so each guarantee is reported.
     for (const guarantee of new Set(steps.map(([first, second]) => guarantees[first.kind][second.kind])))
-      findings.add(guarantee, `no order of the writes of ${key} agrees with: ${told.join('; ')}`)
+      findings.add(guarantee, `no order of the writes of ${key} agrees with: ${descriptions.join('; ')}`)
   }
   return findings.result()
 }
 
-/** Steps of sessions that cannot all go forward. Empty when there are none. */
+/** Returns pairs of consecutive touches of sessions that cannot all go forward in one order of versions, or none. */
 function contradictionIn(touches: readonly Touch[]): (readonly [Touch, Touch])[] {
   const versions = new Map([...new Set(touches.map(({ version }) => version))].map((each, i) => [each, i]))
   const graph = new OrderGraph<readonly [Touch, Touch]>(versions.size)

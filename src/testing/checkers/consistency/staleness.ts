@@ -52,7 +52,7 @@ export function checkBoundedStaleness(
   return { ...findings.result(), staleReads, stalenessMax: maxStaleness }
 }
 
-/** Each read that is stale, with the first acknowledged of the writes that it misses. */
+/** Yields each stale read, with the earliest acknowledged write that it misses. */
 export function* missedWrites(
   accesses: readonly Access[],
   { versionOf }: WriteOrderOptions,
@@ -77,7 +77,7 @@ export function* missedWrites(
 interface Write {
   readonly key: string
   readonly rank: number
-  /** Of this write and all of a higher rank, the first to be acknowledged. */
+  /** The first to be acknowledged among this write and all those of a higher rank. */
   first: Access
 }
 

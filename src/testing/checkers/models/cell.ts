@@ -64,7 +64,7 @@ export function decodeCellOp(
   }
 }
 
-/** The value after `op`; `undefined` when `op` cannot have had its result. */
+/** Returns the value after `op`, or `undefined` if its result is impossible in this state. */
 export function stepCell(state: CanonicalValue, op: CellOp): CanonicalValue | undefined {
   switch (op.type) {
     case 'read':
@@ -83,7 +83,7 @@ export function stepCell(state: CanonicalValue, op: CellOp): CanonicalValue | un
   }
 }
 
-/** A text extends a text or nothing. Any other value becomes the last element of a list. */
+/** A string extends a string or an empty cell. Any other value becomes the last element of a list. */
 function appended(state: CanonicalValue, value: CanonicalValue): CanonicalValue {
   const isText = value.startsWith('"')
   if (state === canonicalNull) return isText ? value : `[${value}]`
@@ -101,10 +101,9 @@ export function isCellObservation(op: CellOp): boolean {
 }
 
 /**
- * Unobserved is a change whose value nothing shows: no read returned it, no successful compare-and-set expected it. Right, because between it
- * and the next change no operation can stand that tells the value, so without it every result stays as it is. Two results
- * tell that a value is there without naming it, a compare-and-set that found another value and a delete that says whether there
- * was one; where one is in the part, no change is called unobserved.
+ * A change is unobserved if no read returned its value and no successful compare-and-set expected it. Removing it
+ * then changes no result. But a failed compare-and-set, or a delete that reports whether the key existed, reveals a
+ * value without naming it. If `ops` has one of those, no change counts as unobserved.
  */
 export function unobservedCellChange(ops: readonly CellOp[]): (op: CellOp) => boolean {
   const seen = new Set<CanonicalValue>()
@@ -123,8 +122,8 @@ export function unobservedCellChange(ops: readonly CellOp[]): (op: CellOp) => bo
 }
 
 /**
- * An append keeps the value before it. So every value up to the next write contains the text of a change, without its outer quotes or
- * brackets. If no value that was `seen` contains it, nothing looked in that time. Only `null` leaves no such trace.
+ * An append keeps the old value, so every value up to the next write contains a change's text, without its outer
+ * quotes or brackets. If no `seen` value contains that, nothing read the cell meanwhile. Only `null` leaves no trace.
  */
 function unobservedAmongAppends(seen: string): (op: CellOp) => boolean {
   return (op) => {
@@ -138,7 +137,7 @@ function argument(model: string, operation: Operation): JsonValue {
   throw malformedOperation(model, operation, 'the call has no value')
 }
 
-/** `[expected, new]` or `{ "expected": …, "value": … }`. */
+/** The call's argument is `[expected, new]` or `{ "expected": …, "value": … }`. */
 function compareAndSet(model: string, operation: Operation): readonly [JsonValue, JsonValue] {
   const { input } = operation
   if (Array.isArray(input) && input.length === 2) return [input[0] as JsonValue, input[1] as JsonValue]

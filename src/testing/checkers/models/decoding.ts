@@ -3,7 +3,7 @@ import type { JsonValue } from '../../../core/base/json-value.ts'
 import { shorten } from '../../history/event-fields.ts'
 import type { Operation } from '../../history/operation.ts'
 
-/** `invalid-argument` for an operation that the model does not know, or whose argument or result has not the right form. */
+/** The error for an operation that a model does not know, or whose argument or result is malformed. */
 export function malformedOperation(model: string, operation: Operation, problem: string): AlthingError {
   const where = `${operation.op} of process ${operation.process} at time ${operation.calledAt}`
   return new AlthingError('invalid-argument', `model ${model}: ${where}: ${problem}`, {
@@ -19,14 +19,14 @@ export function unknownOperation(
   return malformedOperation(model, operation, `the model supports only the operations ${known.join(', ')}`)
 }
 
-/** The member of a JSON object; `undefined` when `value` is no object or has no such member. */
+/** Returns `undefined` if `value` is not a JSON object, or has no such member. */
 export function memberOf(value: JsonValue | undefined, name: string): JsonValue | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined
   const object = value as { readonly [name: string]: JsonValue }
   return Object.hasOwn(object, name) ? object[name] : undefined
 }
 
-/** The result of an operation that says whether it did what was asked; `undefined` when it is not known. */
+/** The result of an operation that reports success as a boolean, or `undefined` if its outcome is unknown. */
 export function booleanResult(model: string, operation: Operation): boolean | undefined {
   if (operation.outcome !== 'ok') return undefined
   if (typeof operation.output === 'boolean') return operation.output

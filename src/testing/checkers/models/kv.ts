@@ -125,7 +125,9 @@ function step(state: KvState, op: KvOp, initial: CanonicalValue): KvState | unde
   return after ?? state
 }
 
-/** As for a single cell; a part with transactions has none, for a change in one of them cannot be left out alone. */
+/**
+ * As for a single cell. With transactions nothing is unobserved, since one of their changes cannot be dropped alone.
+ */
 function unobserved(part: readonly KvOp[]): (op: KvOp) => boolean {
   const cells: CellOp[] = []
   for (const op of part) {
@@ -137,7 +139,7 @@ function unobserved(part: readonly KvOp[]): (op: KvOp) => boolean {
   return (op) => op.every(({ cell }) => isUnobserved(cell))
 }
 
-/** Parts are the sets of keys that transactions connect (union-find); a part is named by its keys. */
+/** Each partition is a set of keys that transactions connect (union-find), and is named after one of them. */
 function partitionByJoinedKeys(history: readonly Operation[]): Map<string, Operation[]> {
   const parents = new Map<string, string>()
   const root = (key: string): string => {

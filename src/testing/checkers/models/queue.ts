@@ -50,8 +50,8 @@ function decode(operation: Operation): QueueOp {
 }
 
 /**
- * Unobserved is the enqueueing of a value that no dequeue returned. It can only have been taken by a dequeue of unknown outcome, and then both can be left out; or it is
- * still there, with nothing behind it ever taken. Neither changes what the others saw.
+ * An enqueue is unobserved if no dequeue returned its value. Either a dequeue of unknown outcome took that, and both
+ * can be dropped, or it is still queued and nothing behind it was taken. Neither changes what the others saw.
  */
 function unobserved(part: readonly QueueOp[]): (op: QueueOp) => boolean {
   const seen = new Set<CanonicalValue>()

@@ -4,10 +4,10 @@ import { canonicalNull } from '../canonical-value.ts'
 import type { DecodedOperation, WholeHistoryFault } from '../sequential-model.ts'
 import type { VersionedOp } from './versioned-kv.ts'
 
-/** Number of the first of `ops`, one key's in this order, that cannot have had its result; `undefined` when all can. */
+/** Replays one key's operations in this order. Returns the index of the first whose result is impossible, if any. */
 export type KeyReplay = (ops: readonly VersionedOp[]) => number | undefined
 
-/** Revisions of the store at which an operation can have taken effect, both included. */
+/** The inclusive range of store revisions at which an operation can have taken effect. */
 interface Span {
   readonly decoded: DecodedOperation<VersionedOp>
   readonly min: number
@@ -15,12 +15,13 @@ interface Span {
 }
 
 /**
- * Judges the order of revisions over all keys: each change made a revision of its own, and whatever returned before another operation was called took effect at no
- * later a revision. Each operation can only have taken effect within a span of revisions (a change: at its own; a read: from the change that it saw to before the next change of the key, or at
- * the store's revision that it was told); real time must be able to go through the spans without going back. Needs no search: the order of
- * changes is given (Gibbons & Korach 1997: with the write order given, verification is polynomial). O(n log n).
+ * Checks the order of revisions across all keys: each change has a revision of its own, and an operation that
+ * returned before another was called took effect at no later revision.
  *
- * Spans use the changes whose revision the history tells; one that it does not tell can only make a span smaller, so that nothing right is refused.
+ * Each operation gets a span of revisions. For a change, that is its own. For a read, it is the reported store
+ * revision, or lasts from the change that it saw until the key's next change. Real time must pass through the spans
+ * without going back. The order of writes is given, so this takes O(n log n) and no search (Gibbons and Korach 1997).
+ * A change whose revision is unknown could only narrow a span, so ignoring it refuses no valid history.
  */
 export function findRevisionFault(
   operations: readonly DecodedOperation<VersionedOp>[],
@@ -53,7 +54,7 @@ function findRevisionTwice(changes: readonly DecodedOperation<VersionedOp>[]): W
   return undefined
 }
 
-/** A read that tells the store's revision must show the newest change of its key up to there. */
+/** A read that reports the store's revision must show the newest change of its key up to that revision. */
 function findReadOutOfPlace(
   operations: readonly DecodedOperation<VersionedOp>[],
   byKey: ReadonlyMap<string, readonly number[]>,
@@ -72,17 +73,18 @@ function findReadOutOfPlace(
   return undefined
 }
 
-/** Where every change of a key tells its revision, those operations that tell one can be gone through in its order. */
+/** If every change of a key reports its revision, the operations that report one are replayed in that order. */
 function replayByRevision(
   operations: readonly DecodedOperation<VersionedOp>[],
   replay: KeyReplay,
 ): WholeHistoryFault | undefined {
-  const hidden = new Set<string>()
+  const keysWithUnknownRevision = new Set<string>()
   for (const { op } of operations)
-    if (op.type === 'change' && op.applied !== false && op.revision === undefined) hidden.add(op.key)
+    if (op.type === 'change' && op.applied !== false && op.revision === undefined)
+      keysWithUnknownRevision.add(op.key)
   const known = operations.filter(({ op }) => op.storeRevision !== undefined)
   for (const [key, ofKey] of grouped(known, ({ op }) => op.key)) {
-    if (hidden.has(key)) continue
+    if (keysWithUnknownRevision.has(key)) continue
     ofKey.sort((a, b) => (a.op.storeRevision ?? 0) - (b.op.storeRevision ?? 0) || made(b) - made(a))
     const wrong = ofKey[replay(ofKey.map(({ op }) => op)) ?? -1]
     if (wrong === undefined) continue
@@ -92,7 +94,7 @@ function replayByRevision(
   return undefined
 }
 
-/** 1 for a change that was made, which comes before what was seen at its revision. */
+/** A sort key: an applied change (1) comes before the reads at its revision (0). */
 function made({ op }: DecodedOperation<VersionedOp>): number {
   return op.type === 'change' && op.applied === true ? 1 : 0
 }
@@ -130,7 +132,7 @@ function toSpans(
   return spans
 }
 
-/** Smallest of the ascending `numbers` that is greater than `bound`. */
+/** The smallest of the ascending `numbers` that is greater than `bound`. */
 function firstAbove(numbers: readonly number[], bound: number): number | undefined {
   return numbers[firstWhere(numbers.length, (i) => (numbers[i] as number) > bound)]
 }
@@ -139,7 +141,7 @@ function isChange({ decoded: { op } }: Span): boolean {
   return op.type === 'change' && op.revision !== undefined
 }
 
-/** Goes through calls and returns in time, with the highest revision that real time has surely passed. */
+/** Walks through calls and returns in time order, and tracks the highest revision that has certainly been reached. */
 function findStepBack(spans: readonly Span[]): WholeHistoryFault | undefined {
   const byCall = [...spans].sort((a, b) => a.decoded.operation.calledAt - b.decoded.operation.calledAt)
   const byReturn = [...spans].sort((a, b) => a.decoded.operation.returnedAt - b.decoded.operation.returnedAt)
@@ -153,7 +155,7 @@ function findStepBack(spans: readonly Span[]): WholeHistoryFault | undefined {
       if (passed === undefined || earlier.min > passed.revision)
         passed = { revision: earlier.min, by: earlier }
     }
-    // A change makes a revision that was not there before it, so it must lie above all that has been passed.
+    // A change creates a new revision, so that must be above every one that has been reached.
     const limit = isChange(span) ? span.max - 1 : span.max
     if (passed !== undefined && passed.revision > limit) {
       const seen = `took effect at revision ${span.max} at the latest`

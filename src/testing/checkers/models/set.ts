@@ -75,8 +75,8 @@ function step(state: SetState, op: SetOp): SetState | undefined {
 }
 
 /**
- * Unobserved is an addition of an element that no read and no `contains` found, and that no `add` or `remove` gave a result for: whatever is left says that the element is
- * absent, or says nothing, and agrees with its never having been added.
+ * An addition is unobserved if no `read` or `contains` found its element, and no `add` or `remove` reported a result
+ * for that. Every other operation then agrees with its never having been added.
  */
 function unobserved(part: readonly SetOp[]): (op: SetOp) => boolean {
   const seen = new Set<CanonicalValue>()
@@ -91,7 +91,7 @@ function unobserved(part: readonly SetOp[]): (op: SetOp) => boolean {
 
 function partition(history: readonly Operation[]): Map<string, readonly Operation[]> {
   const parts = new Map<string, readonly Operation[]>()
-  // The element 1 of the set `a` and the set `a 1` would have one name, and one of them would go unjudged.
+  // The element 1 of the set `a` and the set `a 1` would get one name, and one of them would go unchecked.
   const add = (partName: string, part: readonly Operation[]): unknown =>
     parts.has(partName) ? add(`${partName}'`, part) : parts.set(partName, part)
   for (const [key, members] of partitionByKey(history)) {

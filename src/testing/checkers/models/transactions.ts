@@ -23,9 +23,10 @@ const name = 'transactions'
 const forms = '["get", key], ["if", key, value], ["range", key, end], ["put", key, value] or ["delete", key]'
 
 /**
- * A whole store as one object, so that a linearizable history is strictly serializable. `txn` takes a list of steps and returns as many results. `["get", key]` and
- * `["if", key, value]` return the value or `null`; `["range", key, end]` returns an object of all keys from `key` up to `end`; `["put", key, value]` and `["delete", key]` return `null`,
- * and are left out after an `if` that found another value.
+ * Models a whole store as one object, so that a linearizable history is strictly serializable. `txn` takes a list of
+ * steps, and returns as many results. `["get", key]` and `["if", key, value]` return the value or `null`. `["range",
+ * key, end]` returns an object of all keys from `key` up to `end`. `["put", key, value]` and `["delete", key]` return
+ * `null`, and are skipped after an `if` that found another value.
  */
 export function transactionsModel(): SequentialModel<KvState, TransactionOp> {
   const { initial, hash, equal, describeState } = kvModel()
@@ -58,19 +59,19 @@ function decode(operation: Operation): TransactionOp {
       operation,
       `the result is ${shown(output)}, but must be a list of ${input.length} results`,
     )
-  return input.map((asked: JsonValue, i) => {
-    const decoded = decodeStep(asked, outcome === 'ok' ? (output as readonly JsonValue[])[i] : undefined)
+  return input.map((givenStep: JsonValue, i) => {
+    const decoded = decodeStep(givenStep, outcome === 'ok' ? (output as readonly JsonValue[])[i] : undefined)
     if (decoded !== undefined) return decoded
     throw malformedOperation(
       name,
       operation,
-      `${shown(asked)} must be one of ${forms}; a range returns an object`,
+      `${shown(givenStep)} must be one of ${forms}; a range returns an object`,
     )
   })
 }
 
-function decodeStep(asked: JsonValue, result: JsonValue | undefined): Step | undefined {
-  const [verb, key, more] = Array.isArray(asked) ? (asked as readonly JsonValue[]) : []
+function decodeStep(givenStep: JsonValue, result: JsonValue | undefined): Step | undefined {
+  const [verb, key, more] = Array.isArray(givenStep) ? (givenStep as readonly JsonValue[]) : []
   if (typeof key !== 'string') return undefined
   const seen = result === undefined ? undefined : canonicalValue(result)
   if (verb === 'get') return { verb, key, seen }
@@ -110,7 +111,7 @@ function isRange(state: KvState, from: string, end: string, seen: KvState): bool
   return inside.length === seen.size && inside.every(([key, value]) => seen.get(key) === value)
 }
 
-/** The puts and deletes that it may have made. */
+/** The puts and deletes that the transaction may have applied. */
 function changesOf(op: TransactionOp): Step[] {
   const failed = op.findIndex(
     (each) => each.verb === 'if' && each.seen !== undefined && each.seen !== each.value,
@@ -119,13 +120,14 @@ function changesOf(op: TransactionOp): Step[] {
 }
 
 /**
- * Take a transaction out whose values nobody read or expected: until its keys were written again nobody looked at them, except an `if` of unknown outcome. That one failed, and can
- * be taken out too, provided that it changed nothing before its `if`. A delete is always kept, for absence is read without a trace.
+ * A transaction is unobserved if nobody read or expected its values. Only an `if` of unknown outcome can have seen
+ * them. That one failed, and can be dropped too, provided that its transaction wrote nothing before the `if`. A
+ * delete is always kept, since reading an absent key leaves no trace.
  */
 function unobserved(part: readonly TransactionOp[]): (op: TransactionOp) => boolean {
-  const isOfCondition = (op: TransactionOp): boolean =>
+  const checksBeforeWriting = (op: TransactionOp): boolean =>
     op.findLastIndex(({ verb }) => verb === 'if') < op.findIndex(({ verb }) => verb === 'put')
-  if (part.some((op) => changesOf(op).length > 0 && !isOfCondition(op))) return () => false
+  if (part.some((op) => changesOf(op).length > 0 && !checksBeforeWriting(op))) return () => false
   const observed = new Set<string>()
   const observe = (key: string, value?: CanonicalValue): unknown => observed.add(JSON.stringify([key, value]))
   for (const each of part.flat()) {

@@ -156,7 +156,7 @@ function get(state: VersionedState, op: VersionedOp & { type: 'get' }): Versione
   return pinRevision(state, op.modRevision)
 }
 
-/** The state with its revision known to be `revision`; `undefined` when it cannot be. */
+/** Returns the state with its revision fixed at `revision`, or `undefined` if that is impossible. */
 function pinRevision(state: VersionedState, revision: number): VersionedState | undefined {
   if (state.isExact) return revision === state.revision ? state : undefined
   return revision >= state.revision ? { ...state, revision, isExact: true } : undefined
@@ -175,7 +175,7 @@ function change(state: VersionedState, op: VersionedOp & { type: 'change' }): Ve
   return pinned === undefined ? undefined : advance(pinned, op)
 }
 
-/** Whether the comparison surely holds. With a revision that is not known it may fail, unless the key is said not to exist. */
+/** Whether the comparison certainly holds. With an inexact revision it may fail, unless it expects a missing key. */
 function mustMatch(state: VersionedState, exists: boolean, expected: number): boolean {
   if (expected === 0 || !exists) return (expected === 0) === !exists
   return state.isExact && state.revision === expected
@@ -187,8 +187,8 @@ function advance(state: VersionedState, op: VersionedOp & { type: 'change' }): V
 }
 
 /**
- * Unobserved is a change to a value that no get returned, for a key that no compare-and-put and no delete gave an answer for (those tell that a change was there without naming its
- * value). Revisions do not make it visible: they only have to grow from one change of a key to the next, and gaps are allowed, since other keys use the same ones.
+ * A change is unobserved if no get returned its value. That requires a key without a compare-and-set or an answered
+ * delete, which reveal a change without naming its value. Revisions reveal nothing, since they may have gaps.
  */
 function unobserved(part: readonly VersionedOp[]): (op: VersionedOp) => boolean {
   const seen = new Set<CanonicalValue>()

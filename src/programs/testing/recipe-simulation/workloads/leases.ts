@@ -16,11 +16,11 @@ const prefix = 'leases/'
 const mortalKey = `${prefix}mortal`
 const losses = ['lease-not-found', 'lost']
 
-/** Leases are kept with keys on them, and released or forgotten with their process; a kept lease is in the store. */
+/** Users keep leases with keys on them, and release them or crash. A lease that looks valid must be in the store. */
 class LeaseWorkload extends Workload<KeptLease> {
   readonly leavesNothingUnder = [prefix]
   readonly counts = { kept: 0, revokedByOthers: 0 }
-  /** By somebody else than the holder. */
+  /** The leases that somebody other than their holder has revoked. */
   readonly #revoked = new Set<number>()
 
   async take(user: User): Promise<void> {
@@ -54,7 +54,7 @@ class LeaseWorkload extends Workload<KeptLease> {
     await useWhile(user, () => leases.some((lease) => lease.isValid))
     const victim = leases[0]
     if (victim !== undefined && random.chance(0.1)) {
-      // As an operator would, who knows no better: the keeper hears of it at its next renewal.
+      // An operator may revoke a lease. The keeper learns of that at its next renewal.
       this.#revoked.add(victim.id)
       if (await succeeded(user, () => user.store.revokeLease(victim.id), losses))
         this.counts.revokedByOthers++
