@@ -5,7 +5,7 @@ import type { RenewalNotice, RenewalRequest } from '../core/leases/renewal/renew
 import { type LeaseStore, RenewalRunner } from '../core/leases/renewal/renewal-runner.ts'
 import { SharedSlots } from '../core/leases/renewal/shared-slots.ts'
 
-/** The renewal thread of an engine, which only says how to connect. The module at `moduleUrl` must export `renewLeases`: the thread loads it by that name. */
+/** Defines an engine's renewal thread, given how to connect. The module at `moduleUrl` must export `renewLeases`. */
 export function renewalThread(
   moduleUrl: string,
   connect: (world: World, engine: never) => LeaseStore | Promise<LeaseStore>,
@@ -19,8 +19,9 @@ export function renewalThread(
 }
 
 /**
- * What the thread of any engine does: it renews leases with connections of its own, whatever the application's loop does, and says through the shared memory that
- * its own loop runs, so that the application can tell a blocked loop from a stopped process.
+ * Runs on the renewal thread. It renews leases over its own connections, even while the application's loop is
+ * blocked. It also writes a heartbeat to shared memory, so that the application can tell a blocked loop from a
+ * stopped process.
  */
 function runRenewals(world: World, channel: Channel, data: RenewalThreadData, store: LeaseStore): void {
   const slots = new SharedSlots(data.shared)
@@ -47,7 +48,7 @@ function runRenewals(world: World, channel: Channel, data: RenewalThreadData, st
   })
 }
 
-/** How a store has its leases renewed by a thread; nothing where `engine` has functions in it, such as one that asks for a password: it cannot go to a thread. */
+/** Offers renewals on a thread, unless `engine` cannot be cloned because it holds a function, as for a password. */
 export function renewalOf(
   entry: RenewalSource['entry'],
   engine: object,

@@ -8,11 +8,11 @@ export type ServerCheck =
       readonly message: string
       readonly advice: string
       readonly isAdvisory?: boolean
-      /** It explains why writes are not durable, and replaces the general warning. */
+      /** Whether this explains why writes are not durable. It then replaces the general warning. */
       readonly isCause?: boolean
     }
 
-/** Opening the store would create tables, and those make a later `pg_restore` fail. */
+/** Tells `doctor` not to open the store: that would create tables, which make a later `pg_restore` fail. */
 export const noStoreYet: ServerCheck = {
   severity: 'ok',
   message: 'this database has no Althing tables in that schema yet. If you expected data, check the URL',

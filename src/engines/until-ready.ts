@@ -6,8 +6,8 @@ import { translatedError } from './translated-error.ts'
 const backoff = { minMs: 20, maxMs: 500 }
 
 /**
- * Tries until it works, fails for good, or the time is over: the server may just be starting, or electing. `errorOf` says what an error of the client library means. Rejects with outcome
- * `none`: no store was opened.
+ * Retries `attempt` until it succeeds, fails permanently or times out, since the server may be starting or electing.
+ * `errorOf` translates the client library's errors. Every error has the outcome `none`, as no store was opened.
  */
 export async function untilReady<T>(
   world: World,
@@ -15,7 +15,7 @@ export async function untilReady<T>(
   errorOf: (error: unknown) => AlthingError,
   attempt: (leftMs: number) => Promise<T>,
 ): Promise<T> {
-  const stated = async (leftMs: number): Promise<T> => {
+  const attemptOnce = async (leftMs: number): Promise<T> => {
     try {
       return await attempt(leftMs)
     } catch (cause) {
@@ -23,5 +23,5 @@ export async function untilReady<T>(
     }
   }
   const mayRepeat = (error: unknown): boolean => (error as AlthingError).retryable
-  return await retry(world, stated, { timeoutMs, backoff, mayRepeat })
+  return await retry(world, attemptOnce, { timeoutMs, backoff, mayRepeat })
 }

@@ -11,7 +11,7 @@ type Write = (first: unknown, second: unknown) => unknown
 /** pino, winston, `console`, NestJS's `Logger`, or an object with `log(level, message, fields)`. */
 export type ApplicationLogger = Logger | Record<'warn' | 'error', (message: string, fields: never) => unknown>
 
-/** Passes all lines but `debug` on, masked, with the `Error` behind a line as `err`. Throws `invalid-argument`. */
+/** Wraps the application's logger. It forwards all but `debug` lines, masked, with any `Error` as the field `err`. */
 export function applicationLogger(given: ApplicationLogger): Logger & { readonly given: ApplicationLogger } {
   const write = writerOf(Object(given) as object)
   const failed = (error: unknown): void =>

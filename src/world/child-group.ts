@@ -1,13 +1,18 @@
-// Ends a child process together with what it has started. POSIX has process groups for that, and Windows has `taskkill`.
+// Ends a child process and its descendants. POSIX has process groups for that, and Windows has `taskkill`.
 import type { ChildProcess } from 'node:child_process'
 import path from 'node:path'
 
 export const hasGroups = process.platform !== 'win32'
 
-/** Options of `spawn` for a child that {@link signalGroup} can reach. On Windows, `detached` would take its console away. */
+/**
+ * The `spawn` options for a child that {@link signalGroup} can reach. On Windows, `detached` would drop its console.
+ */
 export const ownGroup = { detached: hasGroups } as const
 
-/** Does nothing when the group has ended. On Windows, SIGTERM and SIGHUP kill at once, and Ctrl-C has reached the child already. */
+/**
+ * Signals the child's group, if it still exists. On Windows, SIGTERM and SIGHUP kill at once, and SIGINT is ignored
+ * because Ctrl-C has already reached the child.
+ */
 export function signalGroup(child: ChildProcess, signal: NodeJS.Signals): void {
   const { pid } = child
   if (pid === undefined) return
@@ -18,7 +23,7 @@ export function signalGroup(child: ChildProcess, signal: NodeJS.Signals): void {
   try {
     process.kill(-pid, signal)
   } catch {
-    // All of them have ended.
+    // The whole group has already ended.
   }
 }
 

@@ -1,6 +1,6 @@
 import type { Clock } from '../core/contracts/world.ts'
 
-/** `process.hrtime` has one origin for all threads; `performance.now` has one for each. */
+/** The real clock. It uses `process.hrtime`, which unlike `performance.now` has the same origin in all threads. */
 export class NodeClock implements Clock {
   monotonicMs(): number {
     const time = process.hrtime()
@@ -12,7 +12,7 @@ export class NodeClock implements Clock {
   }
 
   idleMs(): number {
-    // It is missing in a browser, and under a test's fake timers.
+    // `nodeTiming` is missing in a browser, and under a test's fake timers.
     const { nodeTiming } = performance as { readonly nodeTiming?: { readonly idleTime: number } }
     return nodeTiming?.idleTime ?? this.monotonicMs()
   }

@@ -1,26 +1,27 @@
+// Derives TLS pre-shared keys from a cluster's secret: one key for its nodes, and one for its clients.
 import { createHash, hkdfSync } from 'node:crypto'
 import { invalidArgument } from '../core/contracts/errors.ts'
 import { minSecretBytes, secretsIn } from '../core/contracts/secret-text.ts'
 
-/** What a key opens: the connections between nodes, or those of clients. */
+/** Whether a key admits nodes or clients. */
 export type KeyRole = 'node' | 'client'
 
-/** One key of TLS's pre-shared kind. */
+/** A TLS pre-shared key. */
 export interface SharedKey {
   readonly role: KeyRole
-  /** Sent in the clear to say which key is meant; says nothing of the key itself. */
+  /** The key's name, which is sent in the clear. It reveals nothing about the key. */
   readonly identity: string
   readonly key: Buffer
 }
 
 const clientSecretPrefix = 'althing-client:'
-/** A different use of the same secret in a later version gets other keys. */
+/** A later version can change this salt to derive other keys from the same secret. */
 const salt = 'althing transport keys 1'
 const keyBytes = 32
 
 /**
- * The keys of a text with one secret a line (empty lines and lines that begin with `#` are passed over). The first of each role is the one to dial with. Throws
- * `invalid-argument`, which never shows a secret.
+ * Derives the keys from a text with one secret per line. Empty lines and `#` comments are skipped. The first key of
+ * each role is used to connect. Throws `invalid-argument`, and never includes a secret in the error.
  */
 export function keysOf(text: string): readonly SharedKey[] {
   return secretsIn(text).flatMap(keysOfSecret)

@@ -13,22 +13,22 @@ import {
 import { assert } from '../core/base/assert.ts'
 import { encodeFrameHeader, FrameDecoder, frameHeaderBytes, preface } from './framing.ts'
 
-/** How long the other side has for its preface. */
+/** How long the other side may take to send its preface. */
 export const maxPrefaceMs = 5_000
-/** `drained` is called when what waited has been over this. */
+/** `drained` is called only after the queue has exceeded this size. */
 const minDrainedBytes = 64 * 1024
-/** Smaller frames are copied together into one buffer: cheaper than a system vector of many pieces. */
+/** Smaller frames are copied into one buffer, which is cheaper than writing many pieces. */
 const maxCopiedBytes = 32 * 1024
 /** A chunk of this size, a full TLS record, suggests a backlog. */
 const bulk = { chunkBytes: 16 * 1024, slowMs: 1 }
-/** What was sent before `close` may take this long to leave. */
+/** How long `close` waits for queued data to be sent. */
 const lingerMs = 1_000
-/** After so long without a byte the system asks whether the other machine is still there. */
+/** The idle time after which TCP keep-alive probes begin. */
 const keepAliveMs = 30_000
 /** Peers hold idle connections without heartbeats, such as the monitors of actor hosts. */
 const peerKeepAliveMs = 2_000
 
-/** A TCP connection that carries frames. Exists from the first byte on; `opened` says that the other side has shown its preface. */
+/** A TCP connection that carries frames. `opened` is called once the other side has sent the protocol's preface. */
 export class NodeConnection implements Connection {
   readonly remoteAddress: string
   readonly localAddress: string
@@ -41,7 +41,7 @@ export class NodeConnection implements Connection {
   readonly #prefaceTimer: NodeJS.Timeout
   #onEnd: ((error?: Error) => void) | undefined
   #handler: ConnectionHandler | undefined
-  /** Frames that came together with the preface. */
+  /** Frames that arrived before the handler could take them. */
   #early: Buffer[] = []
   #frames: Uint8Array[] = []
   #frameBytes = 0
@@ -96,7 +96,7 @@ export class NodeConnection implements Connection {
     else realImmediate(() => this.#deliverEarly())
   }
 
-  /** Called when the connection has ended, whether there is a handler or not. */
+  /** Registers a callback for the end of the connection. It runs even if there is no handler. */
   onEnd(callback: (error?: Error) => void): void {
     this.#onEnd = callback
   }
@@ -119,7 +119,7 @@ export class NodeConnection implements Connection {
     this.#socket.once('close', () => clearTimeout(linger))
   }
 
-  /** Node.js reads up to 2 MiB from a socket before it turns to anything else. */
+  /** Pauses the socket after a slow chunk. Node.js would otherwise read up to 2 MiB before doing anything else. */
   #receiveBulk(chunk: Buffer): void {
     const startMs = performance.now()
     this.#receive(chunk)
@@ -135,7 +135,7 @@ export class NodeConnection implements Connection {
     if (!wasOpen && this.#decoder.hasPreface) {
       clearTimeout(this.#prefaceTimer)
       if (problem === undefined) {
-        // Until the owner has set its handler the system holds what comes.
+        // The kernel buffers further data until the owner has set its handler.
         this.#socket.pause()
         this.#opened(this)
       }
@@ -159,7 +159,7 @@ export class NodeConnection implements Connection {
     this.#socket.resume()
   }
 
-  /** The one line for a stream that is not ours, or is damaged; nobody else is harmed. */
+  /** Closes a stream that is damaged or speaks another protocol, and logs one warning. */
   #reject(reason: string): void {
     if (this.#isClosing || this.#hasEnded) return
     this.#error = new AlthingError(
@@ -208,7 +208,7 @@ export class NodeConnection implements Connection {
   }
 }
 
-/** Headers and frames in few pieces: small ones copied together, large ones as they are. */
+/** Joins headers and frames into few buffers. Small frames are copied together, and large ones stay as they are. */
 export function joinFrames(frames: readonly Uint8Array[]): Uint8Array[] {
   const pieces: Uint8Array[] = []
   for (let first = 0; first < frames.length; ) {

@@ -11,7 +11,7 @@ import {
 } from '../core/contracts/world.ts'
 import { listenFailure } from './system-errors.ts'
 
-/** UDP. */
+/** Datagrams over real UDP sockets. */
 export class NodeDatagrams implements Datagrams {
   readonly #logger: Logger
 
@@ -43,7 +43,7 @@ class NodeDatagramSocket implements DatagramSocket {
   #handler: ((packet: Uint8Array, from: string) => void) | undefined
   #closing: Promise<void> | undefined
   #droppedCount = 0
-  /** Packets whose address is still being looked up: closing would drop them. */
+  /** Packets whose address is still being resolved. Closing now would drop them. */
   #unsent = 0
   #onAllSent: (() => void) | undefined
 
@@ -75,12 +75,12 @@ class NodeDatagramSocket implements DatagramSocket {
     }
     if (this.#closing !== undefined) return
     const { host, port } = parseAddress(to)
-    // Deno cannot say how much is waiting.
+    // Deno cannot report the size of its send queue.
     if ((this.#socket.getSendQueueSize?.() ?? 0) + packet.byteLength > maxDatagramQueueBytes) {
       this.#droppedCount++
       return
     }
-    // What the system says of a packet (no route, port unreachable) is one of the ways of being lost.
+    // A send error, such as no route or an unreachable port, counts as an ordinary lost packet.
     this.#socket.send(packet, port, host, () => {
       if (--this.#unsent === 0) this.#onAllSent?.()
     })

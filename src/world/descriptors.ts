@@ -1,20 +1,21 @@
-// Gets storage through a shortage of file descriptors. A store stops at its first disk failure, so a shortage must not become one.
+// Helps storage survive a shortage of file descriptors. A store stops at its first disk failure, so a shortage must
+// not become one.
 import { closeSync, openSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDescriptorShortage } from '../core/base/descriptor-shortage.ts'
 
 const retryMs = 100
-/** Five minutes. */
+/** These retries take five minutes. */
 const maxRetries = 3_000
 const maxSpares = 4
-/** A LevelDB write may start a log, a table and a compaction. */
+/** The descriptors that a LevelDB write may need, for a new log, a table and a compaction. */
 const headroom = 8
 
-/** Shared by all stores, as the limit is. */
+/** Descriptors held in reserve. All stores share them, since the limit applies to the process. */
 const spares: number[] = []
 
-/** Repeats `call` while it finds no free descriptor. `onWait` hears the first failure. */
+/** Retries `call` while it fails for lack of a descriptor. `onWait` receives the first such failure. */
 export async function whenDescriptorsAllow<T>(
   call: () => T | Promise<T>,
   onWait?: (error: unknown) => void,
@@ -30,7 +31,7 @@ export async function whenDescriptorsAllow<T>(
   }
 }
 
-/** For work that cannot be repeated: throws unless it would find descriptors now. */
+/** Throws unless enough descriptors are free now. Call it before work that cannot be retried. */
 export function assertHeadroom(): void {
   keepSpares()
   const taken: number[] = []
@@ -43,7 +44,7 @@ export function assertHeadroom(): void {
   }
 }
 
-/** For a synchronous read, which cannot wait. */
+/** Frees the spare descriptors during a synchronous read, which cannot wait for others. */
 export function withSpares<T>(read: () => T): T {
   release(spares)
   try {
@@ -57,7 +58,7 @@ export function keepSpares(): void {
   try {
     take(spares, maxSpares)
   } catch {
-    // The next call takes the rest.
+    // The next call takes the missing spares.
   }
 }
 

@@ -13,7 +13,7 @@ import { makeFolder } from './make-folder.ts'
 import { fileReason } from './system-errors.ts'
 import { assertHeadroom, whenDescriptorsAllow } from './descriptors.ts'
 
-/** Files under one folder. Calls that need a file descriptor wait for one, except `lock`. */
+/** The real disk, confined to one folder. Calls that need a file descriptor wait for one, except `lock`. */
 export class NodeDisk implements Disk {
   readonly pinsOpenFiles?: boolean = process.platform === 'win32'
   readonly #root: string
@@ -32,16 +32,16 @@ export class NodeDisk implements Disk {
   async open(name: string, options: { readonly create?: boolean } = {}): Promise<DiskFile> {
     const full = this.#resolve(name)
     const flags = constants.O_RDWR | (options.create === true ? constants.O_CREAT : 0)
-    return this.#opening(name, () => NodeFile.open(full, flags))
+    return this.#withDescriptor(name, () => NodeFile.open(full, flags))
   }
 
   read(name: string): Promise<Uint8Array> {
-    return this.#opening(name, () => fs.readFile(this.#resolve(name)))
+    return this.#withDescriptor(name, () => fs.readFile(this.#resolve(name)))
   }
 
   async list(directory: string): Promise<string[]> {
     try {
-      return (await this.#opening(directory, () => fs.readdir(this.#resolve(directory)))).sort()
+      return (await this.#withDescriptor(directory, () => fs.readdir(this.#resolve(directory)))).sort()
     } catch (error) {
       if (isAlthingError(error, 'not-found')) return []
       throw error
@@ -52,7 +52,7 @@ export class NodeDisk implements Disk {
     const full = this.#resolve(name)
     await translated(name, async () => {
       const first = await makeFolder(full, 0o700)
-      // The data folder and those above it are out of the reach of `syncDirectory`.
+      // `syncDirectory` cannot reach the folders above the data folder, so they are synced here.
       if (first !== undefined && this.#root.startsWith(first))
         await syncFolders(path.dirname(first), this.#root)
     })
@@ -74,7 +74,7 @@ export class NodeDisk implements Disk {
   }
 
   syncDirectory(name: string): Promise<void> {
-    return this.#opening(name, () => syncFolder(this.#resolve(name)))
+    return this.#withDescriptor(name, () => syncFolder(this.#resolve(name)))
   }
 
   async lock(directory: string): Promise<{ release(): Promise<void> }> {
@@ -84,7 +84,7 @@ export class NodeDisk implements Disk {
   }
 
   async openEngine(directory: string, isNew: boolean): Promise<StorageEngine> {
-    await this.#opening(directory, assertHeadroom)
+    await this.#withDescriptor(directory, assertHeadroom)
     const engine = await LevelEngine.open(this.#resolve(directory), isNew, this.#engineThreads)
     // LevelDB renames a file at each opening, and does not sync the folder.
     await this.syncDirectory(directory).catch(async (error: unknown) => {
@@ -94,7 +94,7 @@ export class NodeDisk implements Disk {
     return engine
   }
 
-  #opening<T>(name: string, call: () => T | Promise<T>): Promise<T> {
+  #withDescriptor<T>(name: string, call: () => T | Promise<T>): Promise<T> {
     const report = (error: unknown): void =>
       this.#logger?.log(
         'warn',
@@ -122,7 +122,7 @@ async function removeEntry(full: string): Promise<void> {
   }
 }
 
-/** From `top` down to the one that contains `bottom`. */
+/** Syncs each folder from the parent of `bottom` up to `top`. */
 async function syncFolders(top: string, bottom: string): Promise<void> {
   for (let full = path.dirname(bottom); full.length >= top.length; full = path.dirname(full)) {
     await syncFolder(full)
@@ -130,7 +130,7 @@ async function syncFolders(top: string, bottom: string): Promise<void> {
   }
 }
 
-/** Runs a call to the system and gives its failure as an `AlthingError`. */
+/** Runs a file system call, and converts its failure to an `AlthingError`. */
 export async function translated<T>(name: string, call: () => Promise<T>): Promise<T> {
   try {
     return await call()
@@ -142,7 +142,7 @@ export async function translated<T>(name: string, call: () => Promise<T>): Promi
 function diskError(name: string, error: unknown): AlthingError {
   if (error instanceof AlthingError) return error
   const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT'
-  // The system mostly names the path itself, and in full.
+  // A system error usually includes the full path already.
   const place = (error as NodeJS.ErrnoException).path === undefined ? `${name}: ` : ''
   return new AlthingError(isMissing ? 'not-found' : 'disk-failed', place + fileReason(error), {
     cause: error,

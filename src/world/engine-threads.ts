@@ -3,24 +3,30 @@ import { InOrder } from '../core/base/in-order.ts'
 import type { FoundRecords } from '../core/contracts/world.ts'
 
 export interface RecordReader {
-  /** On the event loop. */
+  /** Reads on the event loop. */
   readonly now: (key: string) => Uint8Array | undefined
-  /** On another thread. */
+  /** Reads on a thread of the pool. */
   readonly later: (keys: readonly string[]) => Promise<FoundRecords>
 }
 
-/** A read from the page cache takes less. Handing it to a thread would cost more than it saves. */
+/** A read from the page cache takes less than this. Handing it to a thread would cost more than it saves. */
 const cachedReadMs = 0.06
-/** Reads may hold the loop for this much longer, before threads take over for `threadsForMs`. One long read is not enough: the process may have been preempted. */
+/**
+ * Once slow reads have blocked the loop for this long in total, threads take over for `threadsForMs`. One slow read
+ * is not enough, since the process may just have been preempted.
+ */
 const maxOverrunMs = 4
 const threadsForMs = 100
 const slowForMs = 2_000
-/** So many keys are split between two threads. */
+/** A read of this many keys is split between two threads. */
 const minSplitKeys = 8
 
-/** The engines of a disk share the four threads that also sync the log. They take turns, and so leave one free. */
+/**
+ * Schedules the LevelDB reads and writes of one disk. They share Node's four pool threads with the log's syncs, so
+ * they use at most three: one for writes and two for reads.
+ */
 export class EngineThreads {
-  /** A write can wait long for a compaction. */
+  /** Writes have their own lane, because one can wait long for a compaction. */
   readonly writes = new InOrder()
   readonly #reads: [InOrder, InOrder] = [new InOrder(), new InOrder()]
   readonly #nowMs: () => number
@@ -50,7 +56,7 @@ export class EngineThreads {
     return record
   }
 
-  /** Reads on the loop while that is quick, and on threads while it waits for the disk. */
+  /** Reads on the event loop while reads are fast, and on threads while they wait for the disk. */
   read(keys: readonly string[], reader: RecordReader): FoundRecords | Promise<FoundRecords> {
     const records: (Uint8Array | undefined)[] = []
     for (const key of keys) {

@@ -1,4 +1,4 @@
-/** The clock of `@sinonjs/fake-timers`, which Vitest and Jest use. It keeps each function that it replaces as `_name`. */
+/** The clock of `@sinonjs/fake-timers`, which Vitest and Jest use. It keeps each replaced function as `_name`. */
 export interface FakeClock {
   hrtime(): [number, number]
   setTimeout(callback: () => void, delayMs: number): unknown
@@ -12,12 +12,12 @@ export interface FakeClock {
 
 type Faked = { readonly clock?: FakeClock }
 
-/** The fake clock that is installed now. A spy may hide it on one of the functions. */
+/** Returns the installed fake clock, if any. It checks three functions, since a spy may hide the clock on one. */
 export function fakeClock(): FakeClock | undefined {
   return (setTimeout as Faked).clock ?? (clearTimeout as Faked).clock ?? (clearInterval as Faked).clock
 }
 
-/** `setImmediate`, but the real one under fake timers. */
+/** Calls the real `setImmediate`, even under fake timers. */
 export function realImmediate(callback: () => void): void {
   const immediate = (setImmediate as Faked).clock?._setImmediate ?? setImmediate
   immediate(callback)

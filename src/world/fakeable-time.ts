@@ -11,13 +11,15 @@ import {
 import { PendingTimer } from './pending-timer.ts'
 import { NodeTimers } from './timers.ts'
 
-/** Calls pause this briefly to batch or to poll. They must end while the fake clock stands still. */
+/** A pause up to this long is for batching or polling. It ends in real time, even if the fake clock stands still. */
 export const briefMs = 50
-/** How soon, in real time, a fake clock is found to be removed or cleared. */
+/** How often, in real time, to check whether the fake clock was removed or cleared. */
 const watchMs = 20
-/** Upkeep waits for this share of the advance so far. Beyond `maxMs` it sets no alarm, so `runAllTimers` ends. */
+/**
+ * Upkeep timers may be late by `share` of the advance so far. Past `maxMs` they set no alarm, so `runAllTimers` ends.
+ */
 const upkeepSlack = { share: 0.25, maxMs: 31 * 86_400_000 }
-/** After so many steps in a row, real I/O gets a turn. */
+/** After this many steps in a row, real I/O gets a turn. */
 const maxSteps = 10_000
 const maxAlarmMs = 2 ** 31 - 1
 
@@ -28,8 +30,9 @@ export function withFakeableTime(world: World, keepAlive = false): World {
 }
 
 /**
- * The time of a `memory:` store: real, or a test's fake clock while one is installed. Timers carry over between the
- * two. A fake clock waits one turn of the event loop after each timer, so all work that follows runs within that turn.
+ * The clock and timers of a `memory:` store. They are real, or follow a test's fake clock while one is installed.
+ * Timers carry over between the two. A fake clock allows one turn of the event loop after each timer, so all work
+ * that follows from a timer runs within that turn.
  */
 export class FakeableTime extends NodeClock implements Clock, Timers {
   readonly advanceListeners = new Set<() => void>()
@@ -38,7 +41,7 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
   readonly #immediates: (() => void)[] = []
   #fake: FakeClock | undefined
   #nowMs = 0
-  /** From the clock in use to {@link monotonicMs}. */
+  /** The difference between the clock in use and {@link monotonicMs}. */
   #offsetMs = 0
   #advanceStartMs = 0
   #alarm: unknown
@@ -145,7 +148,7 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
     wait.dueMs = this.#nowMs + delayMs
   }
 
-  /** A fake clock starts at 0, so an advance counts even if it came before this. */
+  /** Moves all timers to another clock. A fake clock starts at 0, so an advance before this call counts too. */
   #switchTo(fake: FakeClock | undefined): void {
     this.#fake = fake
     this.#alarm = undefined
@@ -165,7 +168,7 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
       this.#advanceStartMs = this.monotonicMs()
       this.#wake()
     })
-    // A poll that waits for a known time must work out again how far away that is.
+    // After the wall clock is set, a poll that waits for a known time must recompute its delay.
     afterEachWallStep(fake, () => {
       for (const wait of this.#waits)
         if (wait.slackMs > 0 && wait.slackMs < Infinity) wait.dueMs = this.#nowMs
@@ -187,7 +190,7 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
     if (this.#steps === 0) detached(() => this.#queueStep())
   }
 
-  /** A tick that is queued by a microtask runs after all other microtasks, as an immediate would. */
+  /** A tick that a microtask queues runs after all other microtasks, as an immediate would. */
   #queueStep(): void {
     if (++this.#steps % maxSteps === 0) return realImmediate(this.#step)
     void Promise.resolve().then(() => (fakeClock()?._nextTick ?? process.nextTick.bind(process))(this.#step))
@@ -200,7 +203,7 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
     work?.()
   }
 
-  /** Sets the alarm if no timer is due. */
+  /** Returns the earliest due timer. If none is due, it sets one alarm on the fake clock for the next. */
   #nextDue(): PendingTimer | undefined {
     const nowMs = this.monotonicMs()
     const advancedMs = nowMs - this.#advanceStartMs

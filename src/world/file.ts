@@ -8,11 +8,12 @@ import { fileReason } from './system-errors.ts'
 /** macOS's O_DSYNC does not flush the drive's own cache; its fdatasync (F_FULLFSYNC) does. */
 const hasDurableOpen = process.platform !== 'darwin' && typeof fs.constants.O_DSYNC === 'number'
 
+/** An open file. It has a second descriptor with O_DSYNC, so that a durable write takes one system call. */
 export class NodeFile implements DiskFile {
   readonly #path: string
   readonly #handle: FileHandle
   readonly #durable: FileHandle | undefined
-  /** Counts plain writes; those up to `#syncedWrites` are durable. */
+  /** Counts plain writes. Those up to `#syncedWrites` are durable. */
   #writes = 0
   #syncedWrites = 0
   #closing: Promise<void> | undefined
@@ -23,7 +24,7 @@ export class NodeFile implements DiskFile {
     this.#durable = durable
   }
 
-  /** Both descriptors are opened now: later the path may be another file's. */
+  /** Opens both descriptors at once, since the path may later name another file. */
   static async open(path: string, flags: number): Promise<NodeFile> {
     const handle = await open(path, flags, 0o600)
     if (!hasDurableOpen) return new NodeFile(path, handle, undefined)
@@ -60,7 +61,7 @@ export class NodeFile implements DiskFile {
   }
 
   writeDurably(offset: number, chunks: readonly Uint8Array[]): Promise<void> {
-    // The descriptor with O_DSYNC makes only its own bytes durable, but plain writes before it are promised too.
+    // O_DSYNC makes only its own bytes durable, but this method also promises that for earlier plain writes.
     const durable = this.#durable
     if (durable === undefined || this.#writes > this.#syncedWrites) return this.#writeAndSync(offset, chunks)
     return this.#translated(() => writeAll(durable.fd, offset, chunks))
@@ -99,18 +100,18 @@ export class NodeFile implements DiskFile {
   }
 }
 
-/** The system may take a part only (a signal, a nearly full disk): the rest is offered again. */
+/** Writes until all is written. A signal or a nearly full disk can cause a partial write. */
 async function writeAll(fd: number, offset: number, chunks: readonly Uint8Array[]): Promise<void> {
   let rest = chunks.filter((chunk) => chunk.byteLength > 0)
   let at = offset
   while (rest.length > 0) {
     const written = await writeSome(fd, at, rest)
     at += written
-    rest = without(rest, written)
+    rest = withoutFirstBytes(rest, written)
   }
 }
 
-/** More buffers in one call than this are refused by the system. */
+/** The system refuses more buffers than this in one call. */
 const maxBuffers = 1024
 
 function writeSome(fd: number, offset: number, chunks: readonly Uint8Array[]): Promise<number> {
@@ -122,7 +123,7 @@ function writeSome(fd: number, offset: number, chunks: readonly Uint8Array[]): P
   })
 }
 
-function without(chunks: readonly Uint8Array[], bytes: number): Uint8Array[] {
+function withoutFirstBytes(chunks: readonly Uint8Array[], bytes: number): Uint8Array[] {
   let left = bytes
   let first = 0
   for (const chunk of chunks) {

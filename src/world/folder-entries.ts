@@ -3,10 +3,10 @@ import { constants } from 'node:fs/promises'
 import * as fs from 'node:fs/promises'
 
 const isWindows = process.platform === 'win32'
-/** Windows replaces no file that is open, and virus scanners open every new file for a moment. */
+/** Windows cannot replace an open file, and virus scanners open every new file for a moment. */
 const inUseCodes = ['EPERM', 'EBUSY', 'EACCES']
 const renameDelaysMs = [5, 10, 20, 50, 100, 200, 400, 800, 1_600, 2_000]
-/** Of file systems that cannot flush a folder, and of folders that this user may only read. */
+/** The errors of file systems that cannot flush a folder, and of folders that this user may only read. */
 const noFlushCodes = [...inUseCodes, 'EISDIR', 'EINVAL', 'ENOTSUP']
 
 export async function renameEntry(from: string, to: string): Promise<void> {
@@ -21,7 +21,7 @@ export async function renameEntry(from: string, to: string): Promise<void> {
   await fs.rename(from, to)
 }
 
-/** Windows flushes a folder only if it is open for writing. Where it refuses even that, the file system's journal has to do. */
+/** Windows flushes only a folder that is open for writing. If it refuses that, its journal has to suffice. */
 export async function syncFolder(full: string): Promise<void> {
   try {
     const handle = await fs.open(full, isWindows ? constants.O_RDWR : constants.O_RDONLY)

@@ -1,4 +1,4 @@
-// Sole possession of a folder. The operating system holds the lock, and frees it when its process dies.
+// An exclusive lock on a folder. The operating system holds the lock, and frees it when its process dies.
 import { existsSync } from 'node:fs'
 import { type AlthingError, refusal } from '../core/contracts/errors.ts'
 import type { LockMethod } from './lock-method.ts'
@@ -7,14 +7,14 @@ import { windowsLock } from './windows-lock.ts'
 
 const method: LockMethod = process.platform === 'win32' ? windowsLock : socketLock
 
-/** Rejects with `conflict` while anyone else has the folder, also in this process. */
+/** Rejects with `conflict` if the folder is already locked, even by this process. */
 export async function lockDirectory(directory: string): Promise<{ release(): Promise<void> }> {
   const taken = await method.take(directory)
   if ('holder' in taken) throw conflict(directory, taken.holder)
   return taken
 }
 
-/** The process that has locked the folder now; `undefined` when none has, or there is no folder. */
+/** The id of the process that holds the lock, or `undefined` if the folder is unlocked or missing. */
 export async function lockHolder(directory: string): Promise<number | undefined> {
   return existsSync(directory) ? await method.holder(directory) : undefined
 }

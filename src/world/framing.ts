@@ -2,18 +2,15 @@ import { crc32 } from 'node:zlib'
 import { maxFrameBytes } from '../core/contracts/world.ts'
 
 /**
- * What travels over a connection: once, in each direction, eight bytes that say "Althing, version 1"; then frames.
- *
- *     u32 length of the payload    u32 CRC-32 of the payload    payload
- *
- * Little-endian.
+ * Each direction of a connection begins with this preface, "Althing, version 1". Frames follow, each with the
+ * payload's length, the payload's CRC-32 and the payload. Both numbers are little-endian u32.
  */
 export const preface = Buffer.from('ALTHING\u0001', 'latin1')
 export const frameHeaderBytes = 8
-/** What is wrong with a stream whose other side secures it, and this side does not. */
+/** The problem with a stream on which only the other side uses TLS. */
 export const speaksTls = 'it speaks TLS, and this side does not'
 
-/** An alert or a handshake, the only records that can come first (RFC 8446, section 5.1). */
+/** Detects a TLS alert or handshake, the only records that can come first (RFC 8446, section 5.1). */
 function isTlsRecord(bytes: Buffer): boolean {
   return (bytes[0] === 0x15 || bytes[0] === 0x16) && bytes[1] === 0x03
 }
@@ -24,31 +21,31 @@ export function encodeFrameHeader(target: Buffer, offset: number, frame: Uint8Ar
 }
 
 /**
- * Cuts a stream of bytes into frames. A frame that came in one piece is a view of it; one that did not is copied once. Holds at most the bytes received of one
- * frame. After an error it takes nothing more.
+ * Splits a byte stream into frames. A frame that arrived in one chunk is a view of that chunk, and any other is
+ * copied once. The decoder buffers at most one frame. It must not be used after an error.
  */
 export class FrameDecoder {
-  /** Pieces of what is not yet a whole preface or frame. */
+  /** The chunks of an incomplete preface or frame. */
   #pieces: Buffer[] = []
-  #held = 0
-  /** Bytes that must be there before anything more can be decided. */
-  #needed = preface.length
+  #heldBytes = 0
+  /** The bytes to collect before decoding can continue. */
+  #neededBytes = preface.length
   #hasPreface = false
 
   get hasPreface(): boolean {
     return this.#hasPreface
   }
 
-  /** Gives every whole frame to `deliver`, which returns false to stop. A text says what is wrong with the stream. */
+  /** Passes each whole frame to `deliver`, which returns false to stop. Returns the problem if the stream is bad. */
   push(chunk: Buffer, deliver: (frame: Buffer) => boolean): string | undefined {
     let bytes = chunk
-    if (this.#held > 0) {
+    if (this.#heldBytes > 0) {
       this.#pieces.push(chunk)
-      this.#held += chunk.length
-      if (this.#held < this.#needed) return undefined
-      bytes = Buffer.concat(this.#pieces, this.#held)
+      this.#heldBytes += chunk.length
+      if (this.#heldBytes < this.#neededBytes) return undefined
+      bytes = Buffer.concat(this.#pieces, this.#heldBytes)
       this.#pieces = []
-      this.#held = 0
+      this.#heldBytes = 0
     }
     return this.#decode(bytes, deliver)
   }
@@ -78,10 +75,10 @@ export class FrameDecoder {
   }
 
   #hold(rest: Buffer, needed: number): undefined {
-    this.#needed = needed
+    this.#neededBytes = needed
     if (rest.length > 0) {
       this.#pieces.push(rest)
-      this.#held = rest.length
+      this.#heldBytes = rest.length
     }
     return undefined
   }

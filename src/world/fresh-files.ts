@@ -6,12 +6,13 @@ import { expandHome } from './home-folder.ts'
 import { readPlainFile } from './input-file.ts'
 import { fileReason } from './system-errors.ts'
 
-/** How often at most the files are looked at. */
-const lookMs = 500
+/** The least time between two checks of the files. */
+const checkEveryMs = 500
 
 /**
- * What is made of the content of some files, made anew when they have changed. Nothing runs in between: the files are looked at when the value is asked
- * for, and twice a second at most. Content that makes no sense (half written) is reported once, and the value before it stays.
+ * A value that is computed from some files, and recomputed when they change. There is no timer: the files are checked
+ * when the value is read, at most twice a second. Invalid content, such as a half-written file, is logged once, and
+ * the previous value stays.
  */
 export class FreshFiles<Value> {
   readonly #paths: readonly string[]
@@ -20,9 +21,9 @@ export class FreshFiles<Value> {
   readonly #read: (path: string) => string
   #value: Value
   #stamp: string
-  #lookedMs: number
+  #checkedAtMs: number
 
-  /** Throws `invalid-argument` when a file cannot be read, or what `make` throws. */
+  /** Throws `invalid-argument` if a file cannot be read, or whatever `make` throws. */
   constructor(
     paths: readonly string[],
     make: (contents: readonly string[]) => Value,
@@ -34,22 +35,22 @@ export class FreshFiles<Value> {
     this.#logger = logger
     this.#read = read
     this.#stamp = stampOf(paths)
-    this.#lookedMs = performance.now()
+    this.#checkedAtMs = performance.now()
     this.#value = make(this.#contents())
   }
 
   get value(): Value {
-    if (this.#paths.length > 0 && performance.now() - this.#lookedMs >= lookMs) this.reload()
+    if (this.#paths.length > 0 && performance.now() - this.#checkedAtMs >= checkEveryMs) this.reload()
     return this.#value
   }
 
-  /** Looks now. */
+  /** Checks the files now. */
   reload(): void {
-    this.#lookedMs = performance.now()
+    this.#checkedAtMs = performance.now()
     try {
       const stamp = stampOf(this.#paths)
       if (stamp === this.#stamp) return
-      // Remembered even when the content is refused: the same content is not reported twice.
+      // The stamp is kept even if the content is invalid, so that the same content is not logged twice.
       this.#stamp = stamp
       this.#value = this.#make(this.#contents())
       this.#logger.log('info', 'reloaded the TLS certificates or secret', { files: this.#paths })
@@ -76,7 +77,7 @@ export class FreshFiles<Value> {
   }
 }
 
-/** Throws what `readPlainFile` or `make` throws. */
+/** Follows one file. Throws what `readPlainFile` or `make` throws. */
 export function freshFile<Value>(
   path: string,
   make: (text: string) => Value,
@@ -96,7 +97,7 @@ function stampOf(paths: readonly string[]): string {
     .map((path) => {
       try {
         const stat = statSync(expandHome(path))
-        // A pipe can be read once, and to open it again may wait for ever.
+        // A pipe never counts as changed: it can be read only once, and opening it again may block forever.
         return stat.isFile() ? `${stat.mtimeMs}/${stat.size}/${stat.ino}` : ''
       } catch (cause) {
         throw unreadable(path, cause)

@@ -1,4 +1,4 @@
-// Node.js limits its heap to 4 GiB or less, whatever the machine has. Only a flag at the start of a process raises that.
+// Node.js limits its heap to 4 GiB or less, whatever the machine has. Only a flag at startup can raise that.
 import { readdirSync, statSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import { getHeapStatistics } from 'node:v8'
 /** Tiny keys take up to this many times more heap than disk. */
 const heapPerDiskByte = 16
 
-/** The flag that gives the heap three quarters of the memory. Empty if the user has set a limit, or the default is larger. */
+/** The flag that gives the heap 75% of the memory. Empty if the user has set a limit, or the default is larger. */
 export function heapFlags(
   memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity),
   given = [...process.execArgv, process.env['NODE_OPTIONS']].join(' '),
@@ -17,13 +17,13 @@ export function heapFlags(
   return [`--max-old-space-size=${Math.floor(bytes / 1024 ** 2)}`]
 }
 
-/** Runs this command again under the same process id with {@link heapFlags}, if the data may need them. Does nothing before Node.js 22.15. */
+/** Restarts this command in place with {@link heapFlags}, if the data may need them. It needs Node.js 22.15. */
 export function raiseHeapLimitFor(folder: string): void {
   const { execve } = process as { execve?: (file: string, args: string[], env: NodeJS.ProcessEnv) => never }
   const flags = heapFlags()
   // The IPC channel of a process manager would be lost.
   if (execve === undefined || flags.length === 0 || process.connected || process.platform === 'win32') return
-  if (!holds(folder, getHeapStatistics().heap_size_limit / heapPerDiskByte)) return
+  if (!isLargerThan(folder, getHeapStatistics().heap_size_limit / heapPerDiskByte)) return
   const { execPath, execArgv, argv, env } = process
   execve(execPath, [execPath, ...flags, ...execArgv, ...argv.slice(1)], env)
 }
@@ -33,7 +33,7 @@ export function heapUse(): { readonly usedBytes: number; readonly limitBytes: nu
   return { usedBytes, limitBytes }
 }
 
-function holds(folder: string, bytes: number): boolean {
+function isLargerThan(folder: string, bytes: number): boolean {
   let left = bytes
   const fills = (path: string): boolean => {
     try {

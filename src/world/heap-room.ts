@@ -1,16 +1,16 @@
-// V8 starts a full garbage collection when the heap and its buffers have grown by a share of the heap. A server has a small heap and
-// passes many buffers through it, so that happened every 15 MiB, and took half of its processor time.
+// V8 starts a full garbage collection when the heap and its buffers have grown by a share of the heap. A server
+// passes many buffers through a small heap. By default it would collect every 15 MiB, and spend half of its CPU time.
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 const roomBytes = 64 * 1024 * 1024
 
-/** The growth in percent that gives a heap of this size its room. V8 would let a busy one grow fourfold; 0 leaves a large heap to it. */
+/** The growth in percent that gives this heap `roomBytes` of room. For a large heap it is 0, which lets V8 decide. */
 export function growthPercent(heapBytes: number): number {
   return heapBytes > 4 * roomBytes ? 0 : Math.max(40, Math.round((100 * roomBytes) / heapBytes))
 }
 
-/** Lets a small heap grow by 64 MiB between full collections. It changes the whole process, so it is for our own commands only. */
+/** Lets a small heap grow by 64 MiB between full collections. It affects the whole process, so only our CLI uses it. */
 export function leaveRoomForBuffers(): void {
   if (process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag))) return
   let liveBytes = 0

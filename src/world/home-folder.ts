@@ -5,8 +5,8 @@ import { invalidArgument } from '../core/contracts/errors.ts'
 const homePattern = process.platform === 'win32' ? /^~([^/\\]*)([/\\].*)?$/s : /^~([^/]*)(\/.*)?$/s
 
 /**
- * A path as people write it: `~` at its start is their home folder. A shell replaces it only where a word begins, so not in `--data=~/x`, and nothing replaces it in a variable of a service
- * file or in a program. Throws `invalid-argument` where there is no such folder.
+ * Replaces a leading `~` with the user's home folder. A shell does not do that in `--data=~/x`, and nothing does it
+ * in a service file's variables or in code. Throws `invalid-argument` if there is no home folder.
  */
 export function expandHome(path: string): string {
   const [, user, rest = ''] = homePattern.exec(path) ?? []
@@ -24,7 +24,7 @@ export function expandHome(path: string): string {
   return home + rest
 }
 
-/** A user that is only a number has none. */
+/** A user that exists only as a numeric id has no home folder. */
 function homeFolder(): string | undefined {
   try {
     const home = homedir()

@@ -1,2 +1,2 @@
-// In the bundle, its only request method is `request`; see `scripts/build/undici-requests.mjs`.
+// In the bundle, this agent's only request method is `request`; see `scripts/build/undici-requests.mjs`.
 export { Agent } from 'undici'

@@ -4,11 +4,11 @@ import { errorText } from '../core/base/error-text.ts'
 import { AlthingError } from '../core/contracts/errors.ts'
 import type { HttpAnswer, HttpCall, HttpClient } from '../core/contracts/http-client.ts'
 
-/** Shorter than most servers keep an idle connection (5 s in Node.js): a request that meets the close of its connection is lost. */
+/** Shorter than most servers' idle timeout (5 s in Node.js), since a request is lost if it races with the close. */
 const idleMs = 4_000
 
-/** Errors that say that no byte of the request has left. */
-const refusals: ReadonlySet<string> = new Set([
+/** The error codes which prove that no byte of the request was sent. */
+const unsentCodes: ReadonlySet<string> = new Set([
   'ECONNREFUSED',
   'EMFILE',
   'ENFILE',
@@ -19,6 +19,7 @@ const refusals: ReadonlySet<string> = new Set([
   'UND_ERR_CONNECT_TIMEOUT',
 ])
 
+/** Sends HTTP requests over pooled connections. It loads `undici` with the first request. */
 export class NodeHttpClient implements HttpClient {
   #agent: Promise<Agent> | undefined
 
@@ -52,7 +53,7 @@ export class NodeHttpClient implements HttpClient {
         })
       throw new AlthingError('unavailable', `${address} does not answer: ${errorText(cause)}`, {
         cause,
-        outcome: refusals.has(code) ? 'none' : 'unknown',
+        outcome: unsentCodes.has(code) ? 'none' : 'unknown',
       })
     }
   }

@@ -4,22 +4,22 @@ import type { Connection, ConnectionHandler, ConnectionIdentity } from '../core/
 /** See {@link ConnectionHandler.drained}. */
 const drainedAfterBytes = 64 * 1024
 
-/** Makes connections whose ends are both in this process. Frames are handed over as they are: no socket, checksum or copy. */
+/** Creates connections with both ends in this process. Frames are passed as they are, without socket or copy. */
 export class InProcessLine {
-  /** A server must not run in the trace, or as the caller, of the request that happened to wake it. */
+  /** The server runs in this context, and so not in the trace or as the caller of whichever request woke it. */
   readonly #context = new AsyncResource('althing.InProcessLine')
   readonly #address: string
   readonly #identity: ConnectionIdentity | undefined
 
-  /** Each end sees this address and identity of the other. */
+  /** Each end sees this address and identity as the other's. */
   constructor(address: string, identity?: ConnectionIdentity) {
     this.#address = address
     this.#identity = identity
   }
 
-  /** Gives `accept` the server's end, and returns the client's. */
+  /** Passes the server's end to `accept`, and returns the client's end. */
   connect(accept: (connection: Connection) => void): Connection {
-    // Requests wait for the next turn of the loop, so a caller that asks without a pause cannot starve timers and sockets.
+    // Requests wait for the next turn of the loop, so that a busy caller cannot starve timers and sockets.
     const later = (work: () => void): void => void this.#context.runInAsyncScope(setImmediate, null, work)
     const client = new End(this.#address, this.#identity, later)
     const server = new End(this.#address, this.#identity, queueMicrotask)
@@ -63,7 +63,7 @@ class End implements Connection {
     this.queuedBytes += frame.byteLength
   }
 
-  /** What was sent before still arrives. */
+  /** Frames that were sent earlier still arrive. */
   close(): void {
     if (this.#isClosing) return
     this.#isClosing = true

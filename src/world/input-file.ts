@@ -8,8 +8,8 @@ const chunkBytes = 64 * 1024
 const maxPlainBytes = 16 * 1024 * 1024
 
 /**
- * The bytes of a file that a user names: a file, a pipe, or what a shell gives for `<(command)`. The size is looked at before anything is read. Throws `not-found` where it cannot be read,
- * and `too-large`.
+ * Reads a file that a user has named, which may be a pipe or a shell's `<(command)`. It checks the size first. Throws
+ * `not-found` if the file cannot be read, and `too-large` if it exceeds `maxBytes`.
  */
 export function readInputFile(path: string, maxBytes: number): Buffer {
   const full = expandHome(path)
@@ -30,7 +30,7 @@ export function readInputFile(path: string, maxBytes: number): Buffer {
   }
 }
 
-/** A pipe has no size, and a file may grow meanwhile. */
+/** Counts the bytes while reading, since a pipe has no size and a file may grow. */
 function readToEnd(file: number, path: string, maxBytes: number): Buffer {
   const chunks: Uint8Array[] = []
   let length = 0
@@ -53,8 +53,8 @@ export function tooLarge(name: string, maxBytes: number, bytes?: number): Althin
 }
 
 /**
- * A file whose meaning is in its ASCII part: certificates in PEM, keys, secrets. Comments in it may be in any code page, and a secret may be any bytes; so nothing is refused. Throws as
- * {@link readInputFile} does.
+ * Reads a certificate, key or secret. It accepts any bytes, since comments may be in any code page and a secret may
+ * be binary. Throws as {@link readInputFile} does.
  */
 export function readPlainFile(path: string): string {
   return decodeText(readPlainBytes(path)).text
@@ -64,12 +64,12 @@ export function readPlainBytes(path: string): Buffer {
   return readInputFile(path, maxPlainBytes)
 }
 
-/** Can be read once; to open it again may wait for ever. */
+/** A pipe can be read only once, and opening it again may block forever. */
 export function isPipe(path: string): boolean {
   return statSync(expandHome(path), { throwIfNoEntry: false })?.isFIFO() === true
 }
 
-/** Text that people wrote. Throws `invalid-argument`, with the place, where the bytes are none: a guess would store other letters. */
+/** Decodes a user's text. Throws `invalid-argument` at the first bad byte, as guessing could store wrong letters. */
 export function textOf(bytes: Uint8Array, name: string): string {
   const { text, encoding, wrongAt } = decodeText(bytes)
   if (wrongAt === undefined) return text

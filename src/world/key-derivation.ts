@@ -1,6 +1,6 @@
 import { scrypt } from 'node:crypto'
 
-/** scrypt in a thread of Node's pool: the loop goes on meanwhile. */
+/** Runs scrypt on Node's thread pool, so that it does not block the event loop. */
 export class NodeKeyDerivation {
   scrypt(
     password: string,
@@ -8,7 +8,7 @@ export class NodeKeyDerivation {
     parameters: { readonly cost: number; readonly blockSize: number; readonly parallelization: number },
   ): Promise<Uint8Array> {
     const { cost, blockSize, parallelization } = parameters
-    // What the algorithm needs (RFC 7914, section 2), and half as much again.
+    // This is 1.5 times the memory that the algorithm needs (RFC 7914, section 2).
     const maxmem = 192 * cost * blockSize * parallelization
     const options = { N: cost, r: blockSize, p: parallelization, maxmem }
     return new Promise((resolve, reject) => {

@@ -16,7 +16,7 @@ type Level = ClassicLevel<Buffer, Uint8Array>
 
 const packageName = 'classic-level'
 
-/** Keys are buffers: `getSync` can cut a string short that is not ASCII. */
+/** Keys are buffers, because `getSync` can truncate a string that is not ASCII. */
 const encodings = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
 
 const settings = {
@@ -26,22 +26,22 @@ const settings = {
   cacheSize: 1024 * 1024,
   writeBufferSize: 8 * 1024 * 1024,
   maxFileSize: 8 * 1024 * 1024,
-  // The first thousand are mapped, and need no descriptor.
+  // The first thousand files are memory-mapped, and need no descriptor.
   maxOpenFiles: 4_000,
   blockRestartInterval: 8,
 } as const
 
 const minChainedRecords = 128
 
-/** Behind every key of a store. */
+/** Sorts after every key of a store. */
 const noKey = Buffer.from('}')
-/** Behind that too, so no file covers it. */
+/** Sorts after `noKey`, so that no file covers it. */
 const noFile = Buffer.from('~')
 
 export class LevelEngine implements StorageEngine {
   readonly #level: Level
   readonly #threads: EngineThreads
-  /** Nobody closes a view: frozen states are dropped like any object. */
+  /** Releases a view when it is garbage collected, since callers never close views. */
   readonly #views = new FinalizationRegistry<() => unknown>((release) => void release())
   readonly #epochs = new Set<{ readonly epoch: number }>()
 
@@ -74,7 +74,10 @@ export class LevelEngine implements StorageEngine {
     return view
   }
 
-  /** A snapshot would not do: LevelDB would keep the records in its last level, which it never compacts again. */
+  /**
+   * Deletes a prefix, unless a view of those epochs is alive. Snapshots cannot protect such views: LevelDB would keep
+   * the records in its last level, which it never compacts again.
+   */
   async drop(prefix: string, from: number, end: number): Promise<boolean> {
     for (const { epoch } of this.#epochs) if (from <= epoch && epoch < end) return false
     const gte = bytesOf(prefix)
@@ -99,10 +102,10 @@ export class LevelEngine implements StorageEngine {
     return translated(() => this.#level.close())
   }
 
-  /** This first writes the table in memory to a file, and removes its log. */
+  /** Compacts a range. LevelDB first writes its in-memory table to a file, and removes the log. */
   async #compact(from: Buffer, to: Buffer): Promise<void> {
     await this.#level.compactRange(from, to)
-    // Only a write reports a failure of that. It is the last resort, since it makes the next file overlap all later ones.
+    // Only a write reveals whether that failed. It is a last resort, as it makes the next file overlap later ones.
     if (!(await areLogsEmpty(this.#level.location).catch(() => false)))
       await this.#level.del(noKey, { sync: true })
   }
@@ -118,7 +121,7 @@ export class LevelEngine implements StorageEngine {
   }
 }
 
-/** A chained batch takes less time for each record, but keeps its native memory until a full garbage collection. */
+/** A chained batch is faster per record, but keeps its native memory until a full garbage collection. */
 function writeBatch(level: Level, records: readonly EngineRecord[]): Promise<void> {
   if (records.length < minChainedRecords)
     return level.batch(
@@ -152,7 +155,7 @@ function viewOf(level: Level, threads: EngineThreads, options: GetOptions<Buffer
     }
   }
   // LevelDB opens each table at its first read, and needs the descriptor only to map it.
-  const again = <T>(error: unknown, read: () => T): T => {
+  const retryWithSpares = <T>(error: unknown, read: () => T): T => {
     if (!isDescriptorShortage(error)) throw error
     return withSpares(read)
   }
@@ -161,12 +164,12 @@ function viewOf(level: Level, threads: EngineThreads, options: GetOptions<Buffer
       try {
         return get(key)
       } catch (error) {
-        return again(error, () => get(key))
+        return retryWithSpares(error, () => get(key))
       }
     },
     later: (keys) =>
       translated(() => level.getMany(keys.map(bytesOf), options)).catch((error: unknown) =>
-        again(error, () => keys.map(get)),
+        retryWithSpares(error, () => keys.map(get)),
       ),
   }
   return { get: (key) => threads.readOne(key, reader), getMany: (keys) => threads.read(keys, reader) }
@@ -178,7 +181,7 @@ async function areLogsEmpty(folder: string): Promise<boolean> {
   return true
 }
 
-/** By a name that bundlers do not follow: the package looks for its binary beside its own files. */
+/** Loads the package by a name that bundlers do not follow, since it looks for its binary beside its own files. */
 function loadLevel(): typeof ClassicLevel {
   const load = createRequire(import.meta.url)
   try {
@@ -198,7 +201,7 @@ async function translated<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/** LevelDB gives only a text. */
+/** Classifies an error by its message, since LevelDB gives no codes. */
 function engineError(error: unknown): AlthingError {
   const cause = (error as Error).cause ?? error
   const reason = errorText(cause)

@@ -1,3 +1,4 @@
+// Finds this machine's own address, as seen from another host, and an id for its network stack.
 import { errorText } from '../core/base/error-text.ts'
 import { AlthingError } from '../core/contracts/errors.ts'
 
@@ -37,10 +38,10 @@ async function routeTo(host: string): Promise<string | undefined> {
   let failure: unknown
   // IPv4 first: a machine's IPv6 source address is often temporary.
   for (const { address, family } of found.sort((a, b) => a.family - b.family)) {
-    if (isOwn(address)) return undefined
+    if (isLoopback(address)) return undefined
     try {
       const local = await sourceFor(address, family)
-      return isOwn(local) ? undefined : local
+      return isLoopback(local) ? undefined : local
     } catch (error) {
       failure = error
     }
@@ -48,7 +49,7 @@ async function routeTo(host: string): Promise<string | undefined> {
   throw failure
 }
 
-function isOwn(ip: string): boolean {
+function isLoopback(ip: string): boolean {
   return /^(::ffff:)?127\.|^(::1?|0\.0\.0\.0)$/.test(ip)
 }
 

@@ -51,7 +51,7 @@ function writeWithoutPino(level: LogLevel, msg: string, fields: Readonly<Record<
   }
 }
 
-/** With the first line: most programs and commands never write one. */
+/** Loads pino with the first line, since most programs and commands never log one. */
 function loadPino(): typeof pino {
   return createRequire(import.meta.url)('pino') as typeof pino
 }
@@ -65,13 +65,13 @@ function startPino(level: LogLevel): pino.Logger {
   )
 }
 
-/** By the names that OpenTelemetry gives them in logs. */
+/** The current trace's ids, under the names that OpenTelemetry uses in logs. */
 export function traceFields(): { readonly trace_id?: string; readonly span_id?: string } {
   const place = currentTrace()
   return place === undefined ? {} : { trace_id: place.traceId, span_id: place.spanId }
 }
 
-/** JSON has no form for an `Error`: it would be written as `{}`. */
+/** Serializes each `Error`, which JSON would write as `{}`. */
 function plainFields(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(fields).map(([name, value]) => [

@@ -3,16 +3,16 @@ import type { LoopDelay, LoopDelayMeter } from '../core/contracts/vitals.ts'
 import { NodeClock } from './clock.ts'
 
 const microsPerMs = 1_000
-/** The sampling intervals of a healthy loop. Samples fall on their multiples, so they share a wake-up with heartbeats. */
+/** The sampling intervals of a healthy loop. Samples fall on their multiples, to share wake-ups with heartbeats. */
 const intervalsMs = { idle: 250, calm: 50 }
 const idleUtilization = 0.05
 const calmDelayMs = 20
-/** A longer delay, or a busier loop, is sampled at full resolution for `alertMs`. */
+/** After a longer delay, or on a busier loop, sampling runs at full resolution for `alertMs`. */
 const alertDelayMs = 100
 const calmUtilization = 0.5
 const alertMs = 1_000
 
-/** {@link LoopDelayMeter} of this thread. It rarely wakes an idle process, and does not keep it alive. */
+/** Measures this thread's event loop delay. It rarely wakes an idle process, and does not keep it alive. */
 export class NodeLoopDelayMeter implements LoopDelayMeter {
   readonly #histogram = createHistogram({ figures: 2 })
   readonly #clock = new NodeClock()
@@ -62,7 +62,7 @@ export class NodeLoopDelayMeter implements LoopDelayMeter {
       const isStall = lateMs > calmDelayMs
       if (lateMs > alertDelayMs || busyMs > Math.max(calmDelayMs, calmUtilization * waitMs))
         this.#alertUntilMs = nowMs + alertMs
-      // A stall began before the timer was due. The loop's busy time tells how long before.
+      // A stall may have begun before the timer was due. The loop's busy time shows its full length.
       this.#record(isStall ? Math.max(lateMs, busyMs - this.#resolutionMs) : lateMs)
       // Percentiles count one sample for each `resolutionMs`, whatever the interval.
       for (let ms = 2 * this.#resolutionMs; ms <= waitMs; ms += this.#resolutionMs)

@@ -2,9 +2,8 @@ import { mkdir, stat } from 'node:fs/promises'
 import path from 'node:path'
 
 /**
- * Makes a folder, and those above it that are missing. Resolves with the topmost one that it made; `undefined`: it was there already.
- *
- * The recursive `mkdir` of Node.js tries for ever where the folder above is there and making one in it fails with ENOENT all the same, as in `/proc`.
+ * Creates a folder and its missing parents. Resolves with the topmost new folder, or `undefined` if there is none.
+ * Node's recursive `mkdir` loops forever if the parent exists but `mkdir` still gives ENOENT, as in `/proc`.
  */
 export async function makeFolder(full: string, mode = 0o777): Promise<string | undefined> {
   try {

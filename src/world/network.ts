@@ -22,10 +22,10 @@ import { dialReason } from './system-errors.ts'
 import type { ServerSecurity, TransportSecurity } from './transport-security.ts'
 
 const connectTimeoutMsDefault = 5_000
-/** Connections that have not yet shown what they are; more are turned away. */
+/** The most connections that may be in their handshake. Further ones are closed at once. */
 export const maxHandshakes = 1_024
 
-/** Frames over TCP, or over TLS where connections are secured. */
+/** The real network. It carries frames over TCP, or over TLS if `security` is given. */
 export class NodeNetwork implements Network {
   readonly localHostFor = localHostFor
   readonly stackId = stackId
@@ -49,7 +49,7 @@ export class NodeNetwork implements Network {
     return this.#security?.hasCertificateFor?.(ip) === true
   }
 
-  /** Looks now whether certificates or secrets have changed, not only at one of the next connections. */
+  /** Reloads changed certificates or secrets now, instead of at a later connection. */
   reload(): void {
     this.#security?.reload()
   }
@@ -123,8 +123,8 @@ class NodeListener implements Listener {
   readonly #logger: Logger
   readonly #accept: (connection: Connection) => void
   readonly #connections = new Set<NodeConnection>()
-  /** By remote address: those that have not yet shown what they are. */
-  readonly #greeting = new Set<string>()
+  /** The remote addresses of the connections that are still in their handshake. */
+  readonly #inHandshake = new Set<string>()
   /** The TCP sockets, below any TLS. */
   readonly #raw = new Set<net.Socket>()
   #handshakes = 0
@@ -158,7 +158,7 @@ class NodeListener implements Listener {
 
   async listen(host: string, port: number): Promise<void> {
     const bound = await listenOn(this.#server, ownPort(host, port))
-    // Such an error (too many open files) concerns one connection; the listener goes on.
+    // Such an error, like too many open files, concerns one connection. The listener keeps running.
     this.#server.on('error', (error) => {
       this.#logger.log('warn', 'could not accept an incoming connection; still listening', { error })
     })
@@ -169,22 +169,20 @@ class NodeListener implements Listener {
     this.#closing ??= new Promise((resolve) => {
       this.#server.close(() => resolve())
       for (const connection of this.#connections) connection.close()
-      // Those still in their handshake have no connection yet.
-      for (const socket of this.#raw) if (this.#greeting.has(nameOf(socket))) socket.destroy()
+      // Sockets that are still in their handshake have no connection to close.
+      for (const socket of this.#raw) if (this.#inHandshake.has(nameOf(socket))) socket.destroy()
     })
     return this.#closing
   }
 
-  /** The TLS server only makes handshakes; it listens on nothing itself. */
+  /** This TLS server only performs handshakes on sockets that it is given. It does not listen. */
   #createTls(security: ServerSecurity, as: 'client' | 'node', level: LogLevel = 'warn'): Handshake {
     const server = process.getBuiltinModule('node:tls').createServer(security.serverOptions(as), (socket) => {
       const identity = security.identify(socket)
       if (typeof identity !== 'string') this.#greet(socket, identity)
-      else this.#turnAway(socket, identity, level)
+      else this.#reject(socket, identity, level)
     })
-    server.on('tlsClientError', (error, socket) =>
-      this.#turnAway(socket, dialReason(error, callerHint), level),
-    )
+    server.on('tlsClientError', (error, socket) => this.#reject(socket, dialReason(error, callerHint), level))
     security.refresh(server)
     return (socket) => {
       security.refresh(server)
@@ -192,7 +190,7 @@ class NodeListener implements Listener {
     }
   }
 
-  #turnAway(socket: net.Socket, reason: string, level: LogLevel): void {
+  #reject(socket: net.Socket, reason: string, level: LogLevel): void {
     this.#logger.log(level, 'rejected a connection before its handshake was complete', {
       remoteAddress: formatAddress(socket.remoteAddress, socket.remotePort),
       reason,
@@ -209,8 +207,8 @@ class NodeListener implements Listener {
     }
     this.#handshakes++
     const name = nameOf(socket)
-    this.#greeting.add(name)
-    socket.once('close', () => this.#greeted(name))
+    this.#inHandshake.add(name)
+    socket.once('close', () => this.#endHandshake(name))
     this.#raw.add(socket)
     socket.once('close', () => this.#raw.delete(socket))
     this.#handshake(socket)
@@ -218,7 +216,7 @@ class NodeListener implements Listener {
 
   #greet(socket: net.Socket, identity?: ConnectionIdentity): void {
     const opened = (connection: NodeConnection): void => {
-      this.#greeted(connection.remoteAddress)
+      this.#endHandshake(connection.remoteAddress)
       this.#accept(connection)
     }
     const connection = new NodeConnection(socket, this.#logger, opened, identity)
@@ -226,8 +224,8 @@ class NodeListener implements Listener {
     connection.onEnd(() => this.#connections.delete(connection))
   }
 
-  #greeted(name: string): void {
-    if (this.#greeting.delete(name)) this.#handshakes--
+  #endHandshake(name: string): void {
+    if (this.#inHandshake.delete(name)) this.#handshakes--
   }
 }
 

@@ -55,7 +55,9 @@ export function createNodeWorld(options: NodeWorldOptions): World {
   }
 }
 
-/** Other systems and runtimes may hide a living process, or refuse connections for other reasons. */
+/**
+ * Presence needs Node.js on a known system. Others may hide a live process, or refuse connections for other reasons.
+ */
 function latePresence(): Presence | undefined {
   const isNode = !('bun' in process.versions || 'deno' in process.versions)
   if (!isNode || !['linux', 'darwin', 'win32'].includes(process.platform)) return undefined

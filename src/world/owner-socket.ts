@@ -12,13 +12,13 @@ import { openSocketFolder, socketLock } from './socket-lock.ts'
 const privateName = 'LOCK.owner'
 const socketName = 'socket'
 const maxConnections = 500
-/** A message is cut into frames of this size, and ends with a shorter one. */
+/** A message is split into frames of this size, and ends with a shorter one. */
 const frameBytes = 1_024 * 1_024
 const maxFrames = 256
 
 /** One connection, which carries messages in both directions with back-pressure. */
 export class MessageSocket {
-  /** Throws if the connection breaks. */
+  /** The incoming messages. Iterating throws if the connection breaks. */
   readonly messages: AsyncGenerator<Uint8Array, undefined>
   readonly closed: AbortSignal
   readonly #socket: net.Socket
@@ -62,7 +62,7 @@ export class MessageSocket {
   }
 }
 
-/** The caller must hold the directory's lock. Nothing here keeps the process alive. Does nothing on Windows. */
+/** Listens on the socket, except on Windows. The caller must hold the folder's lock. It lets the process exit. */
 export async function listenAsOwner(
   directory: string,
   accept: (socket: MessageSocket) => void,
@@ -83,7 +83,7 @@ export async function listenAsOwner(
     await place.close().catch(() => {})
   }
   try {
-    // What a crashed owner left behind may have other permissions by now.
+    // A crashed owner's leftovers may have other permissions by now.
     await removeSocket(path.join(folder, socketName)).catch(() => {})
     await fs.rm(folder, { recursive: true, force: true })
     await fs.mkdir(folder, { mode: 0o700 })
@@ -101,7 +101,7 @@ export async function listenAsOwner(
   return { close }
 }
 
-/** `undefined` if no owner listens. Rejects with `permission-denied` if the socket is not this user's alone. */
+/** Connects to the owner, if one listens. Rejects with `permission-denied` if the socket is not private. */
 export async function dialOwner(directory: string): Promise<MessageSocket | undefined> {
   if (process.platform === 'win32') return undefined
   const place = await openSocketFolder(directory).catch(() => undefined)
@@ -119,7 +119,7 @@ export async function dialOwner(directory: string): Promise<MessageSocket | unde
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException
     if (['ENOENT', 'ENOTDIR', 'EACCES', 'ECONNREFUSED'].includes(code)) return undefined
-    // A crashed owner's leftovers keep nobody from opening the folder.
+    // A crashed owner's leftovers must not stop anyone from opening the folder.
     if (code === 'permission-denied' && (await socketLock.holder(directory).catch(() => 0)) === undefined)
       return undefined
     throw error

@@ -1,9 +1,9 @@
 import type { Timer } from '../core/contracts/world.ts'
 
-/** A timer in a circular list, oldest first. Each call of a store sets one, and a `Set` would slow reads by a tenth. */
+/** A timer in a circular list, oldest first. Each store call sets one, and a `Set` would slow reads by a tenth. */
 export class PendingTimer implements Timer {
   readonly isAwaited: boolean
-  /** How late it may fire under fake timers. */
+  /** How late the timer may fire under fake timers. */
   readonly slackMs: number
   dueMs = 0
   native: Timer | undefined
@@ -11,7 +11,7 @@ export class PendingTimer implements Timer {
   #previous: PendingTimer = this
   #next: PendingTimer = this
 
-  /** Without arguments, it is the head of a new list. */
+  /** Without arguments, this creates the head of a new list. */
   constructor(head?: PendingTimer, callback?: () => void, isAwaited = false, slackMs = 0) {
     this.#callback = callback
     this.isAwaited = isAwaited

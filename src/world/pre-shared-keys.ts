@@ -1,4 +1,5 @@
-// TLS 1.3 with pre-shared keys (RFC 8446, section 4.2.11, mode psk_dhe_ke). Both sides prove the key, and a leaked key does not reveal past traffic.
+// TLS 1.3 with pre-shared keys (RFC 8446, section 4.2.11, mode psk_dhe_ke). Both sides prove that they have the key,
+// and a leaked key does not reveal past traffic.
 import type tls from 'node:tls'
 
 const pskOnly = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const
@@ -10,14 +11,14 @@ export function pskClientOptions(identity: string, psk: Uint8Array): tls.Connect
   return {
     ...pskOnly,
     pskCallback: () => ({ psk, identity }),
-    // A server may ignore the key and offer a certificate. No authority can vouch for it.
+    // A server may ignore the key and offer a certificate. An empty list of authorities rejects that.
     ca: [],
     rejectUnauthorized: true,
     checkServerIdentity: () => undefined,
   }
 }
 
-/** The server's side. */
+/** The server's side of the handshake. It remembers which key each socket used. */
 export class PskServer<Key> {
   readonly options: tls.TlsOptions
   readonly #chosen = new WeakMap<tls.TLSSocket, Key>()
@@ -34,7 +35,7 @@ export class PskServer<Key> {
     }
   }
 
-  /** Call it after the handshake. `undefined` for a resumed session, which has proved no key. */
+  /** After the handshake, returns the socket's key. A resumed session has proved no key, and gives `undefined`. */
   provedBy(socket: tls.TLSSocket): Key | undefined {
     return this.#chosen.get(socket)
   }

@@ -1,5 +1,6 @@
-// Each process leaves a file in a private temporary folder. Finding that very file proves that the process ran here,
-// which no host name, boot id or process id can: containers and cloned machines share those.
+// Proves that another process on this machine has died. Each process leaves a file in a private temporary folder.
+// Finding that very file proves that the process ran here. A host name, boot id or process id cannot prove that,
+// since containers and cloned machines share those.
 //
 // On Linux the file is a listening socket. It refuses connections only after its process has ended, in whichever
 // container. Elsewhere a full backlog refuses too, so the file is plain, and its process id must be free.
@@ -15,7 +16,7 @@ import { removeSocket } from './remove-socket.ts'
 const namePattern = /^([0-9a-f]{16})-([0-9a-f]{32})-(\d+)$/
 const pollMs = 1_000
 const keepMs = 3_600_000
-/** Each start adds one file, and removing it takes two visits. So a few visits keep up, however many files a crash loop has left. */
+/** Each start adds one file, and removing it takes two visits. So a few visits per start outpace any crash loop. */
 const visitsPerSweep = 8
 
 export class NodePresence implements Presence {
@@ -76,7 +77,7 @@ export class NodePresence implements Presence {
     }
   }
 
-  /** A copy of the file has another stamp. So has the same file, seen from another machine that shares the folder. */
+  /** Identifies the file. A copy has another stamp, and so does the same file as seen from another machine. */
   async #stampOf(file: string): Promise<string> {
     const { dev, ino } = await fs.lstat(file, { bigint: true })
     const machine = this.#usesSockets ? await fs.readFile('/proc/sys/kernel/random/boot_id') : os.hostname()
@@ -107,7 +108,7 @@ export class NodePresence implements Presence {
     return 'secret' in found
   }
 
-  /** A dead process's file is marked first, and removed an hour or more later. Its successor may need it until then. */
+  /** Marks a dead process's file, and removes it an hour or more later. Its successor may need it until then. */
   async #sweep(folder: string): Promise<void> {
     const names = await namesIn(folder)
     for (let visits = 0; visits < visitsPerSweep && names.length > 0; visits++) {
@@ -138,7 +139,7 @@ async function listenAt(file: string): Promise<() => void> {
   }
 }
 
-/** Another user could swap the files of a folder that is not. */
+/** Whether only this user can enter the folder. Otherwise another user could swap its files. */
 async function isPrivate(folder: string): Promise<boolean> {
   const found = await fs.lstat(folder).catch(() => undefined)
   if (found?.isDirectory() !== true) return false

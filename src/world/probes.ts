@@ -13,10 +13,11 @@ import {
 import { ownGroup, signalGroup } from './child-group.ts'
 import { spawnReason } from './spawn-reason.ts'
 
+/** Health checks against real targets: a TCP port, an HTTP URL or a command. */
 export class NodeProbes implements Probes {
   async tcp(address: string, options: ProbeOptions): Promise<void> {
     const { host, port } = parseAddress(address)
-    await limited<void>(address, options, (resolve, reject) => {
+    await withProbeLimits<void>(address, options, (resolve, reject) => {
       const socket = net.connect({ host, port })
       socket.once('connect', () => resolve())
       socket.on('error', (cause) => reject(unavailable(address, cause)))
@@ -27,29 +28,29 @@ export class NodeProbes implements Probes {
   async http(request: HttpProbe, options: ProbeOptions): Promise<HttpProbeReply> {
     const url = httpUrl(request.url)
     const client = url.protocol === 'https:' ? await import('node:https') : await import('node:http')
-    return limited<HttpProbeReply>(request.url, options, (resolve, reject) => {
+    return withProbeLimits<HttpProbeReply>(request.url, options, (resolve, reject) => {
       const { method = 'GET', headers = {} } = request
-      const asked = client.request(url, {
+      const outgoing = client.request(url, {
         method,
         headers: { 'user-agent': 'althing', ...headers },
         agent: false,
       })
-      asked.on('response', (response) => {
+      outgoing.on('response', (response) => {
         const text = new HeadOfText()
         response.on('data', (chunk: Buffer) => text.add(chunk))
         response.on('error', (cause) => reject(unavailable(request.url, cause)))
         response.on('end', () => resolve({ status: response.statusCode ?? 0, text: text.text }))
       })
-      asked.on('error', (cause) => reject(unavailable(request.url, cause)))
-      asked.end(request.body)
-      return () => asked.destroy()
+      outgoing.on('error', (cause) => reject(unavailable(request.url, cause)))
+      outgoing.end(request.body)
+      return () => outgoing.destroy()
     })
   }
 
   async command(argv: readonly [string, ...string[]], options: ProbeOptions): Promise<CommandResult> {
     const [program, ...args] = argv
     const { spawn } = await import('node:child_process')
-    return limited<CommandResult>(program, options, (resolve, reject) => {
+    return withProbeLimits<CommandResult>(program, options, (resolve, reject) => {
       const child = spawn(program, args, {
         stdio: ['ignore', 'pipe', 'pipe'],
         env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin' },
@@ -73,8 +74,8 @@ export class NodeProbes implements Probes {
   }
 }
 
-/** Settles as `start` does, at the latest after the time-out; what `start` returns is called in the end, whatever it was. */
-function limited<T>(
+/** Runs `start` with a timeout and an abort signal. The cleanup function that `start` returns always runs. */
+function withProbeLimits<T>(
   what: string,
   { timeoutMs, signal }: ProbeOptions,
   start: (resolve: (value: T) => void, reject: (error: AlthingError) => void) => () => unknown,
@@ -91,7 +92,7 @@ function limited<T>(
     }
     const fail = (error: AlthingError): void => end(() => reject(error))
     const onAbort = (): void => fail(aborted())
-    // First: if it throws, no timer and no listener must be left.
+    // This comes first, so that no timer or listener is left if it throws.
     const stop = start((value) => end(() => resolve(value)), fail)
     const timer = setTimeout(() => {
       fail(new AlthingError('timeout', `${what}: no answer within ${timeoutMs} ms`))
@@ -100,7 +101,7 @@ function limited<T>(
   })
 }
 
-/** The beginning of what comes, and no more. */
+/** Collects the first bytes of a stream, and discards the rest. */
 class HeadOfText {
   readonly #chunks: Buffer[] = []
   #byteCount = 0

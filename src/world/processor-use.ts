@@ -1,6 +1,6 @@
 import { cpus } from 'node:os'
 
-/** Returns a function that tells the busy share of the machine's processors since its last call, from 0 to 1. */
+/** Returns a function that measures the machine's CPU use since its last call, from 0 to 1. */
 export function processorUse(): () => number {
   const read = () => {
     const all = cpus()

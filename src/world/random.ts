@@ -2,10 +2,10 @@ import { randomBytes, randomFillSync } from 'node:crypto'
 import { assert } from '../core/base/assert.ts'
 import type { Random } from '../core/contracts/world.ts'
 
-/** A call of the generator costs more than copying this much from a block. */
+/** Up to this many bytes are copied from the block, which is cheaper than a call of the generator. */
 const maxIdBytes = 32
 
-/** Numbers from the operating system's generator, fetched in blocks. */
+/** Random numbers from the operating system's generator, fetched in blocks. */
 export class NodeRandom implements Random {
   readonly #block = Buffer.alloc(4096)
   #used = this.#block.length
@@ -46,7 +46,7 @@ export class NodeRandom implements Random {
     return high * 2 ** 32 + low
   }
 
-  /** Returns where these bytes are in the block. */
+  /** Reserves bytes in the block, and returns their offset. */
   #take(length: number): number {
     if (this.#used + length > this.#block.length) {
       randomFillSync(this.#block)
@@ -55,7 +55,7 @@ export class NodeRandom implements Random {
     return (this.#used += length) - length
   }
 
-  /** What was handed out is not kept: it may have become a secret. */
+  /** Erases the bytes that were handed out, since they may have become a secret. */
   #forget(from: number): void {
     this.#block.fill(0, from, this.#used)
   }

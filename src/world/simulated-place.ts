@@ -5,7 +5,7 @@ import type { World } from '../core/contracts/world.ts'
 /** The simulated process that calls `open`, while `simulate` runs. */
 export interface SimulatedPlace {
   readonly world: World
-  /** Takes the place of the host name and process id, which differ from run to run. */
+  /** Replaces the host name and process id, which differ from run to run. */
   readonly name: string
   readonly http: HttpClient
   /** Starts the servers that the URL names. `openOwn` opens one of Althing's own engines in this world. */
@@ -19,7 +19,7 @@ export interface SimulatedPlace {
 /** A property of `globalThis`, so that the test and the service need not share one copy of this module. */
 export const simulatedPlaceKey = Symbol.for('althing.simulated-place')
 
-/** `undefined` outside a simulated process. */
+/** The current simulated process, or `undefined` outside one. */
 export function simulatedPlace(): SimulatedPlace | undefined {
   const find = Reflect.get(globalThis, simulatedPlaceKey) as (() => SimulatedPlace | undefined) | undefined
   return find?.()

@@ -7,15 +7,15 @@ import type { LockMethod } from './lock-method.ts'
 import { removeSocket } from './remove-socket.ts'
 
 /**
- * Sole possession of a folder, held by the operating system: a listening unix socket in the folder, which stops answering when its process dies, however it
- * dies. Process ids play no part in it, so their reuse does no harm.
+ * An exclusive lock on a folder, held by a listening Unix socket in it. The socket stops answering when its process
+ * dies. Process ids play no part, so their reuse does no harm.
  *
- *  1. Bind and listen on a socket of a name never used before (a claim).
- *  2. Look at every other claim in the folder. One that refuses connections is dead, stays dead, and is removed; any other is alive.
- *  3. No live claim: the folder is ours.
+ * 1. Listen on a socket with a new, unique name. This is a "claim".
+ * 2. Connect to every other claim in the folder. One that refuses is dead for good, and is removed.
+ * 3. If no other claim is alive, the folder is ours.
  *
- * Of two that claim at once each listens before it looks, so at least one sees the other, and the one that sees gives way. When both do they try again
- * after different waits.
+ * Each process listens before it checks. So of two concurrent claims, at least one sees the other and backs off. If
+ * both do, they retry after random waits.
  */
 export const socketLock: LockMethod = { take, holder }
 
@@ -66,7 +66,7 @@ const maxNameBytes = 32
 
 class Claim {
   readonly name: string
-  /** Set once the folder is known to be ours: others need not try again. */
+  /** Set once the folder is ours, which tells others not to retry. */
   holds = false
   readonly #folder: string
   readonly #server: net.Server
@@ -92,7 +92,7 @@ class Claim {
     }).catch(async (cause: unknown) => {
       throw (await canWrite(folder)) ? noSockets(cause) : cause
     })
-    // The lock is for the life of the process, but does not prolong it.
+    // The lock does not keep the process alive.
     server.unref()
     claim = new Claim(folder, name, server)
     return claim
@@ -120,7 +120,7 @@ async function findLiveClaim(folder: string, own?: string): Promise<LiveClaim | 
   return undefined
 }
 
-/** A claim that accepts but stays silent belongs to a process that is stopped: it is alive. */
+/** Asks a claim for its state. One that accepts but stays silent belongs to a paused process, and is alive. */
 function ask(socketPath: string): Promise<'dead' | 'claims' | 'holds' | 'silent'> {
   return new Promise((resolve, reject) => {
     let answer = ''
@@ -142,7 +142,7 @@ function ask(socketPath: string): Promise<'dead' | 'claims' | 'holds' | 'silent'
   })
 }
 
-/** Where the sockets are, by a path that is short enough. */
+/** Returns a path to the sockets' folder that is short enough for a Unix socket. */
 export async function openSocketFolder(
   directory: string,
 ): Promise<{ readonly folder: string; readonly close: () => Promise<void> }> {
@@ -152,14 +152,14 @@ export async function openSocketFolder(
     const handle = await fs.open(real, fs.constants.O_RDONLY)
     return { folder: `/proc/self/fd/${handle.fd}`, close: () => handle.close() }
   }
-  // Named by device and inode: the same folder has the same name, by whatever path it was reached. Not in `os.tmpdir()`, which differs between processes.
+  // Device and inode give the same name for every path to the folder. `os.tmpdir()` can differ between processes.
   const { dev, ino } = await fs.stat(real)
   const folder = path.join('/tmp', `althing-${dev}-${ino}`)
   await fs.mkdir(folder, { recursive: true })
   return { folder, close: async () => {} }
 }
 
-/** Whether a file can be made there, which needs no socket. */
+/** Whether a plain file can be created in the folder. */
 async function canWrite(folder: string): Promise<boolean> {
   const probe = path.join(folder, `probe-${randomBytes(8).toString('hex')}`)
   try {

@@ -1,10 +1,10 @@
 import { accessSync, closeSync, constants, existsSync, openSync, readSync, statSync } from 'node:fs'
 import path from 'node:path'
 
-/** Longer than the system reads itself of the first line of a script. */
+/** More than the kernel reads of a script's first line. */
 const headBytes = 512
 
-/** Why a program could not be started, and what to do. `file`: as it was given to `spawn`. */
+/** Explains why `spawn(file)` failed, and what to do about it. */
 export function spawnReason(file: string, error: NodeJS.ErrnoException): string {
   const found = locate(file)
   switch (error.code) {
@@ -31,7 +31,7 @@ export function spawnReason(file: string, error: NodeJS.ErrnoException): string 
   }
 }
 
-/** The file that the system has found for a command; `undefined`: none that can be seen. */
+/** Finds a command's file as the system would, or returns `undefined`. */
 function locate(file: string): string | undefined {
   const folders = file.includes('/') ? [''] : (process.env['PATH'] ?? '').split(path.delimiter)
   return folders.map((folder) => path.join(folder, file)).find((each) => existsSync(each))
@@ -46,7 +46,7 @@ function isExecutable(file: string): boolean {
   }
 }
 
-/** The file is there, so what is not there is the program that its first line names. */
+/** Explains ENOENT for a file that exists: the interpreter in its first line must be missing. */
 function interpreterReason(file: string): string {
   const [, interpreter, end] = /^#! *([^ \n]+?)(\r?)(?: |\n|$)/.exec(headOf(file)) ?? []
   if (interpreter === undefined) return 'a library or a loader that it needs is not on this machine'

@@ -1,8 +1,8 @@
+// Turns the operating system's error codes into messages that say what to do.
 import { isError } from '../core/base/any-realm.ts'
 import { AlthingError } from '../core/contracts/errors.ts'
 import { tlsReason } from './tls-reasons.ts'
 
-/** What a code of the system means for a folder or a file, and what to do. */
 const fileAdvice: Readonly<Record<string, string>> = {
   EACCES: 'this user lacks permission: change the owner or the mode, or choose another folder',
   EPERM: 'this user lacks permission, or the file system does not allow it: choose another folder',
@@ -38,15 +38,15 @@ const dialAdvice: Readonly<Record<string, string>> = {
   EMFILE: 'this process may not open more files: raise its limit (ulimit -n)',
 }
 
-/** Why a call on a file or a folder failed: the words of the system, and what to do. */
+/** Explains a failed call on a file or folder: the system's message, followed by advice. */
 export function fileReason(error: unknown): string {
-  // To make a folder where there is a file fails with another code than to look into it.
+  // If a file is in the way, `mkdir` fails with EEXIST where other calls give ENOTDIR.
   const isFileInPlace = codeOf(error) === 'EEXIST' && (error as NodeJS.ErrnoException).syscall === 'mkdir'
   const advice = fileAdvice[isFileInPlace ? 'ENOTDIR' : codeOf(error)]
   return advice === undefined ? textOf(error) : `${textOf(error)}; ${advice}`
 }
 
-/** `unavailable`; `details.address` is the address that cannot be listened on. */
+/** An `unavailable` error, whose `details.address` is the address that could not be bound. */
 export function listenFailure(address: string, cause: Error): AlthingError {
   const reason = withAdvice(cause, listenAdvice)
   return new AlthingError('unavailable', `cannot listen on ${address}: ${reason}`, {
@@ -56,14 +56,14 @@ export function listenFailure(address: string, cause: Error): AlthingError {
   })
 }
 
-/** Why there is no connection; without an error the other side has closed it. `hint`: what to look at where nothing says why. */
+/** Explains a failed connection. No error means that the peer closed it. `hint` is the advice for unclear causes. */
 export function dialReason(error: Error | undefined, hint: string): string {
   if (error === undefined || ['ECONNRESET', 'EPIPE'].includes(codeOf(error)))
     return `the other side closed the connection: ${hint}`
   return tlsReason(error, hint) ?? withAdvice(error, dialAdvice)
 }
 
-/** The code stays: it is what people search for. */
+/** Keeps the code in the text, because people search for it. */
 function withAdvice(error: Error, advice: Readonly<Record<string, string>>): string {
   const code = codeOf(error)
   return advice[code] === undefined ? textOf(error) : `${code}: ${advice[code]}`
@@ -74,7 +74,7 @@ function codeOf(error: unknown): string {
   return typeof code === 'string' ? code : ''
 }
 
-/** Of several addresses behind one name each has failed: such an error has no text of its own. */
+/** Falls back to the code. An error for several addresses of one host name has no message. */
 function textOf(error: unknown): string {
   if (!isError(error)) return String(error)
   return error.message === '' ? codeOf(error) || error.name : error.message

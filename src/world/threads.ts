@@ -2,7 +2,7 @@ import type { MessagePort, Worker } from 'node:worker_threads'
 import type { Channel, Thread, ThreadEntry, Threads } from '../core/contracts/world.ts'
 import type { TlsOptions } from './tls-options.ts'
 
-/** What `thread-main` is given. */
+/** The `workerData` that `thread-main` receives. */
 export interface ThreadStart {
   readonly moduleUrl: string
   readonly exportName: string
@@ -13,6 +13,7 @@ export interface ThreadStart {
 
 const extension = import.meta.url.slice(import.meta.url.lastIndexOf('.'))
 
+/** Starts worker threads. Each gets a world of its own, with the same data folder and TLS settings. */
 export class NodeThreads implements Threads {
   readonly #dataFolder: string
   readonly #tls: TlsOptions | undefined
@@ -39,7 +40,7 @@ export class NodeThreads implements Threads {
   }
 }
 
-/** Messages that came before there was a handler wait for it, in order. */
+/** One end of a thread's channel. It queues messages, in order, until there is a handler. */
 export class MessageChannel implements Channel {
   readonly #post: (message: unknown) => void
   #handler: ((message: unknown) => void) | undefined

@@ -1,18 +1,19 @@
 import { type AsyncContext, captureContext } from '../core/base/async-context.ts'
 import type { Clock, Timer, Timers } from '../core/contracts/world.ts'
 
-/** Node.js takes a longer delay for 1 ms. */
+/** Node.js replaces a longer delay with 1 ms. */
 const maxNativeDelayMs = 2 ** 31 - 1
 
+/** Real timers. Unlike `setTimeout`, they never fire early, and they accept delays of any length. */
 export class NodeTimers implements Timers {
   readonly #clock: Clock
   readonly #keepAlive: boolean
-  /** Those that fired too early and wait for the rest of their time: hardly ever one. */
+  /** The timers that fired early, and wait for the rest of their time. There is rarely one. */
   #early: NodeTimer[] = []
   #holds = 0
   #endHold: (() => void) | undefined
 
-  /** Without `keepAlive` the process ends when only timers are left that nobody waits for. */
+  /** Without `keepAlive`, only awaited timers keep the process alive. */
   constructor(clock: Clock, keepAlive = true) {
     this.#clock = clock
     this.#keepAlive = keepAlive
@@ -44,7 +45,9 @@ export class NodeTimers implements Timers {
     if (--this.#holds === 0) this.#endHold?.()
   }
 
-  /** A native timer reads a clock of whole milliseconds at both ends, and so may fire up to one too early; it is set again. One that was due later must not overtake it. */
+  /**
+   * A native timer can fire up to 1 ms early, and is then set again. A timer that is due later must not overtake it.
+   */
   #fired(timer: NodeTimer): void {
     const leftMs = timer.dueMs - this.#clock.monotonicMs()
     this.#forget(timer)
@@ -61,7 +64,7 @@ export class NodeTimers implements Timers {
   #runEarlier(dueMs: number): void {
     const earlier = this.#early.filter((each) => each.dueMs <= dueMs).sort((a, b) => a.dueMs - b.dueMs)
     for (const timer of earlier) {
-      // One before it may have cancelled it.
+      // An earlier callback may have cancelled this timer.
       if (!timer.isArmed) continue
       this.#forget(timer)
       timer.inContext?.(() => timer.run())
@@ -80,12 +83,12 @@ interface NodeTimerCalls {
 
 class NodeTimer implements Timer {
   readonly dueMs: number
-  /** Set once it has fired early: another caller's timer may then run it. */
+  /** Set once the timer has fired early, since another timer's callback may then run it. */
   inContext: AsyncContext | undefined
   readonly #callback: () => void
   readonly #keepsAlive: boolean
   readonly #calls: NodeTimerCalls
-  /** A test may install fake timers before this one is cancelled. */
+  /** The original function, since a test may install fake timers before this timer is cancelled. */
   readonly #clear = clearTimeout
   #native: NodeJS.Timeout | undefined
 
@@ -96,7 +99,7 @@ class NodeTimer implements Timer {
     this.#calls = calls
   }
 
-  /** Neither run nor cancelled. */
+  /** Whether the timer has neither run nor been cancelled. */
   get isArmed(): boolean {
     return this.#native !== undefined
   }

@@ -41,7 +41,7 @@ export function isSecretTls(options: TlsOptions): options is SecretTls {
   return secret !== undefined || secretFile !== undefined
 }
 
-/** Throws `invalid-argument`. */
+/** Throws `invalid-argument` if the settings are incomplete or contradictory. */
 export function validateTls(options: TlsOptions): void {
   if (isSecretTls(options)) {
     const hasBoth = options.secret !== undefined && options.secretFile !== undefined

@@ -2,7 +2,7 @@ const foreignAuthority =
   'its certificate does not come from the authority that is trusted here: is the CA file (--tls-ca, ALTHING_TLS_CA) that of this cluster?'
 const noTls = 'it does not speak TLS: is the port right, and are its connections secured?'
 
-/** What OpenSSL's codes mean for who reads them, and what to do. */
+/** An explanation and advice for each of OpenSSL's common error codes. */
 const reasons: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED:
     'its certificate has expired: renew it; if it has not, set the clock of this machine right',
@@ -19,12 +19,12 @@ const reasons: Readonly<Record<string, string>> = {
   ERR_SSL_PACKET_LENGTH_TOO_LONG: noTls,
 }
 
-/** What is wrong with a certificate, by OpenSSL's code. */
+/** Explains why a certificate was rejected, given OpenSSL's code. */
 export function certificateReason(code: string): string {
   return reasons[code] ?? `its certificate is refused: ${code}`
 }
 
-/** Why a secure connection failed, in words; `undefined` where it was not for TLS. What TLS says itself names its own source files. */
+/** Explains a TLS failure, as OpenSSL's own messages are cryptic. Returns `undefined` for any other error. */
 export function tlsReason(error: Error, hint: string): string | undefined {
   const { code = '' } = error as NodeJS.ErrnoException
   const known = reasons[code]

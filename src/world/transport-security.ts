@@ -1,3 +1,4 @@
+// Secures connections with TLS, by certificates or by a shared secret, and identifies the other side.
 import { X509Certificate } from 'node:crypto'
 import type tls from 'node:tls'
 import { errorText } from '../core/base/error-text.ts'
@@ -18,30 +19,30 @@ import {
 
 /** How a listener secures the sockets that it accepts. */
 export interface ServerSecurity {
-  /** Throws `invalid-argument` when a node, the default, lacks its certificate or the cluster secret. */
+  /** Throws `invalid-argument` if a node (the default role) lacks its certificate or the cluster secret. */
   serverOptions(as?: KeyRole): tls.TlsOptions
-  /** Brings a server up to what the files hold now. */
+  /** Updates a server to the files' current contents. */
   refresh(server: tls.Server): void
-  /** Who is at the other end of an accepted connection; a text: why it is refused. */
+  /** Returns the identity of an accepted connection's peer, or the reason to refuse it. */
   identify(socket: tls.TLSSocket): ConnectionIdentity | string
 }
 
-/** How sockets become secured connections: what TLS is told, and what it has found out about the other side. */
+/** Adds the client's side: how to secure outgoing connections, and identify the server. */
 export interface TransportSecurity extends ServerSecurity {
   hasCertificateFor?(ip: string): boolean
-  /** Throws `invalid-argument` when what is configured does not suffice to dial so. */
+  /** Throws `invalid-argument` if the settings do not allow connecting in this role. */
   clientOptions(host: string, as: KeyRole): tls.ConnectionOptions
-  /** Who was dialled: the handshake has checked it. */
+  /** The identity of the server, which the handshake has verified. */
   dialled(socket: tls.TLSSocket, as: KeyRole): ConnectionIdentity
-  /** What to look at when the other side closes the connection and does not say why. */
+  /** Advice for when the other side closes the connection without a reason. */
   refusalHint(): string
-  /** Looks at the files now. */
+  /** Checks the files for changes now. */
   reload(): void
 }
 
 export const maxHandshakeMs = 5_000
 
-/** Throws `invalid-argument`: a file cannot be read, or its content makes no sense. */
+/** Throws `invalid-argument` if a file cannot be read, or its content is invalid. */
 export function createTransportSecurity(options: TlsOptions, logger: Logger): TransportSecurity {
   validateTls(options)
   return isSecretTls(options) ? new SecretSecurity(options, logger) : new CertificateSecurity(options, logger)
@@ -57,7 +58,7 @@ class SecretSecurity implements TransportSecurity {
   constructor(options: SecretTls, logger: Logger) {
     const { secret, secretFile } = options
     const paths = secretFile === undefined ? [] : [secretFile]
-    // Its bytes are not decoded as other files are: in every release the same file must give the same key.
+    // This skips our usual text decoding, so that the same file gives the same key in every release.
     const read = (path: string): string => readPlainBytes(path).toString()
     this.#keys = new FreshFiles(paths, ([text]) => keysOf(text ?? secret ?? ''), logger, read)
   }
@@ -67,7 +68,7 @@ class SecretSecurity implements TransportSecurity {
     return { ...this.#server.options, handshakeTimeout: maxHandshakeMs }
   }
 
-  /** The keys are looked up for each handshake. */
+  /** There is nothing to update, since each handshake looks up the keys. */
   refresh(): void {}
 
   identify(socket: tls.TLSSocket): ConnectionIdentity | string {
@@ -80,7 +81,7 @@ class SecretSecurity implements TransportSecurity {
     return pskClientOptions(identity, key)
   }
 
-  /** One that knows the clients' key may be another client: only the nodes' key proves a node. */
+  /** A peer that knows the clients' key may be another client. Only the nodes' key proves a node. */
   dialled(_socket: tls.TLSSocket, as: KeyRole): ConnectionIdentity {
     return identityOf(as)
   }
@@ -117,7 +118,7 @@ interface Certificates {
 class CertificateSecurity implements TransportSecurity {
   readonly #options: CertificateTls
   readonly #files: FreshFiles<Certificates>
-  /** What each server was last brought up to. */
+  /** The certificates that each server currently uses. */
   readonly #served = new WeakMap<tls.Server, Certificates>()
 
   constructor(options: CertificateTls, logger: Logger) {
@@ -128,14 +129,14 @@ class CertificateSecurity implements TransportSecurity {
       paths,
       (contents) => {
         const certificates = certificatesOf(options, contents)
-        const trouble = troubleWith(certificates.own)
-        if (trouble !== undefined)
+        const problem = validityProblem(certificates.own)
+        if (problem !== undefined)
           logger.log(
             'warn',
             "this process's certificate is expired or not yet valid, so peers will reject it",
             {
               file: certFile,
-              reason: trouble,
+              reason: problem,
             },
           )
         return certificates
@@ -160,17 +161,17 @@ class CertificateSecurity implements TransportSecurity {
       ...context,
       minVersion: 'TLSv1.2',
       requestCert: true,
-      // Judged in `identify`, where a client may be allowed to have none.
+      // `identify` checks the certificate, since a client may be allowed to have none.
       rejectUnauthorized: false,
       handshakeTimeout: maxHandshakeMs,
     }
   }
 
   refresh(server: tls.Server): void {
-    const now = this.#files.value
-    if (this.#served.get(server) === now) return
-    if (this.#served.has(server)) server.setSecureContext({ ...now.context, minVersion: 'TLSv1.2' })
-    this.#served.set(server, now)
+    const current = this.#files.value
+    if (this.#served.get(server) === current) return
+    if (this.#served.has(server)) server.setSecureContext({ ...current.context, minVersion: 'TLSv1.2' })
+    this.#served.set(server, current)
   }
 
   identify(socket: tls.TLSSocket): ConnectionIdentity | string {
@@ -209,8 +210,8 @@ class CertificateSecurity implements TransportSecurity {
     const { own } = this.#files.value
     if (own === undefined) return 'does the server require a certificate (ALTHING_TLS_CERT, ALTHING_TLS_KEY)?'
     const { certFile } = this.#options
-    const trouble = troubleWith(own)
-    return trouble === undefined ? `does it accept the certificate in ${certFile}?` : `${certFile} ${trouble}`
+    const problem = validityProblem(own)
+    return problem === undefined ? `does it accept the certificate in ${certFile}?` : `${certFile} ${problem}`
   }
 
   reload(): void {
@@ -218,7 +219,7 @@ class CertificateSecurity implements TransportSecurity {
   }
 }
 
-/** Who is at the other end of an accepted connection, by its certificate; a text: why it is refused. */
+/** Returns the identity in an accepted connection's certificate, or the reason to refuse it. */
 export function shownIdentity(
   socket: tls.TLSSocket,
   rule: CertificateTls['clientCertificates'],
@@ -238,10 +239,10 @@ function certifiedIdentity(socket: tls.TLSSocket, nodeNames: ReadonlySet<string>
 }
 
 function certificatesOf(options: CertificateTls, [ca = '', cert, key]: readonly string[]): Certificates {
-  const own = cert === undefined ? undefined : parsed(options.certFile ?? '', cert)
+  const own = cert === undefined ? undefined : parseCertificate(options.certFile ?? '', cert)
   const context = { ca, ...(cert === undefined || key === undefined ? {} : { cert, key }) }
   try {
-    // Refuses a key that does not belong to the certificate, and PEM that is half written.
+    // This throws for a key that does not match the certificate, and for a half-written PEM file.
     process.getBuiltinModule('node:tls').createSecureContext(context)
   } catch (cause) {
     const reason = errorText(cause)
@@ -250,13 +251,13 @@ function certificatesOf(options: CertificateTls, [ca = '', cert, key]: readonly 
       outcome: 'none',
     })
   }
-  parsed(options.caFile, ca)
+  parseCertificate(options.caFile, ca)
   const ownName = /^CN=(.+)$/m.exec(own?.subject ?? '')?.[1]
   return { context, own, nodeNames: new Set(options.nodeNames ?? (ownName === undefined ? [] : [ownName])) }
 }
 
-/** By the clock of this machine. */
-function troubleWith(own: X509Certificate | undefined): string | undefined {
+/** Describes the problem if the certificate is not valid now, by this machine's clock. */
+function validityProblem(own: X509Certificate | undefined): string | undefined {
   if (own === undefined) return undefined
   if (Date.parse(own.validTo) < Date.now()) return `has expired on ${own.validTo}: renew it`
   if (Date.parse(own.validFrom) > Date.now())
@@ -264,7 +265,7 @@ function troubleWith(own: X509Certificate | undefined): string | undefined {
   return undefined
 }
 
-function parsed(path: string, pem: string): X509Certificate {
+function parseCertificate(path: string, pem: string): X509Certificate {
   try {
     return new X509Certificate(pem)
   } catch (cause) {
@@ -275,7 +276,7 @@ function parsed(path: string, pem: string): X509Certificate {
   }
 }
 
-/** The common name first, then the DNS names. Names in quotes have characters that no name of ours has: they are passed over. */
+/** The common name, then the DNS names. Quoted names are skipped, since no name of ours needs quotes. */
 function namesOf(certificate: tls.PeerCertificate): string[] {
   const common: unknown = certificate.subject?.CN
   const dns = (certificate.subjectaltname ?? '')

@@ -1,4 +1,5 @@
-// A folder's lock on Windows: the file `LOCK`, held open without sharing. Nobody else can read it then, so `LOCK.pid` names the holder.
+// Locks a folder on Windows by holding the file `LOCK` open without sharing. No other process can then read that
+// file, so `LOCK.pid` names the holder.
 import { closeSync, constants, openSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import path from 'node:path'
@@ -55,7 +56,7 @@ function isLocked(directory: string): boolean {
   }
 }
 
-/** `undefined` while someone else has it. A plain descriptor, because garbage collection would close a `FileHandle`. */
+/** Returns `undefined` while the file is locked. It uses a raw descriptor, as GC would close a `FileHandle`. */
 function openLock(directory: string, flags: number): number | undefined {
   try {
     return openSync(path.join(directory, 'LOCK'), flags)
@@ -65,7 +66,7 @@ function openLock(directory: string, flags: number): number | undefined {
   }
 }
 
-/** 0 in the moment before the holder has written its id. */
+/** Reads the holder's process id. It is 0 until the holder has written it. */
 async function namedHolder(directory: string): Promise<number> {
   return Number(await fs.readFile(pidFile(directory), 'utf8').catch(() => '')) || 0
 }

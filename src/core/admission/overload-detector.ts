@@ -11,9 +11,9 @@ const holdMs = 1_000
 const maxGapMs = 1_000
 
 /**
- * Decides whether a queue is overloaded. As in CoDel, even its shortest wait must stay above the target. Its backlog must also
- * keep reaching new highs while work gets done. A burst, a stall and a fixed number of callers each reach their high once.
- * Finally, most new callers must be about to miss their deadlines: while they can wait, they do.
+ * Decides whether a queue is overloaded. As in CoDel, even its shortest wait must stay above the target. Its backlog
+ * must also keep reaching new highs while work gets done, which rules out a burst, a stall or a fixed set of callers.
+ * Finally, most new callers must be about to miss their deadlines. Callers that can still wait are left waiting.
  */
 export class OverloadDetector {
   /** This many requests may always wait. If they start in batches, set it to at least one batch. */
@@ -43,8 +43,8 @@ export class OverloadDetector {
   #isLate = false
 
   /**
-   * How long requests may wait during overload. In a busy process they start in bursts, one in each turn of the loop. With
-   * room for less than a burst, each burst would be smaller than the last.
+   * How long requests may wait during overload. In a busy process they start in bursts, one per turn of the loop.
+   * With room for less than a burst, each burst would be smaller than the last.
    */
   get waitMs(): number {
     return Math.max(targetMs, 2 * this.#gapMs)

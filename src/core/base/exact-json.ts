@@ -11,14 +11,14 @@ import { markedCollection, markedNumber, markOfCollection, markOfItems, markOfNu
  * - `dated`: as `internal`, and the text of a `Date` ends with a tab too. It is read as `internal`.
  * - `lossless`: as `internal`, and tabs also mark `NaN`, `Infinity`, a `Map`, a `Set` and a typed array.
  * - `shared`: other programs write it too. Plain digits are a `bigint`; a number ends with a tab.
- * - `store`: as `shared`, but a number has an exponent, and -0 is kept. Conditions compare these bytes, so they must never change.
+ * - `store`: as `shared`, but numbers have an exponent, and -0 is kept. Conditions compare this text: never change it.
  * - `quiet`: as `internal`, for readers that expect a `Date` as text.
  *
- * With `+dates`, the text of a `Date` ends with a space and a tab. `internal`, `lossless`
- * and `store` read such a date too, and keep it when they write it back. The same mark follows the `type` of a `Buffer`.
+ * With `+dates`, the text of a `Date` ends with a space and a tab. `internal`, `lossless` and `store` read such a
+ * date too, and keep it when they write it back. The same mark follows the `type` of a `Buffer`.
  *
  * With `+types`, a `Map`, `Set` or typed array is a marked array of its items, and a `bigint` of any size is kept.
- * Whoever reads dates reads these too, and keeps a collection when it writes it back.
+ * A dialect that reads dates reads these too, and keeps a collection when it writes it back.
  */
 export type JsonDialect = DateDialect | `${DateDialect}+types`
 export type DateDialect = BaseDialect | `${BaseDialect}+dates` | 'dated' | 'quiet'

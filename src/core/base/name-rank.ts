@@ -1,3 +1,4 @@
+/** Kept outside the scopes, since any object can be one, also a framework's. */
 const scopes = new WeakMap<object, Map<string, unknown[]>>()
 
 /**

@@ -1,4 +1,4 @@
-// The manual of the previous release taught `compatibility: '0.7'`. That value has no effect, and an older one is refused.
+// The previous release's manual taught `compatibility: '0.7'`. That value is ignored, and an older one is refused.
 import { invalidArgument } from './errors.ts'
 
 const acceptedValue = '0.7'

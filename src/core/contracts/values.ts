@@ -72,7 +72,7 @@ function isKeptBigint({ kind }: Misfit, dialect: JsonDialect): boolean {
 }
 
 /**
- * For what a handler returns. Handlers often return an object by accident, so only lost entries and numbers get a warning.
+ * For a handler's result. Handlers often return an object by accident, so only lost entries and numbers are warned of.
  * A small `bigint`, such as an ORM's row count, is kept: a refusal would fail work that is already done.
  * With `+types`, every loss is refused, except the `Response` of a handler that ends with a `fetch`, and
  * the private fields of an object whose data is public, such as the reference to its client in an SDK's reply.

@@ -131,8 +131,8 @@ export interface PeerKey {
 
 export interface ListenOptions {
   /**
-   * Also accepts peers that prove one of these keys, which are looked up by id at each handshake. Connections without a key
-   * are still accepted, secured as the network is, so check `identity.peerKeyId`.
+   * Also accepts peers that prove one of these keys, which are looked up by id at each handshake. Connections without
+   * a key are still accepted, secured as the network is, so check `identity.peerKeyId`.
    */
   readonly peerKeys?: ReadonlyMap<string, PeerKey>
 }

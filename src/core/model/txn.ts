@@ -149,8 +149,7 @@ function previousBytes(keys: TxnKeys, operation: Extract<Operation, { op: 'put' 
   return kv === undefined ? 0 : keyValueBytes(kv)
 }
 
-function previousTooLarge(): AlthingError {
-  const limit = storeLimits.rangeReplyBytesMax
+export function previousTooLarge(limit: number = storeLimits.rangeReplyBytesMax): AlthingError {
   return refusal(
     'too-large',
     `the previous values that this transaction would return exceed ${limit} bytes: ask for fewer, or delete a smaller range`,

@@ -1,4 +1,4 @@
-// A worker checks its own schema, whoever sent the value. But a sender stores what its schema returns, and a schema that
+// A worker checks each value against its own schema. But a sender stores what its schema returns, and a schema that
 // converts values may refuse its own output, or convert it twice. So the sender marks a value that it has not changed.
 import { isDeepStrictEqual } from 'node:util'
 import { textHash } from '../base/text-hash.ts'

@@ -42,7 +42,7 @@ export interface ChannelSecurity {
   readonly pems?: string
 }
 
-/** gRPC leaves an unanswered connection attempt to the kernel, which takes two minutes. We start another after this long. */
+/** The kernel takes two minutes to give up an unanswered connection attempt, so another starts after this long. */
 const redialMs = 1_500
 /** One earlier attempt goes on for this long, in case DNS or the handshake is just slow. */
 const maxSlowDialMs = 20_000

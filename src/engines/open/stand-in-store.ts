@@ -78,7 +78,10 @@ export function standInStore(opening: Opening): Store {
   })
 }
 
-/** Until the store is open, this has the members `meanwhile`, and methods that wait for it. Then it is the real part. */
+/**
+ * Returns a proxy for one part of the store. Until the store is open, the proxy has the members of `meanwhile`, and
+ * its `methods` wait for the opening. From then on it forwards everything to the real part.
+ */
 function standIn<Part extends object>(
   opening: Opening,
   partOf: (store: Store) => Part | undefined,
@@ -136,7 +139,7 @@ function laterWatch({ opened, closing }: Opening, request: WatchRequest): Watch 
   }
 }
 
-/** Only the server knows how many partitions there are. So a key has none before, and its call is never sent. */
+/** Only the server knows the number of partitions. Until then a key is in partition -1, and its call is not sent. */
 function standInPlainKeys(opening: Opening): PlainKeys {
   const real = async (options: CallOptions = {}) => (await whenReady(opening, options)).plainKeys as PlainKeys
   const keys = standIn<PlainKeys>(

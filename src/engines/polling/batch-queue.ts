@@ -9,11 +9,11 @@ import { type Attempt, type Calls, mayPass } from './calls.ts'
 import type { Batches } from './server.ts'
 
 export interface BatchQueueOptions {
-  /** Failures tell their `outcome`. */
+  /** Whether the requests change the store. Their errors then carry an `outcome`. */
   readonly isMutation: boolean
-  /** Batches on their way at the same time. */
+  /** The most batches in flight at once. */
   readonly maxSent: number
-  /** Requests of one batch (default 256). */
+  /** The most requests in one batch. Default: 256. */
   readonly requestsMax?: number
   /**
    * A batch of more requests takes only half of those that wait. Callers then work on one half's replies while the
@@ -21,15 +21,15 @@ export interface BatchQueueOptions {
    */
   readonly halvesAbove?: number
   /**
-   * Turns of the event loop after which answered callers are usually back. A small batch waits for them. Otherwise callers
-   * form two groups that take turns, and each request waits for two syncs. Default 0.
+   * The event loop turns after which callers that got a reply usually send their next request. A small batch waits
+   * that long. Otherwise callers form two groups that take turns, and each request waits for two syncs. Default: 0.
    */
   readonly gatherTurns?: number
 }
 
-/** Of one batch. A single request may be larger. */
+/** A batch with a single request may be larger than this. */
 const maxBatchBytes = 4 * 1024 * 1024
-/** Requests, and bytes of them, that may wait. Past it: `overloaded`. */
+/** When more requests or bytes than this wait, `submit` rejects with `overloaded`. */
 const maxWaiting = 20_000
 const maxWaitingBytes = 256 * 1024 * 1024
 
@@ -37,25 +37,26 @@ interface Waiting<Request, Reply> {
   readonly request: Request
   readonly bytes: number
   readonly settle: Settle<Reply>
-  /** The call is over for its caller. */
+  /** Whether the caller has its result, or has given up. */
   isOver: boolean
-  /** In which it was sent. */
+  /** The batch in which the request was sent. */
   batch: Batch<Request, Reply> | undefined
 }
 
 interface Batch<Request, Reply> {
   readonly number: number
-  /** From the first attempt on that may have been applied they stay the same. */
+  /** The entries no longer change once an attempt may have been applied. */
   entries: readonly Waiting<Request, Reply>[]
-  /** An attempt was sent of which it is not known, and will not become known but by another's answer, whether it was applied. */
+  /** Whether an attempt may have been applied. Only the answer to a retry can settle that. */
   isAmbiguous: boolean
   attempt: Attempt | undefined
   wait: Timer | undefined
 }
 
 /**
- * Requests of one client on their way to a server: what gathers while calls are under way goes out together in the next. So many callers share one journey, and one sync of the disk. A batch whose fate is unknown is sent
- * again, under its number, until there is an answer or nobody waits for one any more.
+ * Sends one client's requests to a server in batches. Requests that arrive while calls are in flight go out together
+ * in the next call, and so share one round trip and one disk sync. A batch with an unknown outcome is retried under
+ * the same number, until the server answers or every caller has given up.
  */
 export class BatchQueue<Request, Reply, Call, Answer> {
   readonly #calls: Calls<Call, Answer>
@@ -150,8 +151,8 @@ export class BatchQueue<Request, Reply, Call, Answer> {
         return
       } catch (cause) {
         const error = asAlthingError(cause)
-        const mayBeDone = attempt.wasSent && error.outcome !== 'none'
-        if (mayBeDone) batch.isAmbiguous = true
+        const mayBeApplied = attempt.wasSent && error.outcome !== 'none'
+        if (mayBeApplied) batch.isAmbiguous = true
         if (!mayPass(error)) return this.#refuse(batch, error)
         // An attempt that its callers abandoned says nothing about the server.
         if (isWanted(batch)) this.#lastError = error
@@ -161,7 +162,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     }
   }
 
-  /** At the last moment: whoever gave up before was told that nothing was done, and nothing is. */
+  /** Runs just before sending. It drops the requests whose callers gave up, since they were told `outcome: 'none'`. */
   #compose(batch: Batch<Request, Reply>): Call {
     if (!batch.isAmbiguous) batch.entries = batch.entries.filter((entry) => !entry.isOver)
     return this.#batches.callOf(requestsOf(batch), batch.number, batch.isAmbiguous)
@@ -174,10 +175,10 @@ export class BatchQueue<Request, Reply, Call, Answer> {
       const entry = batch.entries[i] as Waiting<Request, Reply>
       settleWith(entry, () => entry.settle.resolve(reply))
     }
-    // The server has stopped before them: they are the first of the next.
-    const left = batch.entries.slice(replies.length).filter((entry) => !entry.isOver)
-    for (const entry of left) entry.batch = undefined
-    this.#waiting.putBack(left)
+    // The server stopped before these requests, so they go first in the next batch.
+    const unanswered = batch.entries.slice(replies.length).filter((entry) => !entry.isOver)
+    for (const entry of unanswered) entry.batch = undefined
+    this.#waiting.putBack(unanswered)
   }
 
   #refuse(batch: Batch<Request, Reply>, error: AlthingError): void {
@@ -207,7 +208,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     else if (!isWanted(batch)) giveUp(batch)
   }
 
-  /** Of a call that is given up now. */
+  /** The outcome to report if the caller gives up now. */
   #outcomeOf(entry: Waiting<Request, Reply> | undefined): Outcome | undefined {
     if (!this.#options.isMutation) return undefined
     const batch = entry?.batch

@@ -57,14 +57,14 @@ export class Attempt {
 /** Calls to one server, with deadlines and retries. */
 export class Calls<Call, Answer> {
   readonly world: World
-  /** Of a call that does not say how long it waits. */
+  /** The timeout of calls that set none. */
   readonly timeoutMs: number
   readonly #connection: ServerConnection<Call, Answer>
   readonly #pending = new Set<() => void>()
   readonly #bursts: BurstTracker
   /** Calls with their own timeout, such as renewals and probes, do not wait behind the others. */
   readonly #slots: { readonly usual: Slots; readonly timed: Slots }
-  /** Since the last answer. It explains the timeout of a call that never got its turn. */
+  /** The last failure since the last answer. It explains the timeout of a call that never got a slot. */
   #lastError: AlthingError | undefined
   #isClosed = false
 
@@ -82,12 +82,12 @@ export class Calls<Call, Answer> {
     return this.#connection.health
   }
 
-  /** Half of a call's time is the most for an attempt: so a call outlives one connection whose other end is silent. */
+  /** By default an attempt gets half of a call's time, so that the call survives one silent connection. */
   attempt(limitMs = this.timeoutMs / 2): Attempt {
     return new Attempt(limitMs)
   }
 
-  /** Makes a call once. Rejects with an `AlthingError`. `compose` makes the call at the last moment, and never once the attempt is abandoned. */
+  /** Makes one call, or rejects with an `AlthingError`. `compose` runs just before sending, unless abandoned. */
   async run(compose: () => Call, attempt: Attempt): Promise<Answer> {
     try {
       return await attempt.wait(() => this.#connection.run(compose, attempt))
@@ -96,7 +96,7 @@ export class Calls<Call, Answer> {
     }
   }
 
-  /** What may be repeated at will: tried until it succeeds, fails for good, or its time is over. Rejects with `closed` when the store is closed before. */
+  /** Retries idempotent `work` until it succeeds, fails permanently or times out, or the store closes (`closed`). */
   repeat<T>(options: CallOptions, work: (attempt: Attempt) => Promise<T>): Promise<T> {
     if (this.#isClosed) return Promise.reject(closedError())
     const { timeoutMs = this.timeoutMs } = options
@@ -155,7 +155,7 @@ export class Calls<Call, Answer> {
     })
   }
 
-  /** How long to wait after so many failures in a row. */
+  /** The backoff after this many consecutive failures. */
   retryMs(failures: number): number {
     return backoffMs(this.world.random, callBackoff, failures)
   }
@@ -166,7 +166,7 @@ export class Calls<Call, Answer> {
   }
 }
 
-/** Another attempt may fare better. */
+/** Whether the error may be temporary, so that a retry can succeed. */
 export function mayPass({ code }: AlthingError): boolean {
   return code === 'unavailable' || code === 'overloaded'
 }

@@ -1,11 +1,11 @@
 import type { KeyRange } from '../../core/contracts/store.ts'
 import type { ListenerEvents } from './server.ts'
 
-/** Tells a client of the changes that its watches cover. Notices may be lost, and may come without a reason. */
+/** Notifies a client of the changes that its watches cover. Notices may be lost, or arrive without a change. */
 export interface ChangeNotices {
-  /** Subscribes, and forgets what was followed. Returns a function that unsubscribes. */
+  /** Subscribes, and forgets the ranges that were followed. Returns a function that unsubscribes. */
   listen(events: ListenerEvents): () => void
-  /** Asks for notices about these ranges. Returns a promise if the server must be told first. */
+  /** Asks for notices about these ranges. Returns a promise if that needs a call to the server. */
   follow(ranges: readonly KeyRange[]): Promise<void> | undefined
 }
 
@@ -14,16 +14,17 @@ const lingerMs = 900
 
 /** The addresses under which the server sends a client its notices. */
 export class FollowedAddresses {
-  /** When each was last needed. */
+  /** When each address was last needed. */
   readonly #followed = new Map<string, number>()
 
   get isEmpty(): boolean {
     return this.#followed.size === 0
   }
 
-  /** Returns what the server must be told, if anything. */
+  /** Returns the changes to send to the server, or `undefined` if there are none. */
   update(needed: readonly string[], nowMs: number): { added: string[]; dropped: string[] } | undefined {
-    const [added, dropped]: [string[], string[]] = [[], []]
+    const added: string[] = []
+    const dropped: string[] = []
     for (const address of needed) {
       if (!this.#followed.has(address)) added.push(address)
       this.#followed.set(address, nowMs)

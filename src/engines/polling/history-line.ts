@@ -1,15 +1,16 @@
-/** Gaps remembered: of one that is older nobody asks any more. */
+/** Older gaps are forgotten, since no watch resumes from that far back. */
 const maxGaps = 64
 
 interface Gap {
-  /** The revisions after `after` up to `to` were told here, and then lost by the server. */
+  /** This client saw the revisions from `after` (exclusive) to `to`, and then the server lost them. */
   readonly after: number
   readonly to: number
 }
 
 /**
- * Which history this client was told of. A server that has lost acknowledged writes (a promoted replica, a crash between two syncs) gives their revisions a second time, to other changes. It does so under another epoch; from
- * the list of its epochs follows up to where the two histories are the same.
+ * Tracks which of a server's histories this client has seen. A server that loses acknowledged writes (in a failover,
+ * or a crash between two syncs) reuses their revisions for other changes. It then starts a new epoch, and its list of
+ * epochs shows where the two histories diverge.
  */
 export class HistoryLine {
   #epoch: string
@@ -20,17 +21,17 @@ export class HistoryLine {
     this.#epoch = epoch
   }
 
-  /** The name under which the server knows the history that was told. */
+  /** The server's name for the history that this client has seen. */
   get epoch(): string {
     return this.#epoch
   }
 
-  /** The newest revision that any reply has named. */
+  /** Records a revision from a reply. */
   see(revision: number): void {
     if (revision > this.#seen) this.#seen = revision
   }
 
-  /** The history goes on under another name. `lostAfter`: the last revision that both have. Whether something that was told is not true any more. */
+  /** Moves to a new epoch, which shares the history up to `lostAfter`. Returns whether a seen revision was lost. */
   move(epoch: string, lostAfter: number | undefined): boolean {
     this.#epoch = epoch
     if (lostAfter === undefined || this.#seen <= lostAfter) return false
@@ -41,8 +42,8 @@ export class HistoryLine {
   }
 
   /**
-   * Where a watch must begin that is to follow on `revision`: the last revision that is surely of the history that holds now; `undefined` where that is `revision` itself. Who has it from the
-   * history that holds is asked to look again for nothing.
+   * If `revision` lies in a lost part of the history, returns the last revision before that part. A watch that
+   * resumes at `revision` must then resync. This is needless but harmless if it got that revision from the new epoch.
    */
   believedBefore(revision: number): number | undefined {
     const gap = this.#gaps.find(({ after, to }) => revision > after && revision <= to)

@@ -8,7 +8,7 @@ import type { ServerCommands } from './server.ts'
 
 type RenewalCommands = Pick<ServerCommands<never, never, never, never>, 'keepAlive'>
 
-/** Renewals, for the store and for the thread that keeps its leases alive. */
+/** Renews leases on a server. Both the store and the renewal thread use it. */
 export class LeaseCalls implements LeaseStore {
   readonly #calls: Calls<never, unknown>
   readonly #commands: RenewalCommands
@@ -30,9 +30,9 @@ export class LeaseCalls implements LeaseStore {
   ): Promise<readonly (LeaseGrant | AlthingError)[]> {
     validateRenewals(leases)
     if (leases.length === 0) return []
-    const asked = [...leases]
-    const ttls = await this.#calls.repeat(options, (attempt) => this.#commands.keepAlive(asked, attempt))
-    return asked.map((lease, i) => {
+    const sent = [...leases]
+    const ttls = await this.#calls.repeat(options, (attempt) => this.#commands.keepAlive(sent, attempt))
+    return sent.map((lease, i) => {
       const ttlMs = ttls[i] as number
       return ttlMs === 0 ? leaseNotFound(lease) : { lease, ttlMs }
     })

@@ -19,7 +19,7 @@ export interface CheckedPollingOptions {
   readonly history: HistoryBounds
 }
 
-/** Throws `invalid-argument`. */
+/** Applies the defaults. Throws `invalid-argument` for a bad option. */
 export function checkPollingOptions(options: PollingOptions): CheckedPollingOptions {
   return { timeoutMs: checkTimeout(options), history: checkHistoryBounds(options) }
 }

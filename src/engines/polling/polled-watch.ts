@@ -4,26 +4,26 @@ import { WatchStream } from '../../cluster/store/watch-stream.ts'
 import type { HistoryEvent } from './server.ts'
 
 /**
- * - `starting`: not told yet where the store is;
- * - `behind`: reads its own part of the history;
- * - `current`: given what the common reading finds;
- * - `paused`: its consumer has enough; nothing is read for it, or kept.
+ * - `starting`: waits to learn the store's current revision.
+ * - `behind`: catches up with reads of its own.
+ * - `current`: gets its events from the read that all current watches share.
+ * - `paused`: its consumer's buffer is full, so nothing is read or kept for it.
  */
 export type WatchState = 'starting' | 'behind' | 'current' | 'paused'
 
-/** One watch: where it stands, and how events become its batches. */
+/** One watch of a `WatchFeed`. It tracks the watch's position, and turns history events into its batches. */
 export class PolledWatch {
   readonly stream: WatchStream
   readonly request: WatchRequest
   state: WatchState = 'starting'
-  /** The first revision that it has not been given. */
+  /** The first revision that the watch has not received. */
   nextRevision: number
-  /** Its consumer had enough since it was last current: what it misses now, it misses for that. */
+  /** Whether the watch has paused since it was last current. A resync then has the reason `slow`. */
   isSlow = false
   lastPushMs = 0
-  /** Nothing has been read for it yet: it is told of all that is compacted, not only of what is cleared. */
+  /** True until the first read. A new watch resyncs from any compacted revision, and not only from purged ones. */
   isNew = true
-  /** What it was told, from this revision on, the server has lost. */
+  /** The first delivered revision that the server has since lost. */
   lostFrom: number | undefined
 
   constructor(
@@ -42,30 +42,30 @@ export class PolledWatch {
     return this.request.previous === true
   }
 
-  /** The server has lost what came after `revision`. */
+  /** Records that the server has lost all changes after `revision`. */
   historyLost(revision: number): void {
     if (this.state === 'starting' || this.nextRevision - 1 <= revision) return
     this.lostFrom = Math.min(this.lostFrom ?? Infinity, revision + 1)
     if (this.state === 'current') this.state = 'behind'
   }
 
-  /** Gives it its part of `events`, which are all there are up to `upTo`. Returns whether it had a part. */
+  /** Delivers the events in this watch's range. `events` is complete up to `upTo`. Returns whether there were any. */
   deliver(events: readonly HistoryEvent[], upTo: number, nowMs: number): boolean {
     if (upTo < this.nextRevision) return false
     const { key: from } = this.request
     const end = rangeEnd(this.request)
-    const own: WatchEvent[] = []
-    let last = 0
+    const matching: WatchEvent[] = []
+    let lastRevision = 0
     for (const { revision, event } of events) {
       if (revision < this.nextRevision || revision > upTo) continue
       if (!isInRange(event.type === 'put' ? event.kv.key : event.key, from, end)) continue
-      last = revision
-      own.push(this.wantsPrevious || event.previous === undefined ? event : withoutPrevious(event))
+      lastRevision = revision
+      matching.push(this.wantsPrevious || event.previous === undefined ? event : withoutPrevious(event))
     }
     this.nextRevision = upTo + 1
-    if (own.length === 0) return false
+    if (matching.length === 0) return false
     this.lastPushMs = nowMs
-    this.push({ kind: 'events', revision: last, events: own })
+    this.push({ kind: 'events', revision: lastRevision, events: matching })
     return true
   }
 

@@ -44,9 +44,9 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> extends Pick<
   readonly calls: Calls<Call, Answer>
   readonly connection: ServerConnection<Call, Answer>
   readonly commands: ServerCommands<Call, Answer, Command, Reply>
-  /** Default: the client hears of every change. */
+  /** Without this, the client is notified of every change. */
   readonly notices?: ChangeNotices | undefined
-  /** Default: renewals use `calls` too. */
+  /** Without this, renewals use `calls` too. */
   readonly leases?: LeaseCalls
   readonly capabilities: StoreCapabilities
   readonly history: HistoryBounds
@@ -62,7 +62,10 @@ const dropHistoryEveryMs = 2_000
 /** A store that can renew several leases in one call. */
 export type RenewingStore = Store & Required<Pick<Store, 'keepLeasesAlive'>>
 
-/** {@link Store} in a server that is asked for everything; see `server.ts`. */
+/**
+ * A {@link Store} on PostgreSQL or Redis. The server applies each transaction (see `server.ts`). This class adds the
+ * batching of calls, watches that poll the history, and the expiry of leases.
+ */
 export class PollingStore<Call, Answer, Command, Reply> extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
@@ -77,7 +80,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
   readonly #calls: Calls<Call, Answer>
   readonly #connection: ServerConnection<Call, Answer>
   readonly #commands: ServerCommands<Call, Answer, Command, Reply>
-  readonly #line: HistoryLine
+  readonly #seenHistory: HistoryLine
   readonly #writes: BatchQueue<Command, Reply, Call, Answer>
   readonly #gets: BatchQueue<ByteString, RangeReply, Call, Answer>
   readonly #leases: LeaseCalls
@@ -99,12 +102,18 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     this.#calls = calls
     this.#connection = connection
     this.#commands = commands
-    this.#line = new HistoryLine(epoch)
-    // Writes would wait for each other in the server, and the number of the last batch is the only one that it remembers.
+    this.#seenHistory = new HistoryLine(epoch)
+    // One batch at a time: the server would serialize writes anyway, and remembers only the last batch's number.
     this.#writes = new BatchQueue(calls, commands.writes, { isMutation: true, maxSent: 1 })
     this.#gets = new BatchQueue(calls, commands.gets, { isMutation: false, maxSent: 2 })
     this.#leases = options.leases ?? new LeaseCalls(calls, commands)
-    this.#feed = new WatchFeed({ calls, connection, commands, notices: options.notices, line: this.#line })
+    this.#feed = new WatchFeed({
+      calls,
+      connection,
+      commands,
+      notices: options.notices,
+      line: this.#seenHistory,
+    })
     const { broadcasts } = commands
     this.broadcast = new ServerBroadcast({
       calls,
@@ -129,7 +138,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     const reply = isGet(request)
       ? await this.#gets.submit(request.key, options)
       : await this.#calls.repeat(options, (attempt) => this.#commands.range(request, attempt))
-    this.#line.see(reply.revision)
+    this.#seenHistory.see(reply.revision)
     return reply
   }
 
@@ -156,7 +165,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     return this.#feed.add(request, this.#tooLong(request, 'watch'))
   }
 
-  /** The server has refused a write for lack of room. If this fails, the next refusal tries again. */
+  /** Drops the history, after the server refused a write for lack of room. If this fails, the next refusal retries. */
   makeRoom(): void {
     this.#dropHistory().catch(() => {})
   }
@@ -180,7 +189,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
       }
       case 'revokeLease': {
         const revision = await this.#write(mutation, options, (reply) => this.#commands.numberOf(reply))
-        this.#line.see(revision)
+        this.#seenHistory.see(revision)
         return { ok: true, type: 'revokeLease', revision }
       }
       case 'compact':
@@ -201,7 +210,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     const { limits } = this.capabilities
     const tooLarge = limits === undefined ? undefined : checkRequest(txn, limits)
     if (tooLarge !== undefined) throw tooLarge
-    // Which operations were sent decides how the reply is read: the list is the caller's, and may change meanwhile.
+    // The reply is decoded against the operations that were sent. So this copies the caller's lists, which may change.
     const sent: TxnMutation = { ...txn, then: [...txn.then], else: [...txn.else] }
     const sweep = this.#upkeep.catchUp(options)
     if (sweep !== undefined) await sweep
@@ -209,7 +218,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     const reply = read
       ? await this.#calls.repeat(options, (attempt) => this.#commands.readTxn(read, attempt))
       : await this.#write(sent, options, (reply) => this.#commands.txnReplyOf(reply, sent))
-    this.#line.see(reply.revision)
+    this.#seenHistory.see(reply.revision)
     return reply
   }
 
@@ -226,7 +235,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     }
   }
 
-  /** Deleted values fill the server for as long as the history has them. */
+  /** Compacts the whole history, in which deleted values still take up room. */
   async #dropHistory(): Promise<void> {
     const nowMs = this.#calls.world.clock.monotonicMs()
     if (nowMs < this.#dropHistoryAtMs) return
@@ -234,7 +243,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     await this.#compact((await this.range({ key: '/', countOnly: true })).revision, {})
   }
 
-  /** May be repeated: it says from which revision on the history is needed. */
+  /** Compaction is idempotent, so it is retried like a read. */
   async #compact(revision: number, options: CallOptions): Promise<number> {
     try {
       const reached = await this.#calls.repeat(options, (attempt) =>
@@ -258,7 +267,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     await this.#connection.close()
   }
 
-  /** `too-large`, where this server holds only shorter keys than others. */
+  /** Returns a `too-large` error if a bound of the range exceeds this server's limit on keys. */
   #tooLong(range: KeyRange, field: string): AlthingError | undefined {
     const limit = limitsOf(this.capabilities).keyBytesMax
     for (const [name, bytes] of [
@@ -277,7 +286,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
   }
 }
 
-/** One key, whole, as it is now. */
+/** Whether the request reads one whole key at the current revision. */
 export function isGet({ end, revision, keysOnly, countOnly }: RangeRequest): boolean {
   return end === undefined && revision === undefined && keysOnly !== true && countOnly !== true
 }

@@ -1,8 +1,8 @@
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { compacted, futureRevision } from '../../core/model/key-space.ts'
-import { leaseNotFound } from '../../core/model/txn.ts'
+import { leaseNotFound, previousTooLarge } from '../../core/model/txn.ts'
 
-/** What the server refuses, by the name that it gives it. Nothing has been changed. */
+/** Converts a refusal from the server's functions to an error. A refused command has changed nothing. */
 export function refusalError(name: string, first = 0, second = 0): AlthingError {
   switch (name) {
     case 'lease-not-found':
@@ -12,11 +12,7 @@ export function refusalError(name: string, first = 0, second = 0): AlthingError 
     case 'future-revision':
       return futureRevision(first, second)
     case 'too-large':
-      return refusal(
-        'too-large',
-        `the previous values that this transaction would return exceed ${first} bytes: ask for fewer, or delete a smaller range`,
-        { limit: first },
-      )
+      return previousTooLarge(first)
     default:
       return refusal('internal', `the server rejected the request for an unknown reason: ${name}`)
   }

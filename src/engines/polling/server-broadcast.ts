@@ -19,14 +19,15 @@ export interface ServerBroadcastParts<Call, Answer> {
   readonly scope?: string | undefined
 }
 
-/** The first byte of what is sent. */
+/** The first byte of each message says what kind it is. */
 const kinds = { message: 0, echo: 1 } as const
 const echoEveryMs = 10_000
 const maxEchoMs = 2_500
 
 /**
- * Messages that the server passes on to all clients that listen, or to one. A client that listens hears an echo of its own first, and again every 10 s: nothing else tells a dead connection from a quiet one, or a pooler that gives
- * each statement another session.
+ * Sends messages through the server, to all listening clients or to one. A listener first sends itself an echo, and
+ * repeats that every 10 s. Only an echo reveals a dead connection, or a pooler that gives each statement another
+ * session.
  */
 export class ServerBroadcast<Call, Answer> implements Broadcast {
   readonly address: string
@@ -55,7 +56,7 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
       {
         listening: () => this.#askForEcho(),
         heard: (message) => this.#hear(message),
-        broken: () => this.#lost(),
+        broken: () => this.#onConnectionLost(),
       },
     )
   }
@@ -73,12 +74,12 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
   async listen(hear: (message: Uint8Array) => void, options: CallOptions = {}): Promise<() => void> {
     if (this.#isClosed) throw closedError()
     const { world, timeoutMs } = this.#parts.calls
-    const own = (message: Uint8Array): void => hear(message)
+    const listener = (message: Uint8Array): void => hear(message)
     const stop = (): void => {
-      this.#listeners.delete(own)
+      this.#listeners.delete(listener)
       if (this.#listeners.size === 0) this.#stop()
     }
-    this.#listeners.add(own)
+    this.#listeners.add(listener)
     this.#listener.start()
     const bound = {
       timeoutMs: options.timeoutMs ?? timeoutMs,
@@ -103,17 +104,17 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
 
   #stop(): void {
     this.#listener.stop()
-    this.#listenAnew()
+    this.#resetListening()
   }
 
-  /** Who waits for the first echo goes on to wait. */
-  #listenAnew(): void {
+  /** Starts a new wait for an echo. Callers that still await the first echo keep waiting. */
+  #resetListening(): void {
     this.#echoTimer?.cancel()
     if (this.#isListening) this.#listening = createDeferred()
     this.#isListening = false
   }
 
-  #lost(): void {
+  #onConnectionLost(): void {
     const { calls, connection } = this.#parts
     if (this.#isListening)
       calls.world.logger.log(
@@ -123,24 +124,24 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
           store: connection.name,
         },
       )
-    this.#listenAnew()
+    this.#resetListening()
   }
 
   #askForEcho(): void {
-    let isHeldUp = this.#parts.connection.isFull === true
+    let isUnsent = this.#parts.connection.isFull === true
     this.#waiting
       .submit({ bytes: this.#echo, to: this.address }, { timeoutMs: maxEchoMs })
-      .then(() => (isHeldUp = false))
+      .then(() => (isUnsent = false))
       .catch(() => undefined)
     this.#echoTimer?.cancel()
     this.#echoTimer = this.#parts.calls.world.timers.after(maxEchoMs, () => {
-      // An echo that could not leave says nothing about the listener.
-      if (isHeldUp) return this.#askForEcho()
+      // An echo that could not be sent says nothing about the listener.
+      if (isUnsent) return this.#askForEcho()
       this.#lastError = new AlthingError(
         'unavailable',
         'the server delivers no notifications on this connection; a connection pooler must use session pooling (pool_mode = session)',
       )
-      this.#lost()
+      this.#onConnectionLost()
       this.#listener.distrust()
     })
   }
@@ -166,7 +167,7 @@ function framed(kind: number, content: Uint8Array): Uint8Array {
   return message
 }
 
-/** The server does not know a repeat: a batch that may have been passed on is not sent again. */
+/** The server cannot recognize a retry, so a batch that may have been delivered is not sent again. */
 function sentOnce<Call, Answer>(
   batches: Batches<Outgoing, unknown, Call, Answer>,
 ): Batches<Outgoing, unknown, Call, Answer> {

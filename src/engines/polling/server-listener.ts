@@ -5,8 +5,8 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 import type { ListenerEvents } from './server.ts'
 
 /**
- * Keeps a connection open that hears what the server tells. A message can be missed, with the connection or before it: who must know all looks by itself from time to time
- * as well.
+ * Keeps a subscription to the server's notifications open, and reconnects with backoff. Notifications are missed
+ * while it is down, so a caller that needs every change must also poll.
  */
 export class ServerListener {
   readonly #world: World
@@ -33,7 +33,7 @@ export class ServerListener {
     this.#stop = undefined
   }
 
-  /** Something was found of which this connection has said nothing: it may be dead without knowing it, or lead to the wrong server. */
+  /** Reconnects after a missed notification: the connection may be silently dead, or lead to the wrong server. */
   distrust(): void {
     if (this.#stop === undefined) return
     this.stop()

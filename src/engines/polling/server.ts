@@ -21,9 +21,9 @@ import type { StoreHealth } from '../../core/contracts/store-health.ts'
  * script or statement), and `Answer` is the response type.
  */
 export interface ServerConnection<Call, Answer> {
-  /** Unbatched calls in flight. More wait in the client, so that they do not delay writes and watches. Default 1,024. */
+  /** The most unbatched calls in flight. Others wait in the client, so as not to delay writes. Default: 1,024. */
   readonly maxCalls?: number
-  /** A call would have to wait for a connection. */
+  /** Whether a call would have to wait for a connection. */
   readonly isFull?: boolean
   /** @internal */
   health?: StoreHealth | undefined
@@ -47,7 +47,7 @@ export interface ServerConnection<Call, Answer> {
 export type Topic = 'changes' | 'broadcasts'
 
 export interface ListenerEvents {
-  /** Called once the subscription is established. `mute` suspends or resumes it; after resuming, this is called again. */
+  /** Called once subscribed. `mute` suspends or resumes the subscription, and this is called again after resuming. */
   listening(mute?: (isMuted: boolean) => void): void
   /** Called for each notification. A change notification only signals that something has changed. */
   heard(message: Uint8Array): void
@@ -55,36 +55,36 @@ export interface ListenerEvents {
   broken(cause?: unknown): void
 }
 
-/** The commands of the store, as one server knows them. Each may be repeated: it is one attempt, and the caller makes the next. */
+/** The store's commands for one kind of server. Each method makes one attempt, and is safe to retry. */
 export interface ServerCommands<Call, Answer, Command, Reply> {
-  /** Changes. The server recognises a repeated batch by its number. */
+  /** Writes. The server recognises a retried batch by its number. */
   readonly writes: Batches<Command, Reply, Call, Answer>
-  /** Reads of one key each, as the store is now. */
+  /** Reads of single keys at the current revision. */
   readonly gets: Batches<ByteString, RangeReply, Call, Answer>
-  /** Messages for all who listen. A batch is sent once. */
+  /** Broadcast messages. Their batches are never retried. */
   readonly broadcasts: Batches<Outgoing, unknown, Call, Answer>
-  /** Copies what it needs: the caller may change its buffers afterwards. */
+  /** Encodes a mutation. It copies the data, since the caller may reuse its buffers. */
   commandOf(mutation: ServerMutation): Command
-  /** Throws what the server refuses. */
+  /** Decodes a transaction's reply. Throws if the server refused it. */
   txnReplyOf(reply: Reply, txn: TxnMutation): TxnReply
-  /** The lease that was granted, or the revision at which one was revoked. Throws what the server refuses. */
+  /** Decodes the id of a granted lease, or the revision of a revocation. Throws if the server refused. */
   numberOf(reply: Reply): number
   readTxn(txn: TxnMutation, attempt: Attempt): Promise<TxnReply>
-  /** `maxBytes`: of the reply. Default: `storeLimits.rangeReplyBytesMax`. */
+  /** `maxBytes` limits the reply. Default: `storeLimits.rangeReplyBytesMax`. */
   range(request: RangeRequest, attempt: Attempt, maxBytes?: number): Promise<RangeReply>
-  /** Resolves with the time that each lease has, 0 where there is no such lease. */
+  /** Renews the leases. Resolves with the TTL of each, or 0 for a lease that does not exist. */
   keepAlive(leases: readonly LeaseId[], attempt: Attempt): Promise<readonly number[]>
   leases(attempt: Attempt, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]>
   /** Resolves with the compact revision. */
   compact(revision: number, attempt: Attempt): Promise<number>
   history(query: HistoryQuery, attempt: Attempt): Promise<HistoryPage>
-  /** Ends leases whose time is over. Resolves with the milliseconds until the next one is, where that is known. */
+  /** Ends the expired leases. Resolves with the milliseconds until the next expiry, if that is known. */
   endLeases(attempt: Attempt): Promise<number | undefined>
-  /** Compacts and clears one step of the history. Resolves with whether there is more to clear. */
+  /** Compacts and purges one step of the history. Resolves with whether there is more to purge. */
   shortenHistory(bounds: HistoryBounds, attempt: Attempt): Promise<boolean>
 }
 
-/** A message for one address, or for all who listen. */
+/** A broadcast message for one address, or for all listeners. */
 export interface Outgoing {
   readonly bytes: Uint8Array
   readonly to: string | undefined
@@ -92,39 +92,39 @@ export interface Outgoing {
 
 export type ServerMutation = Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>
 
-/** How requests that wait together become one call. */
+/** Turns a batch of requests into one call, and the call's answer into replies. */
 export interface Batches<Request, Reply, Call, Answer> {
   bytesOf(request: Request): number
-  /** `number` grows with each batch; a repeat has the number it had, and is told to be one. */
+  /** `number` grows with each batch. A retry keeps its number, and sets `isRepeat`. */
   callOf(requests: readonly Request[], number: number, isRepeat: boolean): Call
-  /** Of the first requests, in their order: at least one. What is not answered was not looked at. */
+  /** The replies to the first requests, in order and at least one. The server has not run the other requests. */
   repliesOf(answer: Answer, requests: readonly Request[]): readonly Reply[]
 }
 
 export interface HistoryQuery {
   readonly ranges: readonly KeyRange[]
-  /** The events after this revision are asked for. */
+  /** The query returns the events after this revision. */
   readonly after: number
-  /** Wants the version before each event. */
+  /** Whether each event includes the key's previous version. */
   readonly previous: boolean
-  /** The name of the history that this client was told of; see {@link HistoryPage.epoch}. */
+  /** The history that this client has seen; see {@link HistoryPage.epoch}. */
   readonly epoch: string
 }
 
-/** Events in the order of revision and key: whole revisions, at least one where there is one. */
+/** Events ordered by revision and key. A page holds whole revisions, and at least one if any matches. */
 export interface HistoryPage {
   readonly events: readonly HistoryEvent[]
-  /** All events of the ranges up to here are in the page, or were before it. */
+  /** This page and earlier ones hold all events of the ranges up to this revision. */
   readonly upTo: number
   readonly newest: number
   readonly compactRevision: number
-  /** Events up to here may be missing: those between it and the compact revision are still whole. */
+  /** Events up to this revision may be gone. Later ones are still there, even if they are compacted. */
   readonly purgedRevision: number
   /** The server has skipped the revisions between each pair. Any change that had one of them is lost. */
   readonly gaps?: readonly (readonly [from: number, to: number])[] | undefined
-  /** A server that can lose acknowledged changes goes on under another name afterwards. Absent: it has no names. */
+  /** The history's name, which changes after a possible loss of acknowledged writes. Some servers have none. */
   readonly epoch?: string
-  /** The last revision that the histories of both names share; absent where nothing was lost. */
+  /** The last revision that the old and new epochs share. Absent if nothing was lost. */
   readonly lostAfter?: number | undefined
 }
 

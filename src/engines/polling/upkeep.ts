@@ -8,7 +8,7 @@ import { detached } from '../../core/base/async-context.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 
-/** No client waits longer than this before it looks for leases that are over. */
+/** The longest time between two of a client's sweeps for expired leases. */
 export const maxSweepMs = 500
 const minSweepMs = 5
 const historyMs = 30_000
@@ -19,7 +19,8 @@ const catchUpMs = 2_000
 type UpkeepCommands = Pick<ServerCommands<never, never, never, never>, 'endLeases' | 'shortenHistory'>
 
 /**
- * What every client does for all: it ends leases whose time is over, and keeps the history short. The server decides by its own clock what is to be done; so it does not matter how many clients there are, but there must be one.
+ * The housekeeping that every client does for the whole store: it ends expired leases, and compacts the history. The
+ * server decides by its own clock what is due. So any number of clients may do this, but at least one must.
  */
 export class Upkeep {
   readonly #world: World
@@ -28,7 +29,7 @@ export class Upkeep {
   readonly #bounds: HistoryBounds
   readonly #sweep: Chore
   readonly #history: Chore
-  /** Set in a serverless client, which does upkeep only while somebody watches. */
+  /** Set in a serverless client, which does upkeep only while it has watches. */
   #isWanted: (() => boolean) | undefined
   #sweptAtMs = -Infinity
   #shortenedAtMs = -Infinity
@@ -45,24 +46,24 @@ export class Upkeep {
   }
 
   start(): void {
-    // Ahead of the client's first call, which may be a script's only try for a lock.
+    // This precedes the client's first call, which may be a script's only attempt to take a lock.
     void this.#endLeases()
     this.#history.within(historyMs * this.#world.random.float())
   }
 
-  /** In place of `start`: the upkeep then runs only while `isWanted`, and in {@link catchUp}. */
+  /** Replaces `start`. The upkeep then runs only while `isWanted` returns true, and in {@link catchUp}. */
   runOnlyWhile(isWanted: () => boolean): void {
     this.#isWanted = isWanted
   }
 
-  /** It may be wanted again. */
+  /** Schedules the upkeep again, after `isWanted` may have turned true. */
   resume(): void {
     const nowMs = this.#world.clock.monotonicMs()
     this.#sweep.within(Math.max(0, this.#sweptAtMs + maxSweepMs - nowMs))
     this.#history.within(Math.max(0, this.#shortenedAtMs + historyMs - nowMs))
   }
 
-  /** No other client may have been awake, so a call could find the keys of expired leases. Never rejects. */
+  /** Sweeps before a serverless client's call, which could otherwise find keys of expired leases. Never rejects. */
   catchUp(options: CallOptions): Promise<unknown> | undefined {
     const { clock } = this.#world
     if (this.#isWanted === undefined || clock.monotonicMs() - this.#sweptAtMs < 2 * maxSweepMs)
@@ -79,12 +80,12 @@ export class Upkeep {
     return untilAborted(this.#catchingUp, options.signal).catch(() => {})
   }
 
-  /** A lease that ends in `ms` was granted: there may be no other client that looks so soon. */
+  /** Schedules a sweep for a new lease that ends in `ms`, since no other client may sweep that soon. */
   endsIn(ms: number): void {
     if (ms < maxSweepMs) this.#sweep.within(ms)
   }
 
-  /** The history has something to clear. */
+  /** Schedules a purge of the history that was just compacted. */
   purgeSoon(): void {
     this.#history.within(purgePauseMs)
   }
@@ -97,24 +98,24 @@ export class Upkeep {
 
   async #endLeases(): Promise<void> {
     if (this.#isWanted?.() === false) return
-    const next = await this.#tried((attempt) => this.#commands.endLeases(attempt))
+    const next = await this.#tryOnce((attempt) => this.#commands.endLeases(attempt))
     this.#sweptAtMs = this.#world.clock.monotonicMs()
-    // Half of the longest wait at least: clients that began together must not go on together.
+    // The jitter keeps clients that started together from sweeping together.
     const longest = maxSweepMs * (0.5 + this.#world.random.float() / 2)
     this.#sweep.within(next === undefined ? longest : Math.min(longest, Math.max(minSweepMs, next)))
   }
 
   async #shortenHistory(): Promise<void> {
     if (this.#isWanted?.() === false) return
-    const hasMore = await this.#tried((attempt) => this.#commands.shortenHistory(this.#bounds, attempt))
+    const hasMore = await this.#tryOnce((attempt) => this.#commands.shortenHistory(this.#bounds, attempt))
     if (hasMore !== true) this.#shortenedAtMs = this.#world.clock.monotonicMs()
     const jitter = 0.5 + this.#world.random.float()
     this.#history.within((hasMore === true ? purgePauseMs : historyMs) * jitter)
   }
 
-  /** `undefined` where it came to nothing: there is a next time. */
-  async #tried<T>(work: (attempt: Attempt) => Promise<T>): Promise<T | undefined> {
-    // So an idle client notices an outage too.
+  /** Makes one attempt. A failure is reported and gives `undefined`, since the next interval tries again. */
+  async #tryOnce<T>(work: (attempt: Attempt) => Promise<T>): Promise<T | undefined> {
+    // These calls count toward the store's health, so that an idle client notices an outage too.
     this.#calls.health?.asked(false)
     try {
       const result = await work(this.#calls.attempt(attemptMs))
@@ -133,7 +134,7 @@ export class Upkeep {
   }
 }
 
-/** Work that is done at the earliest time that was asked for. */
+/** A task that runs at the earliest of the times that were requested for it. */
 class Chore {
   readonly #world: World
   readonly #work: () => Promise<void>

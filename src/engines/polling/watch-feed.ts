@@ -12,19 +12,26 @@ import { PolledWatch } from './polled-watch.ts'
 import type { HistoryPage, ListenerEvents, ServerCommands, ServerConnection } from './server.ts'
 import { ServerListener } from './server-listener.ts'
 
-/** How often it is looked for changes of which no message told. */
+/** How often the feed polls for changes that no notification announced. */
 const pollMs = 1_000
-/** Of one reading. */
+/** The timeout of one read. */
 const attemptMs = 2_500
 const maxWatches = 10_000
-/** Watches that catch up in one reading. */
+/** The most watches that catch up in one read. */
 const groupSize = 256
-const maxUntold = 3
-/** How long a reading waits for the server to learn of new ranges. */
+/** After this many reads in a row found unannounced changes, the listener reconnects. */
+const maxUnannouncedReads = 3
+/** How long a read waits for the server to register new ranges. */
 const followMs = 100
-/** Each notice on the common channel prompts a reading. After so many in a row that found nothing, each is followed by a rest of some times its own length. */
+/**
+ * Each notice on the common channel prompts a read. After `readings` empty reads in a row, the feed pauses after each
+ * read, for `restFactor` times its duration.
+ */
 const idle = { readings: 8, restFactor: 10, maxRestMs: 20 }
-/** If so many more readings each skip several revisions, notifications only cost wake-ups. The feed then reads after each longest rest, without them. */
+/**
+ * If `readings` further reads each skip several revisions, notifications only cost wake-ups. The feed then mutes
+ * them, and reads after each longest pause.
+ */
 const flood = { readings: 4, revisions: 2 }
 
 export interface WatchFeedParts {
@@ -36,33 +43,35 @@ export interface WatchFeedParts {
 }
 
 /**
- * The watches of one client. One reading of the history serves all that are current, with the ranges they want, at each message and at least once a second; those that are behind read in groups until they are current. Nothing is told
- * that is not in the history, so whoever has read up to a revision has missed none before it; and what the server has lost since is told by a `resync`.
+ * Serves all watches of one client by reading the server's history. One shared read serves the watches that are
+ * current. It runs at each notification, and at least once a second. Watches that are behind catch up in groups.
+ * Events come only from the history, so none is skipped. If the server loses delivered events, a watch gets a
+ * `resync`.
  */
 export class WatchFeed {
   readonly #world: World
   readonly #calls: WatchFeedParts['calls']
   readonly #commands: WatchFeedParts['commands']
-  readonly #line: HistoryLine
+  readonly #seenHistory: HistoryLine
   readonly #storeName: string
   readonly #listener: ServerListener
   readonly #notices: ChangeNotices | undefined
   readonly #watches = new Set<PolledWatch>()
-  /** All current watches have been given what there is up to here. */
+  /** All current watches have received their events up to this revision. */
   #published = 0
-  /** When the server is next told the ranges. Never, until the client listens. */
+  /** When to send the watched ranges to the server next. It is `Infinity` until the client listens. */
   #followAtMs = Infinity
   #isFollowing = false
   #isRunning = false
-  /** There may be something to do that the running round does not see. */
+  /** Whether there may be new work that the running round has not seen. */
   #isWoken = false
-  #wasTold = false
-  /** Readings in a row that found what no message had told of. */
-  #untold = 0
+  #wasNotified = false
+  /** The consecutive reads that found changes which no notification had announced. */
+  #unannouncedReads = 0
   #emptyReadings = 0
   #floodedReadings = 0
   #mute: ((isMuted: boolean) => void) | undefined
-  #endRest: (() => void) | undefined
+  #endPause: (() => void) | undefined
   #poll: Timer | undefined
   #failures = 0
   #isClosed = false
@@ -71,7 +80,7 @@ export class WatchFeed {
     this.#world = calls.world
     this.#calls = calls
     this.#commands = commands
-    this.#line = line
+    this.#seenHistory = line
     this.#storeName = connection.name
     this.#notices = notices
     const listen = (events: ListenerEvents) => notices?.listen(events) ?? connection.listen('changes', events)
@@ -90,7 +99,7 @@ export class WatchFeed {
     return this.#watches.size > 0
   }
 
-  /** `problem`: what this server has against the request. */
+  /** Starts a watch. With `problem`, which is this server's objection to the request, the watch fails at once. */
   add(request: WatchRequest, problem?: AlthingError): Watch {
     const watch = new PolledWatch(request, {
       resume: (each) => {
@@ -100,9 +109,8 @@ export class WatchFeed {
       },
       stop: (each) => this.#remove(each),
     })
-    const refusal = this.#isClosed
-      ? closedError()
-      : (problemOfWatch(request) ?? problem ?? (this.#watches.size < maxWatches ? undefined : tooMany()))
+    const overload = this.#watches.size < maxWatches ? undefined : tooMany()
+    const refusal = this.#isClosed ? closedError() : (problemOfWatch(request) ?? problem ?? overload)
     if (refusal !== undefined) {
       watch.stream.fail(refusal)
       return watch.stream
@@ -110,8 +118,8 @@ export class WatchFeed {
     this.#watches.add(watch)
     if (request.fromRevision !== undefined) {
       this.#created(watch, request.fromRevision - 1, 'behind')
-      const believed = this.#line.believedBefore(request.fromRevision - 1)
-      if (believed !== undefined) watch.historyLost(believed)
+      const lastIntact = this.#seenHistory.believedBefore(request.fromRevision - 1)
+      if (lastIntact !== undefined) watch.historyLost(lastIntact)
     }
     this.#listener.start()
     if (this.#followAtMs < Infinity) this.#followAtMs = -Infinity
@@ -123,7 +131,7 @@ export class WatchFeed {
   close(): void {
     this.#isClosed = true
     this.#failAll(closedError())
-    this.#endRest?.()
+    this.#endPause?.()
     this.#listener.stop()
     this.#poll?.cancel()
   }
@@ -143,10 +151,10 @@ export class WatchFeed {
     watch.stream.push({ kind: 'created', revision })
   }
 
-  /** `isTold`: by the server. */
-  #wake(isTold = false): void {
-    if (isTold) this.#wasTold = true
-    else this.#endRest?.()
+  /** Starts another round. `isNotified` says that a notification from the server is the reason. */
+  #wake(isNotified = false): void {
+    if (isNotified) this.#wasNotified = true
+    else this.#endPause?.()
     this.#isWoken = true
     if (this.#isRunning || this.#isClosed || this.#watches.size === 0) return
     this.#isRunning = true
@@ -164,9 +172,9 @@ export class WatchFeed {
         await this.#round()
         const isMuted = this.#muteFlood(this.#published - before)
         this.#failures = 0
-        if (isMuted) await this.#rest(Infinity)
+        if (isMuted) await this.#pause(Infinity)
         else if (this.#emptyReadings >= idle.readings)
-          await this.#rest(this.#world.clock.monotonicMs() - startMs)
+          await this.#pause(this.#world.clock.monotonicMs() - startMs)
       }
       pauseMs = this.#nextPollMs()
     } catch (cause) {
@@ -195,10 +203,10 @@ export class WatchFeed {
     return isMuted
   }
 
-  #rest(readingMs: number): Promise<void> {
+  #pause(readingMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#world.timers.after(Math.min(idle.maxRestMs, idle.restFactor * readingMs), resolve)
-      this.#endRest = () => {
+      this.#endPause = () => {
         timer.cancel()
         resolve()
       }
@@ -207,21 +215,21 @@ export class WatchFeed {
 
   async #round(): Promise<void> {
     if (this.#world.clock.monotonicMs() >= this.#followAtMs && !this.#isFollowing) await this.#follow()
-    await this.#start()
+    await this.#startNewWatches()
     const behind = [...this.#watches].filter(isBehind)
     while (behind.length > 0) await this.#catchUp(behind.splice(0, groupSize))
-    await this.#readOn()
+    await this.#readShared()
     this.#reportProgress()
   }
 
-  /** A change that precedes the request for its notices is found by the reading that follows the request. */
+  /** Asks for notices about the watched ranges. The read that follows finds any change that preceded the request. */
   async #follow(): Promise<void> {
     this.#followAtMs = this.#world.clock.monotonicMs() + pollMs
-    const asked = this.#notices?.follow([...this.#watches].map(({ request }) => request))
-    if (asked === undefined) return
+    const following = this.#notices?.follow([...this.#watches].map(({ request }) => request))
+    if (following === undefined) return
     let isLate = false
     this.#isFollowing = true
-    const answered = asked
+    const answered = following
       .catch((error: unknown) => {
         if (!this.#isClosed)
           reportFailure(
@@ -238,14 +246,13 @@ export class WatchFeed {
     isLate = true
   }
 
-  /** Those that wait to be told where the store is begin with the next revision. */
-  async #start(): Promise<void> {
+  /** Starts new watches after the store's current revision. The shared read then skips older events for them. */
+  async #startNewWatches(): Promise<void> {
     const starting = [...this.#watches].filter((watch) => watch.state === 'starting')
     if (starting.length === 0) return
     const { newest } = await this.#readPage([], Number.MAX_SAFE_INTEGER, false)
     for (const watch of starting) this.#created(watch, newest, 'current')
     if (this.#published === 0) this.#published = newest
-    // What was published before is no concern of theirs; what comes after is read by the next reading from where the others are.
   }
 
   async #catchUp(group: readonly PolledWatch[]): Promise<void> {
@@ -292,17 +299,17 @@ export class WatchFeed {
     watch.push({ kind: 'resync', reason, fromRevision, revision, kvs })
   }
 
-  /** The common reading, up to the newest revision. */
-  async #readOn(): Promise<void> {
+  /** Does the shared read for all current watches, up to the newest revision. */
+  async #readShared(): Promise<void> {
     for (;;) {
       const current = [...this.#watches].filter((watch) => watch.state === 'current')
       if (current.length === 0) {
-        // Nobody is to be served from here: whoever is next comes from its own place.
+        // No watch is current. The next one to become current sets the position.
         this.#published = 0
         return
       }
-      const wasTold = this.#wasTold
-      this.#wasTold = false
+      const wasNotified = this.#wasNotified
+      this.#wasNotified = false
       const previous = current.some((watch) => watch.wantsPrevious)
       const ranges = current.map(({ request }) => request)
       const page = await this.#readPage(ranges, this.#published, previous)
@@ -316,26 +323,26 @@ export class WatchFeed {
       let hasFound = false
       for (const watch of current)
         if (watch.state === 'current' && watch.deliver(page.events, page.upTo, nowMs)) hasFound = true
-      // After a loss it stands where the histories part.
+      // After a loss, the position stays where the two histories diverge.
       if (page.lostAfter === undefined) this.#published = Math.max(this.#published, page.upTo)
-      this.#emptyReadings = wasTold && page.events.length === 0 ? this.#emptyReadings + 1 : 0
-      this.#judgeListener(hasFound, wasTold || this.#wasTold)
+      this.#emptyReadings = wasNotified && page.events.length === 0 ? this.#emptyReadings + 1 : 0
+      this.#checkListener(hasFound, wasNotified || this.#wasNotified)
       if (page.upTo >= page.newest) return
     }
   }
 
-  /** A reading may be a little earlier than the message; it is not so again and again. */
-  #judgeListener(hasFound: boolean, wasTold: boolean): void {
-    if (wasTold) this.#untold = 0
-    else if (hasFound && ++this.#untold >= maxUntold) {
-      this.#untold = 0
+  /** Reconnects a listener that misses changes. A read may precede its notification once, but not repeatedly. */
+  #checkListener(hasFound: boolean, wasNotified: boolean): void {
+    if (wasNotified) this.#unannouncedReads = 0
+    else if (hasFound && ++this.#unannouncedReads >= maxUnannouncedReads) {
+      this.#unannouncedReads = 0
       this.#listener.distrust()
     }
   }
 
-  /** What the server has lost is noticed with the page: those who were told of it are set aside. */
+  /** Reads a page of the history. If the page reveals lost writes, the affected watches are marked for a resync. */
   async #readPage(ranges: readonly WatchRequest[], after: number, previous: boolean): Promise<HistoryPage> {
-    const { epoch } = this.#line
+    const { epoch } = this.#seenHistory
     const page = await this.#commands.history(
       { epoch, after, ranges, previous },
       this.#calls.attempt(attemptMs),
@@ -343,12 +350,12 @@ export class WatchFeed {
     if (page.epoch !== undefined && page.epoch !== epoch) this.#movedTo(page.epoch, page.lostAfter)
     for (const [from, to] of page.gaps ?? [])
       for (const watch of this.#watches) if (watch.nextRevision <= to) watch.historyLost(from)
-    this.#line.see(page.newest)
+    this.#seenHistory.see(page.newest)
     return page
   }
 
   #movedTo(epoch: string, lostAfter: number | undefined): void {
-    const hasLost = this.#line.move(epoch, lostAfter)
+    const hasLost = this.#seenHistory.move(epoch, lostAfter)
     if (lostAfter === undefined) return
     if (hasLost)
       this.#world.logger.log(

@@ -3,18 +3,18 @@ import type { World } from '../../core/contracts/world.ts'
 import { type BackendState, inspectBackends } from './inspect-backends.ts'
 import { type PostgresClient, type PostgresPool, processIdOf } from './library.ts'
 
-/** Most statements whose caller has left end by themselves within this time. */
+/** Most abandoned statements end by themselves within this time. */
 const graceMs = 50
 const recheckMs = 1_000
 /**
- * A pooler that answers nothing is full of stalled commits, or of connections to a dead server. Hanging up frees the
- * latter, but leaves the former behind. So each time, the next wait is four times as long.
+ * How long to hold statements that cannot be looked up. A silent pooler is full either of stalled commits, or of
+ * connections to a dead server. Hanging up frees only the latter, so each further wait is four times as long.
  */
 const firstUnknownMs = 30_000
 
 /**
- * Statements that wait for no standby: the store's reads, renewals, notifications, and reads of topics. Others may commit
- * even if they mostly read, as sweeps and the reads of queues do.
+ * Statements that wait for no standby: the store's reads, renewals, notifications, and reads of topics. Others may
+ * commit even if they mostly read, as sweeps and the reads of queues do.
  */
 const neverStalls =
   /\.(flushed_\w+|keep_alive|watch_spans|poll_queues|log_(read|poll|state|offset_at))\(|pg_notify\(/
@@ -28,15 +28,16 @@ interface Sent {
 interface Abandoned {
   readonly statement: Sent
   readonly sentMs: number
-  /** When it was abandoned, or last seen in the server. */
+  /** When the statement was abandoned, or last seen in the server. */
   seenMs: number
-  /** `overdue`: a write that has timed out, and was not looked up yet. */
+  /** `overdue` marks a write that has timed out, and has not been looked up yet. */
   state: BackendState | 'overdue'
 }
 
 /**
- * Keeps the connection of an abandoned statement out of the pool until the statement has gone. PostgreSQL does not notice
- * that a client has hung up, so each retry would add a backend. See `docs/decisions/0106-abandoned-statements.md`.
+ * Keeps the connection of an abandoned statement out of the pool until the statement has ended. PostgreSQL does not
+ * notice that a client has hung up, so each retry would add a backend. See
+ * `docs/decisions/0106-abandoned-statements.md`.
  */
 export class AbandonedStatements {
   readonly #world: World
@@ -62,15 +63,15 @@ export class AbandonedStatements {
     if (!this.#isWatching) void this.#watch()
   }
 
-  /** Closes the connection if its statement was abandoned. A cancellation may still be on its way to it. */
+  /** Closes the connection if its statement was abandoned. It cannot be reused, as a cancellation may be in flight. */
   end(client: PostgresClient): void {
     if (this.#held.delete(client)) this.#discard(client)
   }
 
-  /** Whether this statement would stall too. Holding it back leaves connections for reads, renewals and the application. */
+  /** Whether this statement would stall too. Holding it back saves connections for reads and the application. */
   wouldStall({ text, commitsMidway }: Sent, reserved: number): boolean {
     if (this.#held.size === 0) return false
-    // Beyond half of the pool, the rest is kept for the statements that are sure to end.
+    // Once half of the pool is held, the other half is reserved for statements that are sure to end.
     const isScarce = 2 * this.#held.size + reserved >= (this.#pool.options?.max ?? Infinity)
     const mayCommit =
       Boolean(commitsMidway) || (isScarce && callsFunction.test(text) && !neverStalls.test(text))
@@ -117,11 +118,11 @@ export class AbandonedStatements {
     if (!this.#hasMadeRoom && (this.#pool.waitingCount ?? 0) > 0) this.#makeRoom()
   }
 
-  /** Writes may fill the pool before the first times out. One is then left behind, once, so that reads and renewals go on. */
+  /** Writes may fill the pool before the first times out. This drops one, once, so that reads and renewals go on. */
   #makeRoom(): void {
     const stalled = [...this.#held].filter(([, { state }]) => state === 'stalled')
     const write = stalled.find(([, { statement }]) => Boolean(statement.commitsMidway))
-    // Another must stay, to hold back further writes.
+    // A second stalled statement must stay, to hold back further writes.
     if (write === undefined || stalled.length < 2) return
     this.#hasMadeRoom = true
     this.end(write[0])

@@ -4,8 +4,8 @@ import type { Place } from './place.ts'
 import { isOfServer } from './postgres-errors.ts'
 
 /**
- * Our views and `security definer` functions whose owner may not use the tables, as the end of a query.
- * `raise_format_level` takes along the functions that it replaces.
+ * The end of a query for our views and `security definer` functions whose owner may not use the tables. It includes
+ * `raise_format_level`, and the functions which that one replaces.
  */
 const orphans = ({ name, schema }: Place): string => `
   from pg_class k, lateral (
@@ -21,7 +21,10 @@ const orphans = ({ name, schema }: Place): string => `
 
 const handOver = `format('alter %s owner to %s', object, k.relowner::regrole)`
 
-/** The schema's owner may not alter another role's objects, but may drop them. So it creates them again, with their grants and triggers. */
+/**
+ * The schema's owner may drop another role's objects, but not alter them. So it recreates them, with grants and
+ * triggers.
+ */
 const recreation = (place: Place): string => `do $do$ begin
   perform pg_advisory_xact_lock(hashtextextended('${place.schema}_patch', 0)), set_config('lock_timeout', '2s', true),
     set_config('check_function_bodies', 'off', true);
@@ -47,8 +50,9 @@ from pg_proc where proname = 'keep_alive' and pronamespace = to_regnamespace('${
 }
 
 /**
- * Looks for changes by an administrator that PostgreSQL does not carry through. After a rename, the functions still name
- * the old schema, which may now be another store. After the tables change owner, views and functions keep the old one.
+ * Detects an administrator's changes that PostgreSQL applies only in part. After a schema is renamed, its functions
+ * still name the old schema, which may now be another store. After the tables change owner, views and functions keep
+ * the old owner.
  */
 export async function checkAlteredSchema(
   client: PostgresClient,

@@ -5,7 +5,7 @@ import { Calls } from '../polling/calls.ts'
 import type { Row } from './library.ts'
 import type { MigrationSeries } from './migration-sql.ts'
 import type { PostgresAccess } from './open-postgres-store.ts'
-import type { Statement } from './postgres-connection.ts'
+import type { PreparedTables, Statement } from './postgres-connection.ts'
 import { mayHaveCommitted } from './postgres-errors.ts'
 import { canCall } from './sql/catalog.ts'
 
@@ -14,19 +14,11 @@ export interface BlockSchema extends MigrationSeries {
   readonly contents: string
   /** An option of `open` that stores these contents elsewhere. */
   readonly alternative: string
-  /** A function or procedure that older schemas lack, and that late writes need. */
+  /** A function or procedure that older schemas lack. Writes need it to share disk syncs (`sql/shared-syncs.ts`). */
   readonly patchMark?: string
 }
 
-/** The identities of a store's tables, so that a block that is opened again needs no connection. */
-const identities = new WeakMap<PostgresAccess['connection'], Record<string, Prepared>>()
-
-interface Prepared {
-  readonly id: string
-  readonly isPatched: boolean
-}
-
-/** A block's own tables in the store's schema. The first write creates them, so a client that only looks needs no new privileges. */
+/** A block's own tables in the store's schema. The first write creates them, so a reader needs no new privileges. */
 export class BlockTables {
   readonly access: PostgresAccess
   readonly calls: Calls<Statement, readonly Row[]>
@@ -55,7 +47,7 @@ export class BlockTables {
     const [row] = await this.run({
       text: 'select to_regclass($1) is not null as found',
       values: [this.#table],
-    }).catch(unchanged)
+    }).catch(throwUnapplied)
     if (row?.found === true) await this.#prepare()
     return row?.found === true
   }
@@ -77,7 +69,7 @@ export class BlockTables {
     }
   }
 
-  /** A call of one of the block's functions. A scalar result is in the column `reply`. */
+  /** Builds a call of one of the block's functions. A scalar result is in the column `reply`. */
   statement(name: string, values: readonly unknown[]): Statement {
     const { place } = this.access
     const parameters = values.map((_, i) => `$${i + 1}`).join(', ')
@@ -85,7 +77,7 @@ export class BlockTables {
     return { name: `${place.name}.${name}`, text, values }
   }
 
-  /** A call of a function that returns JSON, through the `procedure` that flushes late if the tables have it. See `replyOf`. */
+  /** Builds a call of a JSON function. If the schema has it, `procedure` wraps the call and shares its disk sync. */
   lateStatement(name: string, procedure: string, values: readonly unknown[]): Statement {
     if (!this.isPatched) return this.statement(name, values)
     const { place } = this.access
@@ -106,7 +98,7 @@ export class BlockTables {
     }
     const turn = this.#slots.enter()
     try {
-      // A caller that has left meanwhile must not wait for a connection.
+      // A caller that gave up while it was queued must not wait for a connection.
       if (turn !== undefined) await turn.then(compose)
       return await this.calls.run(compose, attempt)
     } catch (error) {
@@ -117,8 +109,8 @@ export class BlockTables {
     }
   }
 
-  get #prepared(): Prepared | undefined {
-    return identities.get(this.access.connection)?.[this.#schema.table]
+  get #prepared(): PreparedTables | undefined {
+    return this.access.connection.preparedTables.get(this.#schema.table)
   }
 
   get #table(): string {
@@ -129,23 +121,20 @@ export class BlockTables {
     const { connection, place } = this.access
     const { table, patchMark } = this.#schema
     const text = `select (${identityQuery(this.#table)}), ${patchMark === undefined ? 'false' : canCall(place.schema, patchMark)} as patched`
-    const { id, patched } = await this.access.prepare(this.#schema, text).catch(unchanged)
-    identities.set(connection, {
-      ...identities.get(connection),
-      [table]: { id: id as string, isPatched: patched === true },
-    })
+    const { id, patched } = await this.access.prepare(this.#schema, text).catch(throwUnapplied)
+    connection.preparedTables.set(table, { id: id as string, isPatched: patched === true })
   }
 }
 
-/** The result of a `lateStatement`. A procedure gives it as text. */
+/** Reads the result of a `lateStatement`. A procedure returns it as text. */
 export function replyOf(row: Row | undefined): unknown {
   return typeof row?.reply === 'string' ? JSON.parse(row.reply) : row?.reply
 }
 
-/** The microsecond at which the tables were created. */
+/** A query for the microsecond at which the tables were created. */
 export const identityQuery = (migrations: string): string =>
   `select encode(timestamptz_send(applied_at), 'hex') as id from ${migrations} where version = 1`
 
-function unchanged(error: unknown): never {
+function throwUnapplied(error: unknown): never {
   throw withOutcome(asAlthingError(error), 'none')
 }

@@ -1,4 +1,5 @@
-// One URL must lead to one store, whether a process passes it to `open` or makes a pool from it.
+// Chooses the schema that holds the store. One URL must lead to one store, whether a process passes the URL to `open`
+// or makes a pool from it.
 import { refusal } from '../../core/contracts/errors.ts'
 import { type PostgresClient, types } from './library.ts'
 import type { CheckedOptions } from './options.ts'
@@ -13,15 +14,15 @@ const hasStore = (schema: string): string => `${hasTable(schema, "'meta', 'keys'
 const schemasQuery = `select ${hasStore('$1')} as "hasNamed", ${hasStore(`'${defaultSchema}'`)} as "hasDefault",
   ${hasTable('$1', "'_prisma_migrations'")} > 0 as "isPrismas"`
 
-/** The default store lists the schemas that its pools name, so that a process with the same URL begins no second store. */
+/** The default store records the schemas that its pools name, so that the same URL never begins a second store. */
 const unlisted = `client = ${ownClient} and (reply->'poolSchemas' ? $1) is not true`
 const listSchema = `update ${defaultSchema}.sessions set reply = reply ||
   jsonb_build_object('poolSchemas', coalesce(reply->'poolSchemas', '[]') || to_jsonb($1::text)) where ${unlisted}`
 const listedQuery = `select from ${defaultSchema}.sessions where client = ${ownClient} and reply->'poolSchemas' ? $1`
 
 /**
- * Resolves the `schema` parameter of a URL, which Prisma uses for the application's own tables. An existing store always
- * stays in use. Rejects with `conflict` where a choice would be a guess.
+ * Resolves the `schema` parameter of a URL, which Prisma uses for the application's own tables. An existing store
+ * always stays in use. Rejects with `conflict` if the choice would be a guess.
  */
 export async function chooseSchema(
   client: PostgresClient,
@@ -43,7 +44,7 @@ export async function chooseSchema(
   if (found?.hasDefault === true) {
     const asking = client.query({ text: isOfPool ? listSchema : listedQuery, values: [name], types })
     const listed = await asking.catch((error: unknown) => {
-      // The role may only read, or the default store is another application's.
+      // The role may be read-only, or the default store may be another application's.
       if (!isOfServer(error)) throw error
     })
     if (isOfPool) return placeOf(defaultSchema)

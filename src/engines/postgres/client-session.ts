@@ -3,12 +3,12 @@ import type { Random } from '../../core/contracts/world.ts'
 const batchesPerId = 128
 
 /**
- * The id under which the server recognises a client's repeated batch. Each batch rewrites that row, and a long snapshot
- * keeps all its versions. So the client takes a new id from time to time.
+ * The id under which the server recognises a client's retried batch. Each batch rewrites the id's row, and a long
+ * snapshot keeps every version of that row. So the client takes a new id from time to time.
  */
 export class ClientSession {
   id: string
-  /** The previous id, if its row can be deleted: no copy of its batches is still on the way. */
+  /** The previous id, if its row can be deleted because none of its batches is still in flight. */
   retired: string | null = null
   readonly #random: Random
   #sent = 0
@@ -23,7 +23,7 @@ export class ClientSession {
     this.#sent++
   }
 
-  /** The server now refuses or recognises every batch that was sent, so none can overtake those of the next id. */
+  /** Records an answer. The server now rejects or recognises all earlier batches, so the id can safely change. */
   answered(): void {
     this.retired = null
     if (++this.#answered < batchesPerId) return

@@ -11,8 +11,9 @@ import { mayHaveCommitted } from './postgres-errors.ts'
 import type { SchemaFeatures } from './schema-features.ts'
 
 /**
- * Commands of one client, one statement at a time, each with the number by which the server knows a repeat of it. The replies are those of the server, refusals too. A batch of nothing but lone puts
- * goes to a function that is made for them (`sql/putting.ts`), a lone transaction on single keys to `sql/plain-txn.ts`, and any other one to `apply_batch` (`sql/applying.ts`).
+ * Turns each batch of a client's writes into one statement, with a number by which the server recognises a retry. A
+ * batch of only simple puts goes to `sql/putting.ts`, a lone transaction on single keys to `sql/plain-txn.ts`, and
+ * any other batch to `sql/applying.ts`. Refusals come back as ordinary replies.
  */
 export function commandBatches(
   { schema }: Place,
@@ -20,8 +21,8 @@ export function commandBatches(
   { hasPlainTxn = false, sharesSyncs = false }: SchemaFeatures,
 ): Batches<Command, object, Statement, readonly Row[]> {
   const session = new ClientSession(random)
-  /** `parameters` follow the client and the batch's number. */
-  const form = (label: string, routine: string, parameters: string) => {
+  /** Returns a builder for calls of `routine`. `parameters` follow the client's id and the batch's number. */
+  const callBuilder = (label: string, routine: string, parameters: string) => {
     const retired = `$${parameters.split(',').length + 3}`
     const name = `althing_${label}${sharesSyncs ? '+' : '_'}${schema}`
     const text = sharesSyncs
@@ -32,10 +33,10 @@ export function commandBatches(
         ? { name, text, values: [session.id, ...values, session.retired], commitsMidway: mayHaveCommitted }
         : { name, text, values: [session.id, ...values] }
   }
-  const apply = form('batch', 'batch', '$3, $4')
-  const applyPlain = form('plain', 'plain_txn', '$3, $4, $5, $6, $7, $8, $9, $10, $11')
-  const putOne = form('one', 'puts', 'array[$3::bytea], array[$4::bytea]')
-  const putMany = form('many', 'puts', '$3, $4')
+  const apply = callBuilder('batch', 'batch', '$3, $4')
+  const applyPlain = callBuilder('plain', 'plain_txn', '$3, $4, $5, $6, $7, $8, $9, $10, $11')
+  const putOne = callBuilder('one', 'puts', 'array[$3::bytea], array[$4::bytea]')
+  const putMany = callBuilder('many', 'puts', '$3, $4')
   return {
     bytesOf: sizeOf,
     callOf: (commands, number, isRepeat) => {

@@ -1,10 +1,11 @@
+// Encodes the store's commands as the JSON that the functions in `sql/` take, and decodes their replies.
 import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
 import type { Compare, KeyValue, Operation, OperationReply, TxnReply } from '../../core/contracts/store.ts'
 import type { TxnMutation } from '../../core/model/txn.ts'
 import type { StoreMutation } from '../../core/model/types.ts'
 import { boundsOf, bufferOf } from './key-bounds.ts'
 
-/** A command on its way to the server: its JSON, a lone put, or another transaction. It shares no buffer with the caller. */
+/** An encoded command: JSON text, a simple put, or another transaction. It shares no buffer with the caller. */
 export type Command = string | Put | TxnJson
 
 export interface Put {
@@ -12,7 +13,7 @@ export interface Put {
   readonly value: Buffer
 }
 
-/** Byte strings are hexadecimal text. See `sql/applying.ts`. */
+/** A transaction as `sql/applying.ts` takes it. Byte strings are hexadecimal text. */
 export interface TxnJson {
   readonly compare: readonly CompareJson[]
   readonly then: readonly OperationJson[]
@@ -42,7 +43,7 @@ export function isPut(command: Command): command is Put {
   return typeof command !== 'string' && 'key' in command
 }
 
-/** About its length in a statement, in whichever form. */
+/** The command's approximate length in a statement. */
 export function sizeOf(command: Command): number {
   if (typeof command === 'string') return command.length
   if (isPut(command)) return 2 * (command.key.length + command.value.length) + 128
@@ -61,7 +62,7 @@ export function jsonOf(command: Command): string {
   return `{"type":"txn","compare":[],"then":[{"op":"put","from":"${from}","value":"${value.toString('hex')}"}],"else":[]}`
 }
 
-/** Without anything that could be refused, and without anything to tell but the revision. */
+/** Returns the put if it is the whole transaction, cannot be refused, and needs only a revision as its reply. */
 function lonePut({ compare, then, else: otherwise }: TxnMutation): PutOperation | undefined {
   const [only] = then
   if (only?.op !== 'put' || then.length > 1 || compare.length > 0 || otherwise.length > 0) return undefined
@@ -134,7 +135,7 @@ interface OperationReplyJson {
   readonly previous?: KeyValueJson | readonly KeyValueJson[]
 }
 
-/** `txn` is the request that was answered. */
+/** Decodes the reply to the request `txn`. */
 export function decodeTxnReply(reply: TxnReplyJson, txn: TxnMutation): TxnReply {
   const operations = reply.succeeded ? txn.then : txn.else
   return {

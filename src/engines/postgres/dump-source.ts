@@ -11,7 +11,7 @@ export interface DumpCall {
 
 /** A connection that holds a snapshot of a store for `pg_dump`. */
 export interface DumpSource {
-  /** Takes the snapshot, which lasts until `close`. A second call saves our tables in other schemas, if there are any. */
+  /** Takes the snapshot, which lasts until `close`. A second `DumpCall` saves any of our tables in other schemas. */
   snapshot(): Promise<readonly DumpCall[]>
   close(): Promise<void>
 }
@@ -19,7 +19,7 @@ export interface DumpSource {
 /** libpq refuses parameters that it does not know. */
 const libpqParameters = /^(host|port|user|options|sslmode|sslcert|sslkey|sslrootcert)$/
 
-/** Those of steps, participants, outboxes, inboxes and guards, whatever their names, if this role can dump them. */
+/** A query for our tables in other schemas that this role can dump: those of steps, outboxes, inboxes and the like. */
 const tablesOutside = (schema: string): string => `
 select format('%s.%I', relnamespace::regnamespace, relname) as name from pg_class c
 where relkind = 'r' and relpersistence <> 't' and relnamespace <> to_regnamespace('${schema}')

@@ -10,11 +10,11 @@ import type { Statement } from './postgres-connection.ts'
 import { levelMark } from './sql/level-mark.ts'
 
 /**
- * Reads of one key each, as the store is now: those that wait together are one statement, which sees one moment later than the call of each. The numbers of a row come as one text: every column costs
- * both ends, more than a key does.
+ * Turns a batch of single-key reads into one statement, whose snapshot is newer than each caller's request. A row's
+ * numbers come as one text, because each extra column costs more than a key does.
  *
- *     numbers   the newest revision; then, where there is the key, its create and mod revision, version and lease
- *     value     null where there is no such key
+ * - `numbers`: the newest revision and, if the key exists, its create revision, mod revision, version and lease.
+ * - `value`: null if the key does not exist.
  */
 export function getBatches(
   { schema }: Place,
@@ -22,7 +22,7 @@ export function getBatches(
 ): Batches<ByteString, RangeReply, Statement, readonly Row[]> {
   const columns = `concat_ws(' ', m.revision,
   k.create_revision, k.mod_revision, k.version, k.lease) as numbers, k.value`
-  // A plan for one key is made once; one for an array of them is made anew, for its length.
+  // PostgreSQL plans the query for one key once, but replans the query for an array for each length.
   const one = sharesSyncs
     ? `select * from ${schema}.flushed_gets(array[$1::bytea]) ${levelMark}`
     : `select ${columns} from ${schema}.meta m left join ${schema}.keys k on k.key = $1`
@@ -51,7 +51,7 @@ left join ${schema}.keys k on k.key = wanted.wanted_key order by wanted.place`
   }
 }
 
-/** The ranges as a transaction, which also sees the keys of jobs. */
+/** Wraps the ranges in a transaction, which also sees the keys that stand for jobs. */
 export function readingOf(ranges: readonly RangeRequest[]): TxnMutation {
   return { type: 'txn', compare: [], then: ranges.map((range) => ({ op: 'range', ...range })), else: [] }
 }

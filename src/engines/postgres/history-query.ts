@@ -1,3 +1,4 @@
+// Builds the statements that read the store's history for watches, and decodes their rows.
 import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
 import type { KeyRange, KeyValue } from '../../core/contracts/store.ts'
 import type { HistoryEvent, HistoryPage } from '../polling/server.ts'
@@ -9,7 +10,7 @@ import { isInSpans } from './sql/read-history.ts'
 import { metaRow } from './sql/tables.ts'
 import { lostBefore } from './sql/timeline.ts'
 
-/** `from <= key < end` */
+/** The keys with `from <= key < end`. */
 export interface Span {
   readonly from: ByteString
   readonly end: ByteString
@@ -18,16 +19,16 @@ export interface Span {
 interface HistoryOptions {
   readonly after: number
   readonly previous: boolean
-  /** Stops at the flush mark. */
+  /** Whether to stop at the flush mark, the newest revision that is known to be durable. */
   readonly isFlushed: boolean
 }
 
-/** Events, and bytes of them, read with one statement. A revision is never cut: a single one may be larger. */
+/** The most events and bytes that one statement reads. A revision is never split, so a single one may be larger. */
 const maxEvents = 1_000
 const maxBytes = 4 * 1024 * 1024
-/** Spans that are named to the server; of more, it is told the one that holds them all. */
+/** With more spans than this, the server gets one span that covers them all. */
 const maxSpans = 1_024
-/** Each poll names its spans, so from this many on, their common prefix is sent only once. */
+/** Each poll sends its spans. With this many or more, their common prefix is sent only once. */
 const minSpansForPrefix = 8
 
 /** Sorted, disjoint spans that cover the ranges. */
@@ -44,7 +45,7 @@ export function spansOf(ranges: readonly KeyRange[]): readonly Span[] {
     : [{ from: (spans[0] as Span).from, end: (spans.at(-1) as Span).end }]
 }
 
-/** The events after `after` in any of the spans, in the order of revision and key. With `only`, all those of that one revision. */
+/** Reads the spans' events after `after`, by revision and key. With `only`, it reads all events of that revision. */
 export function historyStatement(
   { schema }: Place,
   spans: readonly Span[],
@@ -63,7 +64,7 @@ export function historyStatement(
 ) p on true`
     : ''
   return {
-    text: `select ${momentColumns(schema)}, e.*${previous ? ', p.*' : ''}
+    text: `select ${revisionColumns(schema)}, e.*${previous ? ', p.*' : ''}
 from ${metaRow(schema, isFlushed)}
 left join lateral (
   select * from (
@@ -93,13 +94,13 @@ from ${metaRow(schema, true)}, ${schema}.newest_revision() n) m`
     : metaRow(schema, false)
   return {
     name: `althing_log${shared.length}${isFlushed ? '+' : '-'}${schema}`,
-    text: `select ${momentColumns(schema)}, e.* from ${moment}
+    text: `select ${revisionColumns(schema)}, e.* from ${moment}
 left join ${schema}.read_history($1, ${array}, ${maxEvents + 1}, ${maxBytes}, $3) e on e.revision <= m.revision order by e.revision, e.key`,
     values: [after, edges, previous, ...shared],
   }
 }
 
-const momentColumns = (schema: string): string => `m.revision as newest, m.compact_revision as compacted,
+const revisionColumns = (schema: string): string => `m.revision as newest, m.compact_revision as compacted,
   greatest((select p.revision from ${schema}.purge p), ${lostBefore(schema)}) as purged`
 
 /** The bounds are the parameter $2. Their shared prefix, if there is one, is the last parameter. */
@@ -119,12 +120,12 @@ function commonPrefix(spans: readonly Span[]): ByteString {
   return prefix
 }
 
-/** What a statement without `only` found. `cutRevision` is set when not even the first revision is whole: it must be read by itself. */
+/** Decodes the rows of a statement without `only`. If even the first revision is incomplete, returns `cutRevision`. */
 export function historyPageOf(
   rows: readonly Row[],
 ): { readonly page: HistoryPage } | { readonly cutRevision: number } {
   const first = rows[0] as Row
-  const moment = momentOf(first)
+  const moment = revisionsOf(first)
   const found = rows.filter((row) => Buffer.isBuffer(row.key))
   const available = found.length === 0 ? 0 : Number(first.available ?? rows.length)
   const isCut = found.length > maxEvents || found.length < available
@@ -135,14 +136,14 @@ export function historyPageOf(
   return { page: { ...moment, upTo: cutRevision - 1, events: whole.map(eventOf) } }
 }
 
-/** What a statement with `only` found. */
+/** Decodes the rows of a statement with `only`. */
 export function wholeRevisionOf(rows: readonly Row[], revision: number): HistoryPage {
   const first = rows[0] as Row
   const events = rows.filter((row) => Buffer.isBuffer(row.key)).map(eventOf)
-  return { ...momentOf(first), upTo: revision, events }
+  return { ...revisionsOf(first), upTo: revision, events }
 }
 
-function momentOf(row: Row): Pick<HistoryPage, 'newest' | 'compactRevision' | 'purgedRevision'> {
+function revisionsOf(row: Row): Pick<HistoryPage, 'newest' | 'compactRevision' | 'purgedRevision'> {
   return {
     newest: Number(row.newest),
     compactRevision: Number(row.compacted),
@@ -154,9 +155,9 @@ function eventOf(row: Row): HistoryEvent {
   const revision = Number(row.revision)
   const key = byteStringFromBytes(row.key as Buffer)
   const previous = previousOf(key, row)
-  const carried = { previous }
+
   if (Number(row.version) === 0)
-    return { revision, event: { type: 'delete', key, modRevision: revision, ...carried } }
+    return { revision, event: { type: 'delete', key, modRevision: revision, previous } }
   const kv: KeyValue = {
     key,
     value: row.value as Buffer,
@@ -165,7 +166,7 @@ function eventOf(row: Row): HistoryEvent {
     version: Number(row.version),
     lease: Number(row.lease),
   }
-  return { revision, event: { type: 'put', kv, ...carried } }
+  return { revision, event: { type: 'put', kv, previous } }
 }
 
 function previousOf(key: ByteString, row: Row): KeyValue | undefined {

@@ -1,3 +1,4 @@
+// Looks up abandoned statements in `pg_stat_activity`, and cancels those that can be cancelled safely.
 import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { type PostgresClientClass, type PostgresConnection, type PostgresPool, types } from './library.ts'
@@ -5,7 +6,7 @@ import { postgresError } from './postgres-errors.ts'
 
 /** A statement that was sent and not answered. */
 export interface Unanswered {
-  /** The process id that its connection was given. A pooler makes one up. */
+  /** The backend process id of the statement's connection. A pooler makes one up. */
   readonly id: number | undefined
   readonly text: string
   readonly ageMs: number
@@ -13,7 +14,7 @@ export interface Unanswered {
 
 /**
  * - `stalled`: its commit waits for a synchronous standby.
- * - `gone`: the server does not run it, or cannot be reached. Retries then add no backends, and a failover needs the pool.
+ * - `gone`: the server does not run it, or cannot be reached. Retries add no backends, and a failover needs the pool.
  * - `unknown`: the server or pooler is there, but refuses the lookup or does not answer it.
  */
 export type BackendState = 'running' | 'stalled' | 'gone' | 'unknown'
@@ -21,14 +22,14 @@ export type BackendState = 'running' | 'stalled' | 'gone' | 'unknown'
 const maxInspectMs = 2_500
 const markerClass = 0x616c7468
 
-/** An expression that is true. Until its first commit, it shows which backend runs a statement behind a pooler. */
+/** A SQL expression that is always true. Until the first commit, its lock identifies the backend behind a pooler. */
 export function backendMarker(idParameter: string): string {
   return `pg_try_advisory_xact_lock_shared(${markerClass}, ${idParameter}::int) is not null`
 }
 
 /**
- * Cancelling a commit would make it visible without the standby. So this cancels only statements that wait for a lock
- * at that instant, and slow `select`s that have written nothing. Behind a pooler, a statement without its marker may be any
+ * Cancelling a commit would make it visible without the standby. So this query cancels only statements that wait for
+ * a lock, and slow `select`s that have written nothing. Behind a pooler, a statement without its marker could be any
  * slow one with the same text.
  */
 const inspection = `select place, a.wait_event = 'SyncRep' as stalled,
@@ -44,7 +45,7 @@ where a.usename = session_user and a.datname = current_database() and a.pid <> p
   and a.state not like 'idle%' and a.wait_event_type is distinct from 'Client'
   and (is_own or pg_backend_pid() is distinct from $1 and is_same and a.query_start < now() - least(age_ms / 2, 1000) * interval '1 ms')`
 
-/** Looks statements up in the server, and cancels those that can be cancelled safely. It connects outside the pool, which they may fill. */
+/** Returns the state of each statement. It connects outside the pool, since the statements may fill the pool. */
 export async function inspectBackends(
   world: World,
   pool: PostgresPool,

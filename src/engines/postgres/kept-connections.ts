@@ -2,7 +2,7 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 import { uninstrumented } from '../../core/contracts/tracing.ts'
 import type { PostgresClient, PostgresPool } from './library.ts'
 
-/** For which a connection is kept after its last statement. */
+/** How long a connection is kept after its last statement. */
 const keptMs = 25
 
 interface Kept {
@@ -13,14 +13,14 @@ interface Kept {
 }
 
 /**
- * Keeps connections of the pool between statements that follow each other closely: to give one back and to take it out again costs as much as to read a key. Nothing is kept while anybody waits for a
- * connection of the pool.
+ * Keeps pooled connections between statements that follow each other closely. Releasing a connection and taking it
+ * again costs as much as reading a key. Nothing is kept while any caller waits for the pool.
  */
 export class KeptConnections {
   readonly #world: World
   readonly #pool: PostgresPool
   readonly #taken = new Map<PostgresClient, Kept>()
-  /** The last one given is the first one taken: so the others grow old, and go back. */
+  /** A stack, so that the connections at the bottom stay unused and return to the pool. */
   #idle: Kept[] = []
   #sweep: Timer | undefined
   #isClosed = false
@@ -34,7 +34,7 @@ export class KeptConnections {
     return this.#idle.length
   }
 
-  /** Somebody listens for its errors until it is given back: without that, one that breaks just before or after its statement would end the process. */
+  /** Takes a connection, and listens for its errors until it is released. An unheard error would end the process. */
   async take(connect: () => Promise<PostgresClient>, series?: object): Promise<PostgresClient> {
     const at = series === undefined ? -1 : this.#idle.findLastIndex((each) => each.series === series)
     const [idle] = this.#idle.splice(at, 1)
@@ -50,7 +50,7 @@ export class KeptConnections {
     return client
   }
 
-  /** With an error it is closed. Does nothing for one that was given already. */
+  /** Returns a connection, and closes it if `error` is set. A second call does nothing. */
   give(client: PostgresClient, error?: Error): void {
     const kept = this.#taken.get(client)
     if (kept === undefined) return
@@ -69,7 +69,7 @@ export class KeptConnections {
     this.#sweep ??= this.#world.timers.after(keptMs, () => this.#giveBackOld())
   }
 
-  /** Gives back what is kept, and closes what is in use. */
+  /** Releases the idle connections, and closes those in use. */
   close(): void {
     this.#isClosed = true
     this.#sweep?.cancel()
@@ -83,13 +83,13 @@ export class KeptConnections {
 
   #giveBackOld(): void {
     const since = this.#world.clock.monotonicMs() - keptMs
-    // Somebody may have begun to wait since.
+    // A caller may have begun to wait for the pool since these were kept.
     const isWanted = this.#pool.waitingCount !== 0
-    const [old, young]: [Kept[], Kept[]] = [[], []]
-    for (const kept of this.#idle) (isWanted || kept.idleSinceMs <= since ? old : young).push(kept)
-    this.#idle = young
+    const isOld = (kept: Kept): boolean => isWanted || kept.idleSinceMs <= since
+    const old = this.#idle.filter(isOld)
+    this.#idle = this.#idle.filter((kept) => !isOld(kept))
     for (const kept of old) this.#giveBack(kept)
-    const isInUse = young.length > 0 || this.#taken.size > 0
+    const isInUse = this.#idle.length > 0 || this.#taken.size > 0
     this.#sweep = isInUse ? this.#world.timers.after(keptMs, () => this.#giveBackOld()) : undefined
   }
 
@@ -98,7 +98,7 @@ export class KeptConnections {
     client.release()
   }
 
-  /** While it is taken its statement fails, and it is given back with that error. */
+  /** Ignores a connection in use: its statement fails, and it is then returned with that error. */
   #brokenWhileIdle(kept: Kept): void {
     const at = this.#idle.indexOf(kept)
     if (at < 0) return
@@ -108,8 +108,8 @@ export class KeptConnections {
 }
 
 /**
- * A connection that breaks is no failure of anything while it is idle; the statement that it serves fails by itself. Without listeners it would end the
- * process: also when it breaks in the packet that says that it is ready, before whoever asked for it has been given it. Returns the way to stop.
+ * Keeps a broken connection from ending the process as an unheard `error` event. A connection can break while it is
+ * idle, or before its caller has received it. Returns a function that removes the listeners.
  */
 export function outliveBrokenConnections(pool: PostgresPool, onBroken: (error: Error) => void): () => void {
   const onConnect = (client: PostgresClient): void => void client.on('error', ignore)

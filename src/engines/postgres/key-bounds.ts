@@ -3,10 +3,10 @@ import type { KeyRange } from '../../core/contracts/store.ts'
 import { rangeEnd } from '../../core/model/key-space.ts'
 import { limits } from './server-settings.ts'
 
-/** After every key there can be: so that every range has two bounds, which an index can be asked for. */
+/** Sorts after every possible key, so that every range has two bounds for an index scan. */
 const afterAll: ByteString = '\u00ff'.repeat(limits.keyBytesMax + 1)
 
-/** `from <= key < end`, whatever form the range had. */
+/** Converts any form of range to the bounds `from <= key < end`. */
 export function boundsOf(range: KeyRange): { readonly from: ByteString; readonly end: ByteString } {
   return { from: range.key, end: rangeEnd(range) ?? afterAll }
 }

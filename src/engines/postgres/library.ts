@@ -44,7 +44,7 @@ export type Row = Readonly<Record<string, unknown>>
 /** The configuration of `pg`: connection string, host, TLS, ... */
 export type PostgresConfig = Readonly<Record<string, unknown>>
 
-/** A connection as the library makes it, before a pool has it. */
+/** A `pg` client that is not yet in a pool. */
 export interface PostgresConnection {
   readonly processID?: number
   readonly connection?: { readonly stream?: { destroy(): unknown } }
@@ -62,7 +62,7 @@ interface Library {
   readonly defaults: PostgresConfig
 }
 
-/** Rejects with `not-found` and how to install the package. */
+/** Loads `pg`. Rejects with `not-found` and installation advice if it is missing. */
 export async function loadPostgresLibrary(): Promise<Library> {
   return await loadOptionalPackage<Library>(
     'pg',
@@ -82,7 +82,7 @@ const integers: readonly number[] = [20, 21, 23]
 const floats: readonly number[] = [700, 701, 1700]
 const json: readonly number[] = [114, 3802]
 
-/** Of our own, whatever parsers the application has set for the whole process. */
+/** Our own type parsers, so that any which the application has set for the whole process do not apply. */
 export const types: NonNullable<QueryConfig['types']> = {
   getTypeParser(oid) {
     if (oid === bytes) return parseBytes
@@ -93,7 +93,7 @@ export const types: NonNullable<QueryConfig['types']> = {
   },
 }
 
-/** Both forms of `bytea_output`: the server's setting is the user's. */
+/** Parses both forms of `bytea_output`, since the user controls that setting. */
 function parseBytes(text: string): Buffer {
   if (text.startsWith('\\x')) return Buffer.from(text.slice(2), 'hex')
   const unescaped = text.replace(/\\(\\|[0-7]{3})/g, (_, escaped: string) =>
@@ -102,7 +102,7 @@ function parseBytes(text: string): Buffer {
   return Buffer.from(unescaped, 'latin1')
 }
 
-/** A copy that survives spreading and cloning. `pg` makes `password` and `ssl.key` non-enumerable, in the caller's objects. */
+/** Copies a configuration so that it survives spreading. `pg` makes `password` and `ssl.key` non-enumerable. */
 export function withHiddenFields(config: PostgresConfig): PostgresConfig {
   const copy = { ...config }
   for (const name of ['password', 'key']) if (name in config) copy[name] = config[name]

@@ -5,7 +5,7 @@ import { noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, processIdOf } from './library.ts'
 
 const maxAnswerMs = 2_500
-/** For an application's pool without a timeout of its own. */
+/** The connection timeout for an application's pool that sets none. */
 const maxConnectMs = 10_000
 
 interface Subscriber extends Omit<ListenerEvents, 'heard'> {
@@ -15,16 +15,19 @@ interface Subscriber extends Omit<ListenerEvents, 'heard'> {
 
 type LentClient = PostgresClient & { readonly processID?: number; readonly isLent: true }
 
-/** One connection for the channels of several subscribers, since a pool may be small. It ends with the last of them, or when it breaks. */
+/**
+ * One `LISTEN` connection that several subscribers share, since a pool may be small. It also runs statements when the
+ * pool is full. It ends with its last subscriber, or when it breaks.
+ */
 export class ListeningConnection {
   isOver = false
-  /** A notification has come between statements. Behind a transaction pooler, they come only during one. */
+  /** Whether a notification has come between statements. Behind a transaction pooler, they come only during one. */
   hasOwnSession = false
   readonly #world: World
   readonly #subscribers = new Set<Subscriber>()
   #client: PostgresClient | undefined
   #connecting: Timer | undefined
-  #last: Promise<void>
+  #queueTail: Promise<void>
   readonly #borrowers = new Set<(client: PostgresClient) => void>()
   #lent: LentClient | undefined
   #endLoan: (() => void) | undefined
@@ -32,10 +35,10 @@ export class ListeningConnection {
 
   constructor(world: World, pool: PostgresPool) {
     this.#world = world
-    this.#last = this.#connect(pool).catch(this.#end)
+    this.#queueTail = this.#connect(pool).catch(this.#end)
   }
 
-  /** Returns what stops it. */
+  /** Returns a function that unsubscribes. */
   subscribe(subscriber: Subscriber): () => void {
     const { channel } = subscriber
     this.#subscribers.add(subscriber)
@@ -69,11 +72,11 @@ export class ListeningConnection {
     })
   }
 
-  /** Loans take turns with `listen` and `unlisten`. */
+  /** Queues a loan of the connection. Loans take turns with `listen` and `unlisten`. */
   #queueLoan(): void {
     if (this.#hasLoanQueued) return
     this.#hasLoanQueued = true
-    this.#last = this.#last.then(() => {
+    this.#queueTail = this.#queueTail.then(() => {
       this.#hasLoanQueued = false
       const [borrow] = this.#borrowers
       if (this.isOver || borrow === undefined) return undefined
@@ -118,7 +121,7 @@ export class ListeningConnection {
     })
   }
 
-  /** A subscriber that distrusts the connection subscribes again. The time limit then finds a dead one. */
+  /** Runs `listen` or `unlisten`. The timeout detects a dead connection when a subscriber subscribes again. */
   #send(text: string, done?: () => void): void {
     const send = async (): Promise<void> => {
       if (this.isOver) return
@@ -126,14 +129,14 @@ export class ListeningConnection {
       await this.#client?.query({ text }).finally(() => timer.cancel())
       done?.()
     }
-    this.#last = this.#last.then(() => uninstrumented(send)).catch(this.#end)
+    this.#queueTail = this.#queueTail.then(() => uninstrumented(send)).catch(this.#end)
   }
 
   readonly #end = (cause?: unknown): void => {
     if (this.isOver) return
     this.isOver = true
     this.#connecting?.cancel()
-    // Closed, not given back: it listens. A borrower's statement ends first.
+    // A listening connection is closed instead of reused. A borrower's statement ends first.
     if (this.#endLoan === undefined) this.#client?.release(true)
     for (const each of [...this.#subscribers]) each.broken(cause)
   }

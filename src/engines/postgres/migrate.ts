@@ -10,13 +10,13 @@ import { hasSharedSyncs } from './sql/shared-syncs.ts'
 import { newestFormatLevel } from '../../core/contracts/format-level.ts'
 
 const insufficientPrivilege = '42501'
-/** The name of a table or index, a type or a function is taken. */
+/** The SQLSTATEs for a table, index, type or function whose name is taken. */
 const duplicates: readonly unknown[] = ['42P07', '42710', '42723']
-/** A lock timeout, and a deadlock. */
+/** The SQLSTATEs of a lock timeout and a deadlock. */
 const lockFailures: readonly unknown[] = ['55P03', '40P01']
 const updateAttempts = 2
 
-interface Found {
+interface TableState {
   readonly hasTable: boolean
   readonly hasMarks: boolean
 }
@@ -24,8 +24,8 @@ interface Found {
 type Options = Pick<CheckedOptions, 'place' | 'mayMigrate' | 'migration'> & { readonly logger: Logger }
 
 /**
- * Applies the due migrations. Any number of processes may do so at once. Rejects with `incompatible-peer` if the tables
- * are of a newer Althing, or are missing and may not be created.
+ * Applies the due migrations. Any number of processes may do so at once. Rejects with `incompatible-peer` if the
+ * tables belong to a newer Althing, or are missing and may not be created.
  */
 export async function migrate(
   client: PostgresClient,
@@ -33,7 +33,7 @@ export async function migrate(
   options: Options,
 ): Promise<void> {
   const { place, mayMigrate, migration } = options
-  const found = await lookAt(client, place, wanted.table)
+  const found = await inspectTable(client, place, wanted.table)
   const { hasMarks } = found
   const series = hasMarks ? wanted : { ...wanted, migrations: wanted.withoutMarks ?? wanted.migrations }
   const { version, newest, transactions } = await planOf(client, place, series, found)
@@ -49,7 +49,7 @@ export async function migrate(
     if (isUsable && isOfServer(error) && [insufficientPrivilege, ...lockFailures].includes(error.code)) return
     throw error
   }
-  // A new table stops a logical subscriber that lacks it, and with it the replication of the application's own tables.
+  // A new table stops a logical subscriber that lacks it, which also stops replicating the application's tables.
   const isPublished = `exists (select from pg_publication_tables where schemaname = '${place.name}' and tablename = 'meta')`
   const isSafe =
     wanted === storeSchema && !hasMarks && migration === undefined ? `not ${isPublished}` : 'true'
@@ -91,9 +91,9 @@ async function planOf(
   client: PostgresClient,
   place: Place,
   { table, migrations }: MigrationSeries,
-  found?: Found,
+  found?: TableState,
 ) {
-  const { hasTable } = found ?? (await lookAt(client, place, table))
+  const { hasTable } = found ?? (await inspectTable(client, place, table))
   const all = migrations(place)
   const newest = all.filter(({ isApplied }) => isApplied === undefined).length
   const [row] = await run(client, planQuery(place, { table, migrations: () => all }, hasTable))
@@ -114,7 +114,7 @@ async function create(client: PostgresClient, series: MigrationSeries, place: Pl
   }
 }
 
-/** Clients work without these migrations. So a failure is only logged, and the next client tries again. */
+/** Applies the optional migrations. Clients work without them, so a failure is only logged. */
 async function update(
   client: PostgresClient,
   series: MigrationSeries,
@@ -153,8 +153,8 @@ export function tableQuery(place: Place, table: string): string {
 ) as ours from pg_attribute where attrelid = to_regclass('${place.schema}.${table}')`
 }
 
-/** Many applications have a table named `migrations` too. */
-async function lookAt(client: PostgresClient, place: Place, table: string): Promise<Found> {
+/** Checks that the table is ours, since many applications have a table named `migrations` too. */
+async function inspectTable(client: PostgresClient, place: Place, table: string): Promise<TableState> {
   const [row] = await run(client, tableQuery(place, table))
   const hasTable = row?.columns !== 0
   if (hasTable && row?.ours !== 3) throw nameTaken(place, `the table ${table} belongs to another program`)
@@ -166,7 +166,7 @@ async function run(
   text: string,
 ): Promise<readonly Readonly<Record<string, unknown>>[]> {
   const { rows } = await client.query({ text, types })
-  // Several statements in one text have a list of results.
+  // A text with several statements gives a list of results, which has no `rows`.
   return rows ?? []
 }
 

@@ -2,22 +2,25 @@
 import type { Place } from './place.ts'
 import { hasFunction } from './sql/catalog.ts'
 
-/** Raise it in each release that changes a function. That release must also keep the checks of `older-reads.ts` in upgraded stores. */
+/** Raise this in each release that changes a function. Upgraded stores must keep the checks of `older-reads.ts`. */
 const functionsVersion = 1
 
-/** Plus a format level, it is a version in the store's migrations. Releases that lack this level refuse to open the store. */
+/** A format level is recorded as this base plus the level. Releases that lack the level then refuse the store. */
 export const levelVersionBase = 1_000
 
-/** Its number is its place in the series. Once released, its changes to tables stay as they are. */
+/** One step of a schema. Its number is its position in the series. Its table changes never change once released. */
 export interface Migration {
   readonly name: string
   readonly sql: string
-  /** A SQL condition. A client refuses a version that it does not know, so only migrations without one are recorded. */
+  /**
+   * A SQL condition that detects the migration. Only those without one are recorded, as clients refuse unknown
+   * versions.
+   */
   readonly isApplied?: string
-  /** Running clients must not see it without the next migration. */
+  /** Set if running clients must not see this migration without the next one. */
   readonly commitsWithNext?: true
   readonly installsFunctions?: true
-  /** Running clients begin to call its functions without a deployment, so every role may. */
+  /** Set if every role may call its functions, because running clients begin to call them without a deployment. */
   readonly isPublic?: true
 }
 
@@ -38,7 +41,7 @@ export const hasCurrentFunctions = (schema: string, bearer: string): string =>
     `substring(obj_description(oid, 'pg_proc') from '^Version ([0-9]+)')::int >= ${functionsVersion}`,
   )
 
-/** A comment on the function `bearer` holds the version, so it goes wherever a dump takes the functions. */
+/** Installs functions. A comment on the function `bearer` holds their version, so that a dump includes it. */
 export const functions = (schema: string, bearer: string, parts: readonly string[]): Migration => ({
   name: 'functions',
   installsFunctions: true,
@@ -87,13 +90,13 @@ export function transactionsOf(
   return transactions
 }
 
-/** A first installation replaces nothing, since a function of the same name would be the application's. */
+/** Used for updates only. In a first installation, a function of the same name would be the application's. */
 const replacing = (sql: string): string =>
   sql.replaceAll(/\bcreate (?=function|procedure)/g, 'create or replace ')
 
 /**
- * Patterns for the functions that an update adds. Running clients reach them through existing ones, so every role may call them.
- * The others follow the database's default privileges.
+ * Patterns for the functions that an update adds. Running clients reach them through existing ones, so every role may
+ * call them. Other functions follow the database's default privileges.
  */
 const publicFunctions =
   `%flush% %late% announce% apply_txn refusal_of_branch watch_spans forget_marks changed_keys sweep_due
@@ -103,7 +106,7 @@ mark_synced add_job mark_at_commit log_mark_change catch_up% guards% grant_views
     '|',
   )
 
-/** New objects belong to the owner of `table`. */
+/** Wraps a migration so that it runs only once. New objects belong to the owner of `table`. */
 const once = (
   schema: string,
   table: string,

@@ -18,7 +18,7 @@ import { viewGrants } from './sql/view-grants.ts'
 import { watchedSpans } from './sql/watched-spans.ts'
 import { writing } from './sql/writing.ts'
 
-/** Once the job tables exist, these three functions are theirs: see `store-keys.ts` of the queues. */
+/** Once the job tables exist, the queues define these three functions: see their `store-keys.ts`. */
 const unlessJobs = (schema: string, channel: string): string => `
 if ${hasFunction(schema, 'apply_commands')} then ${applying(schema, channel, 'apply_commands')}
 else ${applying(schema, channel, 'apply_batch')}${comparesHold(schema)}${rangeReply(schema)}
@@ -28,6 +28,7 @@ const reads = [reading, flushedReads, pagedReads, readHistory]
 const writes = [writing, applyTxn, unlessJobs, putting, plainTxn, lateWrites]
 const upkeep = [flushMarks, watchedSpans, keeping, lateSweeps]
 
+/** The migrations that create and update the store's tables and functions. */
 export const storeSchema: MigrationSeries = {
   table: 'migrations',
   migrations: ({ schema, channel }) => [

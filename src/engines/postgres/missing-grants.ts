@@ -12,7 +12,7 @@ where current_setting('transaction_read_only') = 'off'
   and has_table_privilege('${schema}.keys', privilege) and not has_table_privilege(to_regclass('${schema}.' || relation), privilege)`
 }
 
-/** Extends a role's grants on the tables to their views. Refuses a writer whose calls would fail halfway for lack of a grant. */
+/** Extends a role's grants on the tables to their views. Refuses a writer that lacks a grant which its calls need. */
 export async function checkGrants(client: PostgresClient, { name, schema }: Place): Promise<void> {
   const text = grantsQuery({ schema })
   const read = async () => (await client.query({ text, types })).rows[0] ?? {}

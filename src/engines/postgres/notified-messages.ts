@@ -3,14 +3,15 @@ import type { Row } from './library.ts'
 import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
 
-/** The server takes notifications of less than 8,000 bytes: of a part this much, as base64, and its head. */
+/** A notification must be under 8,000 bytes. This many bytes fit as base64, together with the header. */
 const maxPartBytes = 5_900
 
 /**
- * Broadcasts as notifications, of which a long message takes several. Those of one transaction come together and in order. Equal ones would be made one: each begins with the number of its message in the batch, and its own.
+ * Sends broadcasts as notifications, of which a long message takes several. A transaction's notifications arrive
+ * together and in order, but PostgreSQL merges equal ones. So each begins with its message's number and its own:
  *
- *     0.0 TWVzc2FnZSAw...      the first part of the first message
- *     0.1!IGFuZCBpdHMgZW5k     its last part
+ * - `0.0 TWVzc2FnZSAw` is the first part of the first message.
+ * - `0.1!IGFuZCBpdHMgZW5k` is its last part.
  */
 export function notifyingBatches({
   broadcasts,
@@ -33,7 +34,7 @@ export function notifyingBatches({
   }
 }
 
-/** Addresses are random, so the name needs no schema, which would not fit. */
+/** Addresses are random, so the channel's name needs no schema. A schema would not fit anyway. */
 export function channelOf(address: string): string {
   return `althing_to_${address}`
 }
@@ -47,7 +48,7 @@ function partsOf(message: Uint8Array, number: number): readonly string[] {
   })
 }
 
-/** Puts the parts of messages together again. */
+/** Reassembles messages from their parts. */
 export class MessageReader {
   readonly #heard: (message: Uint8Array) => void
   #parts: Buffer[] = []

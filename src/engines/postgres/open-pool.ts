@@ -7,10 +7,10 @@ import {
 import { isError } from '../../core/base/any-realm.ts'
 import { standbyError } from './postgres-errors.ts'
 
-/** How to connect: what a thread can be told, too. */
+/** How to connect to PostgreSQL. It is plain data, so that a worker thread can receive it. */
 export interface PostgresSource {
   readonly config: PostgresConfig
-  /** One for each of several servers, of which one is the primary. */
+  /** Set if there are several servers, of which one is the primary. */
   readonly connectionStrings?: readonly string[]
 }
 
@@ -21,9 +21,9 @@ interface ClosingSocket {
   destroy(): unknown
 }
 
-const goodbyeMs = 1_000
+const closeWaitMs = 1_000
 
-/** Rejects with `not-found` and how to install the package. */
+/** Creates a `pg` pool. Rejects with `not-found` and installation advice if the package is missing. */
 export async function openPool({ config, connectionStrings }: PostgresSource): Promise<PostgresPool> {
   const { Pool, Client } = await loadPostgresLibrary()
   const pool = new Pool(
@@ -31,19 +31,19 @@ export async function openPool({ config, connectionStrings }: PostgresSource): P
       ? config
       : { ...config, Client: clientsOfPrimary(Client, connectionStrings) },
   )
-  pool.on('connect', boundGoodbye)
+  pool.on('connect', limitCloseWait)
   return pool
 }
 
-/** After its last message, `pg` waits for the server to hang up. A dead machine never does, and the socket would keep the process alive. */
-function boundGoodbye(client: object): void {
+/** On closing, `pg` waits for the server to hang up. A dead machine never does, which would keep the process alive. */
+function limitCloseWait(client: object): void {
   const socket = (client as { connection?: { stream?: ClosingSocket } }).connection?.stream
-  socket?.once('finish', () => socket.setTimeout?.(goodbyeMs, () => socket.destroy()))
+  socket?.once('finish', () => socket.setTimeout?.(closeWaitMs, () => socket.destroy()))
 }
 
 /**
- * Connections that lead to the primary of several servers. Each begins with the server that was the primary last; one that finds no primary there fails, and the next tries the next server. So the
- * search goes on as long as somebody wants a connection.
+ * Returns a client class that connects to the primary among several servers. Each connection tries the last known
+ * primary. If that fails, the next connection tries the next server.
  */
 function clientsOfPrimary(
   Client: PostgresClientClass,
@@ -62,24 +62,24 @@ function clientsOfPrimary(
 
     override connect(callback: (error?: Error | null) => void): void {
       super.connect((error) => {
-        if (isError(error)) this.#passOn(error, callback)
-        else void this.#meet(callback)
+        if (isError(error)) this.#failOver(error, callback)
+        else void this.#checkIsPrimary(callback)
       })
     }
 
-    async #meet(callback: (error?: Error) => void): Promise<void> {
+    async #checkIsPrimary(callback: (error?: Error) => void): Promise<void> {
       try {
         const { rows } = await this.query({ text: 'select pg_is_in_recovery()::int as standby' })
         if (Number(rows[0]?.standby) === 1) throw standbyError()
       } catch (error) {
         this.end().catch(() => undefined)
-        this.#passOn(error as Error, callback)
+        this.#failOver(error as Error, callback)
         return
       }
       callback()
     }
 
-    #passOn(error: Error, callback: (error: Error) => void): void {
+    #failOver(error: Error, callback: (error: Error) => void): void {
       if (this.#server === current) current = (current + 1) % connectionStrings.length
       callback(error)
     }

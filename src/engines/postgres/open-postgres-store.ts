@@ -1,3 +1,4 @@
+// Opens a store on PostgreSQL: it connects to the primary, migrates the schema, and assembles a `PollingStore`.
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
@@ -73,18 +74,18 @@ export interface PostgresAccess {
   prepare(series: MigrationSeries, text: string): Promise<Row>
 }
 
-/** `openPostgresStore` with the given adapters. */
+/** Like `openPostgresStore`, but with the given adapters for the blocks. */
 export async function connectPostgres(
   world: World,
   options: PostgresStoreOptions,
   adapters: EngineAdapters,
   migration?: ExplicitMigration,
 ): Promise<PostgresStore> {
-  const store = await pastPooler(options, async (given) => {
+  const store = await withPoolerFallback(options, async (given) => {
     const checked = { ...given, migration }
     const opened = checksSchemaLate(world, checked)
       ? { ...(await poolOf(world, checked)), checked }
-      : await placed(world, checked)
+      : await openPlacedPool(world, checked)
     return openOn(world, opened, adapters)
   })
   warnOfSettings(world.logger, options)
@@ -93,7 +94,7 @@ export async function connectPostgres(
 
 async function openOn(
   world: World,
-  { checked, pool, release: releasePool }: Placed,
+  { checked, pool, release: releasePool }: PlacedPool,
   adapters: EngineAdapters,
 ): Promise<PostgresStore> {
   const { postgresJobs, postgresLog, postgresBlobs } = adapters
@@ -110,8 +111,8 @@ async function openOn(
         ? Promise.reject(closedError())
         : withClient(world, pool, checked, work, connection.connect()),
     )
-  const prepare = preparing(world, checked, onPrimary)
-  const setUp = settingUp(world, checked, connection)
+  const prepare = sharedMigrations(world, checked, onPrimary)
+  const setUp = setUpWork(world, checked, connection)
   try {
     const { capabilities, host, isPooled, prefetched, ...functions } = await onPrimary(setUp)
     if (!capabilities.linearizable)
@@ -158,8 +159,8 @@ type SetUp = Awaited<ReturnType<typeof prepareSchema>> & {
   readonly prefetched: Omit<Prefetched, 'client'>
 }
 
-/** Examines the server, prepares the schema and adopts its timeline. */
-function settingUp(world: World, checked: CheckedOptions, connection: PostgresConnection): Work<SetUp> {
+/** Returns the first work on a connection: it checks the server, prepares the schema and adopts the timeline. */
+function setUpWork(world: World, checked: CheckedOptions, connection: PostgresConnection): Work<SetUp> {
   return async (client, settings) => {
     const { client: checks, ...prefetched } =
       world.isServerless === true ? await prefetchChecks(client, checked.place) : { client }
@@ -218,7 +219,9 @@ function formatControl(
   return { runFormat, beginAtNewestLevel: async () => await (await runFormat()).beginIfNew() }
 }
 
-/** Later, the application's transactions may hold every connection while they wait for these tables. Their first use reports any failure. */
+/**
+ * Creates the blocks' tables now, as the application's transactions may later hold every connection. Ignores errors.
+ */
 async function prepareBlocks(
   openers: readonly (() => Promise<{ close(): Promise<void> }> | undefined)[],
 ): Promise<void> {
@@ -229,8 +232,8 @@ async function prepareBlocks(
     )
 }
 
-/** Concurrent callers share one migration, and the next caller retries a failed one. */
-function preparing(
+/** Returns `prepare`. Concurrent callers share one migration, and the next caller retries a failed one. */
+function sharedMigrations(
   { logger }: World,
   checked: CheckedOptions,
   onPrimary: (work: Work<Row>) => Promise<Row>,
@@ -246,7 +249,10 @@ function preparing(
     }))
 }
 
-/** A short-lived process must not find a dead holder's lock; a serverless one sweeps at its first call. After a restart, the first sweep only extends leases. */
+/**
+ * Ends expired leases at opening, so that a short-lived process does not find a dead holder's lock. After a server
+ * restart the first sweep only extends leases, so a second follows. A serverless client sweeps at its first call.
+ */
 function sweepFirst(calls: Calls<never, unknown>, commands: PostgresCommands): Promise<void> {
   const sweep = () => commands.endLeases(calls.attempt())
   const swept = sweep().then((nextMs) => (nextMs === 0 ? sweep() : nextMs))
@@ -267,8 +273,8 @@ async function prepareSchema(
   return features
 }
 
-/** Where a pooler before the server refuses connections that bring settings: again without them. */
-async function pastPooler<T>(
+/** Opens with our connection settings, and again without them if a pooler refuses those. */
+async function withPoolerFallback<T>(
   options: PostgresStoreOptions,
   open: (checked: CheckedOptions) => Promise<T>,
 ): Promise<T> {
@@ -284,31 +290,31 @@ async function poolOf(
   world: World,
   { source }: CheckedOptions,
 ): Promise<{ readonly pool: PostgresPool; readonly release: () => Promise<void> }> {
-  const noted = (error: Error): void => {
+  const logLoss = (error: Error): void => {
     world.logger.log('debug', 'an idle connection to PostgreSQL was lost; a new one is opened when needed', {
       error: error.message,
     })
   }
   if ('pool' in source) {
     const { pool } = source
-    const stop = outliveBrokenConnections(pool, noted)
+    const stop = outliveBrokenConnections(pool, logLoss)
     return { pool, release: async () => stop() }
   }
   const pool = await openPool(source)
-  outliveBrokenConnections(pool, noted)
-  // A connection that is being made to a silent server ends by itself, later. Nobody needs to wait for that.
+  outliveBrokenConnections(pool, logLoss)
+  // A connection attempt to a silent server ends by itself later, so closing does not wait for it.
   return { pool, release: () => settledWithin(world, pool.end(), maxEndMs) }
 }
 
-type Placed = Awaited<ReturnType<typeof poolOf>> & { readonly checked: CheckedOptions }
+type PlacedPool = Awaited<ReturnType<typeof poolOf>> & { readonly checked: CheckedOptions }
 
-/** Such a URL leaves no choice, only a refusal of a new store. So a cold start on an existing store saves the query. */
+/** Whether the schema needs no choosing, only a later check. That saves a query in a serverless cold start. */
 function checksSchemaLate({ isServerless }: World, { urlSchema }: CheckedOptions): boolean {
   return isServerless === true && urlSchema?.isOfPool === false && urlSchema.name !== 'public'
 }
 
 /** Opens the pool, and settles which schema holds the store. */
-async function placed(world: World, given: CheckedOptions): Promise<Placed> {
+async function openPlacedPool(world: World, given: CheckedOptions): Promise<PlacedPool> {
   const opened = await poolOf(world, given)
   if (given.urlSchema === undefined) return { ...opened, checked: given }
   try {
@@ -324,10 +330,10 @@ async function placed(world: World, given: CheckedOptions): Promise<Placed> {
 
 type Work<T> = (client: PostgresClient, settings: Row, place: Place) => Promise<T>
 
-/** Works on one connection to the primary, without opening the store. */
+/** Runs `work` on one connection to the primary, without opening the store. */
 export function withPrimary<T>(world: World, options: PostgresStoreOptions, work: Work<T>): Promise<T> {
-  return pastPooler(options, async (given) => {
-    const { checked, pool, release } = await placed(world, given)
+  return withPoolerFallback(options, async (given) => {
+    const { checked, pool, release } = await openPlacedPool(world, given)
     const attempt = (): Promise<T> =>
       withClient(world, pool, checked, async (client, settings, place) =>
         work(client, await withReplication(client, settings, checked), place),
@@ -340,7 +346,7 @@ export function withPrimary<T>(world: World, options: PostgresStoreOptions, work
   })
 }
 
-/** By default, an exhausted pool of the application keeps a caller waiting forever. */
+/** Limits the wait for a connection. By default, an application's exhausted pool keeps a caller waiting forever. */
 async function connectWithin(
   world: World,
   pool: PostgresPool,

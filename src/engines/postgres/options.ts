@@ -43,7 +43,7 @@ export interface PostgresStoreOptions extends PollingOptions {
 }
 
 export interface ExplicitMigration {
-  /** Set when an update was left out, because another session had locked its tables. */
+  /** Set if an update was skipped, because another session had locked its tables. */
   wasBlocked: boolean
 }
 
@@ -56,7 +56,7 @@ export interface CheckedOptions extends CheckedPollingOptions {
   /** Set if the caller is `migratePostgres`. */
   readonly migration?: ExplicitMigration | undefined
   readonly usesNames: boolean
-  /** The store owns the pool. It is one smaller than `maxConnections`, and renewals have that connection. */
+  /** Whether the store owns the pool. The pool is one smaller than `maxConnections`, to leave one for renewals. */
   readonly hasBudget: boolean
 }
 
@@ -76,7 +76,10 @@ const optionNames = Object.keys({
 const minConnections = 3
 const defaultConnections = 4
 
-/** Throws `invalid-argument`. `isPooled`: a pooler is before the server, which takes no settings with a connection, and gives each statement another session. */
+/**
+ * Applies the defaults, or throws `invalid-argument`. `isPooled` says that a pooler is in front of the server. A
+ * pooler accepts no connection settings, and gives each statement another session.
+ */
 export function checkOptions(options: PostgresStoreOptions, isPooled = false): CheckedOptions {
   assertKnownOptions(options, optionNames)
   const given = [options.url, options.config, options.pool].filter((each) => each !== undefined)
@@ -121,9 +124,9 @@ function sourceOf(
     return { pool }
   }
   const settings = {
-    // A statement that nobody waits for any more ends in the server too.
+    // The server also ends a statement whose caller has timed out.
     statement_timeout: Math.round(timeoutMs * 2),
-    // Only a warning tells that a commit has not reached the standby.
+    // Warnings stay on, since only a warning shows that a commit has not reached the standby.
     options:
       '-c default_transaction_isolation=read\\ committed -c client_min_messages=warning -c array_nulls=on -c quote_all_identifiers=off',
   }
@@ -136,7 +139,7 @@ function sourceOf(
       keepAliveInitialDelayMillis: 30_000,
       connectionTimeoutMillis: Math.max(100, Math.round(timeoutMs / 2)),
       ...(isPooled ? {} : settings),
-      // In a pool's `options` it is not enumerable.
+      // The password in a pool's `options` is not enumerable, so spreading would lose it.
       ...(config?.['password'] !== undefined && { password: config['password'] }),
       ...(connectionStrings === undefined ? config : { connectionString: connectionStrings[0] }),
     },
@@ -144,14 +147,14 @@ function sourceOf(
   }
 }
 
-interface Parts {
-  /** For each server. */
+interface UrlParts {
+  /** One connection string for each server. */
   readonly connectionStrings: readonly string[]
   readonly schema: string | undefined
   readonly maxConnections: number | undefined
 }
 
-function partsOf(text: string): Parts {
+function partsOf(text: string): UrlParts {
   const [, head = '', hosts = '', rest = ''] =
     /^(postgres(?:ql)?:\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/s.exec(text) ?? []
   let schema: string | undefined

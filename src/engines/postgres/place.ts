@@ -14,7 +14,7 @@ export interface Place {
 
 export const defaultSchema = 'althing'
 
-/** Throws `invalid-argument`. */
+/** Derives the quoted name and the channels. Throws `invalid-argument` for a bad schema name. */
 export function placeOf(name: string): Place {
   if (!/^[a-z_][a-z0-9_]{0,40}$/.test(name) || name.startsWith('pg_'))
     throw invalidArgument(

@@ -1,10 +1,10 @@
-// The client's side of `sql/plain-txn.ts`.
+// Builds the arguments of the fast path for simple transactions, `sql/plain-txn.ts`.
 import type { CompareJson, OperationJson, TxnJson } from './command-json.ts'
 import { queueKeys } from './sql/inlined-writes.ts'
 
 const targets = ['modRevision', 'createRevision', 'value']
 
-/** The arguments of `apply_plain_txn` after the batch's number, or `undefined` if the command needs `apply_batch`. */
+/** Returns the arguments that follow the batch's number, or `undefined` if the command needs `apply_batch`. */
 export function plainTxnValues({ compare, then, else: otherwise }: TxnJson): (string | null)[] | undefined {
   if (!compare.every(isPlainCompare) || !then.every(isPlainWrite)) return undefined
   const leases = then.map(({ lease = 0 }) => lease)
@@ -35,7 +35,7 @@ function isPlainWrite(write: OperationJson): boolean {
   )
 }
 
-/** Strings are hexadecimal bytes. */
+/** Formats a PostgreSQL array. Strings are taken as hexadecimal bytes. */
 function arrayLiteral(items: readonly (string | number | undefined)[]): string {
   return `{${items.map((item) => (typeof item === 'string' ? `"\\\\x${item}"` : (item ?? 'null'))).join()}}`
 }

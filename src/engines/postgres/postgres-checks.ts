@@ -1,3 +1,4 @@
+// The checks of `althing doctor` for a PostgreSQL server: replication, durability, privileges and poolers.
 import { type CheckServer, noStoreYet, type ServerCheck } from '../server-checks.ts'
 import { type PostgresClient, type Row, types } from './library.ts'
 import { hasCurrentFunctions } from './migration-sql.ts'
@@ -33,7 +34,7 @@ export const plugin: CheckServer = (url, world) =>
     return facts.creates === true ? [...checks, noStoreYet] : checks
   })
 
-/** Several stores are usually intended. One in `public` beside the default one comes from a URL written for Prisma. */
+/** Several stores are usually intended. But one in `public` beside the default comes from a URL meant for Prisma. */
 function otherStores({ others }: Row, own: string): ServerCheck[] {
   if (typeof others !== 'string') return []
   const message = `this database has other Althing stores: clients of the schema ${own} share no jobs, locks or data with clients of ${others}`

@@ -8,6 +8,7 @@ import {
   storeLimits,
   type TxnReply,
 } from '../../core/contracts/store.ts'
+import { keyValueBytes } from '../../core/model/key-space.ts'
 import { evaluateCompares, type TxnMutation } from '../../core/model/txn.ts'
 import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt, Calls } from '../polling/calls.ts'
@@ -38,13 +39,13 @@ import type { Timeline } from './timeline.ts'
 
 const leasesPerSweep = 500
 const purgedPerStep = 250
-/** For which what was compacted stays readable to watches that are up to date. */
+/** How long compacted events stay readable, for watches that are up to date. */
 const graceMs = 10_000
 const leasesPerPage = 1_000
-/** Of one lease; more are told by `moreKeys`. */
+/** The most keys listed for one lease. `moreKeys` says that there are more. */
 const maxKeysShown = 10_000
 
-/** As the functions in the server say it. */
+/** A refusal, as the server's functions return it. */
 interface Refusal {
   readonly refused: string
   readonly lease?: number
@@ -54,7 +55,7 @@ interface Refusal {
   readonly compactRevision?: number
 }
 
-/** The commands of a store in PostgreSQL: rows of a schema of its own, changed only by functions in the server. */
+/** The store's commands as PostgreSQL statements. Only the functions in `sql/` change the store's rows. */
 export class PostgresCommands implements ServerCommands<Statement, readonly Row[], Command, object> {
   readonly writes: Batches<Command, object, Statement, readonly Row[]>
   readonly gets: Batches<ByteString, RangeReply, Statement, readonly Row[]>
@@ -102,7 +103,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     const plain = await this.#readKeys(txn, attempt)
     if (plain !== undefined) return plain
     const { schema } = this.#place
-    // Jobs have no history, so a transaction with their keys reads the newest state, and waits for its flush.
+    // Jobs have no history. So a transaction with their keys reads the newest state, and waits until that is durable.
     const isFlushed =
       this.#sharesSyncs &&
       ![...txn.compare, ...txn.then, ...txn.else].some(({ key }) => jobKeyPattern.test(key))
@@ -114,7 +115,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     return this.txnReplyOf(row?.reply as object, txn)
   }
 
-  /** One statement, one snapshot of the primary. */
+  /** Reads a range with one statement, and so from one snapshot of the primary. */
   async range(request: RangeRequest, attempt: Attempt, maxBytes?: number): Promise<RangeReply> {
     if (request.end === undefined && jobKeyPattern.test(request.key))
       return rangesOf(await this.readTxn(readingOf([request]), attempt))[0] as RangeReply
@@ -201,8 +202,8 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
   }
 
   /**
-   * One join answers a transaction that only gets single keys, and fetches the keys of its conditions with them.
-   * `undefined` for any other transaction, if a condition fails, or if the reply must be cut.
+   * A fast path for a transaction that only gets single keys: one join reads them, and the keys of the conditions.
+   * Returns `undefined` for any other transaction, if a condition fails, or if the reply is too large.
    */
   async #readKeys({ compare, then }: TxnMutation, attempt: Attempt): Promise<TxnReply | undefined> {
     if (then.length === 0 || compare.length > 2 * then.length || !then.every(isGet)) return undefined
@@ -211,9 +212,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     const found = this.gets.repliesOf(await this.#run(attempt, this.gets.callOf(keys, 0, false)), keys)
     if (!evaluateCompares({ get: (key) => found[keys.lastIndexOf(key)]?.kvs[0] }, compare)) return undefined
     const ranges = found.slice(0, then.length)
-    const bytes = ranges
-      .flatMap(({ kvs }) => kvs)
-      .reduce((sum, { key, value }) => sum + key.length + value.length + 32, 0)
+    const bytes = ranges.flatMap(({ kvs }) => kvs).reduce((sum, kv) => sum + keyValueBytes(kv), 0)
     if (bytes > storeLimits.rangeReplyBytesMax) return undefined
     const { revision } = ranges[0] as RangeReply
     this.#timeline.see(revision)
@@ -266,7 +265,7 @@ function statusesOf(rows: readonly Row[]): LeaseStatus[] {
   return statuses
 }
 
-/** Throws what a function in the server refuses. */
+/** Returns the reply, or throws if it is a refusal. */
 function accepted(reply: object): object {
   if (!('refused' in reply)) return reply
   const { refused, lease, limit, asked, newest, compactRevision } = reply as Refusal

@@ -30,12 +30,18 @@ export interface PostgresConnectionOptions {
   readonly world: World
   readonly pool: PostgresPool
   readonly place: Place
-  /** Statements are prepared, until a pooler turns out not to know them. */
+  /** Whether to prepare statements. This stops if a pooler turns out not to support them. */
   readonly usesNames: boolean
-  /** The pool is the store's own, and small. */
+  /** Whether the pool is the store's own small one. */
   readonly hasBudget?: boolean
-  /** Ends the pool, where it is the store's own. */
+  /** Ends the pool, if it is the store's own. */
   readonly release?: () => Promise<void>
+}
+
+/** A block's tables that are known to exist. See `BlockTables`. */
+export interface PreparedTables {
+  readonly id: string
+  readonly isPatched: boolean
 }
 
 interface Progress {
@@ -43,18 +49,20 @@ interface Progress {
   isAbandoned: boolean
 }
 
-/** Stands for the statement of `Timeline.adopt`. It matches no text in the server, and so is never cancelled. */
+/** A placeholder for the statement of `Timeline.adopt`. It matches no text in the server, so it is never cancelled. */
 const adoption: Statement = { text: 'the adoption of a timeline' }
 
 const defaultPoolSize = 10
 
-/** A store's PostgreSQL connections. */
+/** Runs a store's statements on pooled connections to the primary, and holds its `LISTEN` connections. */
 export class PostgresConnection implements ServerConnection<Statement, readonly Row[]> {
   readonly name: string
   readonly maxCalls: number
   readonly timeline: Timeline
   /** @internal */
   health: StoreHealth | undefined
+  /** @internal By migration table, so that a block that is opened again needs no query. */
+  readonly preparedTables = new Map<string, PreparedTables>()
   readonly #options: PostgresConnectionOptions
   readonly #kept: KeptConnections
   readonly #abandoned: AbandonedStatements
@@ -64,7 +72,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
 
   constructor(options: PostgresConnectionOptions) {
     this.name = options.place.name
-    // One statement waits for each connection, so that none is idle.
+    // One statement runs and one waits for each connection, so that no connection is idle.
     this.maxCalls = 2 * Math.max(defaultPoolSize, Number(options.pool.options?.max) || 0)
     this.timeline = new Timeline(options.world, options.place)
     this.#options = options
@@ -80,7 +88,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     return !this.timeline.isPooled || this.#listening?.hasOwnSession === true
   }
 
-  /** The listening connection then runs statements. Those who hold the others may be waiting for the store. */
+  /** Whether the pool is exhausted. Its holders may be waiting for the store, so the listening connection is lent. */
   get isFull(): boolean {
     const { totalCount = 0, idleCount = 0, waitingCount = 0, options } = this.#options.pool
     const inUse = totalCount - idleCount - this.#kept.idleCount + waitingCount
@@ -123,7 +131,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     }
   }
 
-  /** Rejects with `unavailable` where the answer may be old, being a standby's. */
+  /** Rejects with `unavailable` if the server is a standby, whose answer may be stale. */
   async #runOn(
     client: PostgresClient,
     compose: () => Statement,
@@ -147,9 +155,9 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
       return await uninstrumented(() => this.#query(client, statement))
     } catch (error) {
       if (isOfNames(error)) this.#usesNames = false
-      isStillRunning = isOfQueryTimeout(error)
+      isStillRunning = isQueryTimeout(error)
       if (statement !== adoption && !progress.isAbandoned)
-        problem = isOfServer(error) ? await afterRefusal(client, attempt, error) : (error as Error)
+        problem = isOfServer(error) ? await probeAfterError(client, attempt, error) : (error as Error)
       const { commitsMidway = false } = statement
       if (commitsMidway === true || (commitsMidway && commitsMidway(error))) attempt.wasSent = true
       throw problem ?? error
@@ -172,7 +180,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     )
   }
 
-  /** A commit whose wait for the standby is cancelled succeeds with a warning, though a failover can undo it. */
+  /** Throws if a commit's wait for the standby was cancelled. PostgreSQL only warns, though a failover can undo it. */
   async #query(client: PostgresClient, statement: Statement): Promise<readonly Row[]> {
     let isReplicated = true
     const onNotice = (notice: unknown): void => {
@@ -236,21 +244,22 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
 }
 
 /** With `query_timeout`, `pg` gives up on a statement without telling the server. The error has no code. */
-function isOfQueryTimeout(error: unknown): boolean {
+function isQueryTimeout(error: unknown): boolean {
   return (error as Error).message === 'Query read timeout'
 }
 
 /**
- * Asks the server anew: an error ends the transaction, and the session goes on; what ends the session may have come between the commit and its acknowledgement. Which of the two it was is said in the
- * language of the server alone. What a standby refuses has many codes, and will be refused again on this connection. Resolves with why the connection is of no more use.
+ * After an error from the server, probes the connection. If the session survived, the transaction was rolled back. If
+ * not, the error may have come after the commit. The error's own text says which only in the server's language.
+ * Resolves with an error if the connection is no longer usable, because it is dead or leads to a standby.
  */
-async function afterRefusal(
+async function probeAfterError(
   client: PostgresClient,
   attempt: Attempt,
   error: Error,
 ): Promise<Error | undefined> {
   try {
-    // It is on in a standby, too.
+    // This setting is also on in a standby.
     const text = `select current_setting('transaction_read_only') = 'on' as standby`
     const { rows } = await client.query({ text, types })
     attempt.wasSent = false

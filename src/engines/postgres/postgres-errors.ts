@@ -1,8 +1,9 @@
+// Translates the errors of `pg`, PostgreSQL and poolers to `AlthingError`s.
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError, type ErrorCode, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { withCertificateHint } from '../certificate-hint.ts'
 
-/** By SQLSTATE, whole or by class (its first two characters). What is not named is `internal`. */
+/** Error codes by SQLSTATE, or by its class (the first two characters). Any other SQLSTATE is `internal`. */
 const codes: Readonly<Record<string, ErrorCode>> = {
   '08': 'unavailable',
   '53': 'overloaded',
@@ -41,7 +42,7 @@ const codesByText: readonly (readonly [RegExp, ErrorCode])[] = [
   [new RegExp(otherServer), 'unavailable'],
 ]
 
-/** The check that `Timeline` adds to a statement has failed. */
+/** Whether the failover check that `Timeline` adds to a statement has failed. */
 export function isOfOtherServer(error: unknown): boolean {
   return isOfServer(error) && error.message.includes(otherServer)
 }
@@ -50,7 +51,6 @@ export function isOfMissingTable(error: unknown): boolean {
   return isOfServer(error) && codes[error.code] === 'not-found'
 }
 
-/** What a failure of the library or of the server means. */
 export function postgresError(error: unknown): AlthingError {
   const message = withCertificateHint(errorText(error), 'postgres')
   if (!isOfServer(error))
@@ -67,8 +67,8 @@ export function postgresError(error: unknown): AlthingError {
 }
 
 /**
- * The proxies of Neon and Supabase refuse with `XX000` while they are full or a server starts. PostgreSQL's own internal
- * errors have that code too, but they name the routine that raised them.
+ * The proxies of Neon and Supabase refuse with `XX000` while they are full or a server starts. PostgreSQL's own
+ * internal errors have that code too, but they name the routine that raised them.
  */
 function proxyCode({
   code,
@@ -80,13 +80,13 @@ function proxyCode({
   return code === 'XX000' && routine === undefined ? 'unavailable' : undefined
 }
 
-/** The server itself said it, and not the library or the system. `severity` is in the language of the server (`lc_messages`). */
+/** Whether the error came from the server, and not from `pg` or the system. The text of `severity` is localized. */
 export function isOfServer(error: unknown): error is Error & { readonly code: string } {
   const { code, severity } = error as { readonly code?: unknown; readonly severity?: unknown }
   return typeof code === 'string' && typeof severity === 'string'
 }
 
-/** Whether a late write may have failed after its first commit. The error's context names the functions that were running. */
+/** Whether a procedure may have failed after its first commit. The error's context names the running functions. */
 export function mayHaveCommitted(error: unknown): boolean {
   if (!isOfServer(error)) return true
   const { where } = error as { readonly where?: string }
@@ -95,7 +95,7 @@ export function mayHaveCommitted(error: unknown): boolean {
   return !/\b(apply_\w+|begin_late_write|log_append|log_events)\(/.test(where)
 }
 
-/** As PgBouncer (`08P01`) and Amazon's RDS Proxy (`0A000`) refuse a connection that brings settings with it. */
+/** Whether PgBouncer (`08P01`) or Amazon's RDS Proxy (`0A000`) has refused a connection's settings. */
 export function isOfPooler(error: unknown): boolean {
   return (
     isAlthingError(error, 'incompatible-peer') &&
@@ -103,12 +103,12 @@ export function isOfPooler(error: unknown): boolean {
   )
 }
 
-/** A prepared statement is not there, or was there before: a pooler gives each statement another session. */
+/** Whether a prepared statement is missing or already exists, because a pooler switches sessions. */
 export function isOfNames(error: unknown): boolean {
   return isOfServer(error) && ['26000', '42P05'].includes(error.code)
 }
 
-/** The connection leads to a standby, or to a former primary that was made read-only: what it answers may be old. */
+/** The error for a standby, or a former primary that is now read-only. Its data may be stale. */
 export function standbyError(): AlthingError {
   return refusal(
     'unavailable',

@@ -10,7 +10,10 @@ import type { Place } from './place.ts'
 import type { PostgresConnection, Statement } from './postgres-connection.ts'
 import { addressed, maxBoundBytes, spanTtlMs } from './sql/watched-spans.ts'
 
-/** The client's side of `sql/watched-spans.ts`. It also listens on the common channel, which writes without flush marks use. */
+/**
+ * Registers the watched ranges with the server (`sql/watched-spans.ts`), which then notifies this client's own
+ * channel. It also listens on the common channel, which older writers without flush marks use.
+ */
 export class PostgresNotices implements ChangeNotices {
   readonly #calls: Calls<Statement, readonly Row[]>
   readonly #connection: PostgresConnection
@@ -77,7 +80,7 @@ export class PostgresNotices implements ChangeNotices {
   }
 }
 
-/** None for an empty range. */
+/** The range as a literal of the SQL type `key_span`. An empty range gives none. */
 function spanLiterals(range: KeyRange): string[] {
   const { from, end } = boundsOf(range)
   if (from >= end) return []

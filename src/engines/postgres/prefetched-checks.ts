@@ -1,5 +1,5 @@
-// A serverless host opens the store at each cold start, and its database may be far away. So one statement asks all
-// that opening an existing store reads. The checks themselves are unchanged, and get their rows from here.
+// A serverless host opens the store at each cold start, and its database may be far away. So one statement fetches
+// everything that opening an existing store reads. The usual checks then get their rows from that result.
 import { formatLevelKey } from '../../core/contracts/format-level.ts'
 import { alterationsQuery } from './altered-schema.ts'
 import { decorated } from '../../core/base/decorated.ts'

@@ -5,7 +5,7 @@ import type { BlockTables } from './block-tables.ts'
 
 const everyMs = 60_000
 
-/** Frees deleted data in the background, also after other clients. It repeats a function of the server until that returns true. */
+/** Frees deleted data in the background, also that of other clients. It calls the SQL function `step` until done. */
 export class Purger {
   readonly #tables: BlockTables
   readonly #step: string

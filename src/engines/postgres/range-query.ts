@@ -1,3 +1,4 @@
+// Builds the statement that reads a range of keys, and decodes its rows.
 import { byteStringFromBytes } from '../../core/base/bytes.ts'
 import { type KeyValue, type RangeReply, type RangeRequest, storeLimits } from '../../core/contracts/store.ts'
 import { compacted, futureRevision } from '../../core/model/key-space.ts'
@@ -9,11 +10,11 @@ import type { SchemaFeatures } from './schema-features.ts'
 import { levelMark } from './sql/level-mark.ts'
 import { metaRow } from './sql/tables.ts'
 
-/** Every row carries the revision of the moment: one statement, one snapshot. */
+/** Every row carries the store's revisions, so that they come from the same snapshot as the keys. */
 const head = 'm.revision as newest, m.compact_revision as compacted'
 const columns = 'key, value, create_revision, mod_revision, version, lease'
 
-/** One statement for the keys of a range, their number and the revision they were read at. `maxBytes` bounds the keys and values of the reply. */
+/** Reads a range's keys, their count and the revision. `maxBytes` limits the keys and values of the reply. */
 export function rangeStatement(
   { schema }: Place,
   request: RangeRequest,
@@ -43,11 +44,10 @@ export function rangeStatement(
   const meta = metaRow(schema, isFlushed)
   const source = at === undefined ? currentKeys(schema) : olderKeys(schema)
   const values = at === undefined ? bounds : [...bounds, at]
-  const text =
-    request.countOnly === true
-      ? `select ${head}, c.count from ${meta} cross join lateral (select count(*) from (${source}) s) c`
-      : shownKeys(meta, source, request, values.length)
-  return request.countOnly === true ? { text, values } : { text, values: [...values, limit, maxBytes] }
+  if (request.countOnly !== true)
+    return { text: shownKeys(meta, source, request, values.length), values: [...values, limit, maxBytes] }
+  const text = `select ${head}, c.count from ${meta} cross join lateral (select count(*) from (${source}) s) c`
+  return { text, values }
 }
 
 function currentKeys(schema: string): string {
@@ -78,7 +78,7 @@ left join lateral (
 order by k.${order}`
 }
 
-/** Throws `compacted` or `future-revision`. */
+/** Decodes the rows. Throws `compacted` or `future-revision` if the requested revision cannot be read. */
 export function rangeReplyOf(rows: readonly Row[], request: RangeRequest): RangeReply {
   const last = rows.at(-1) as Row
   const revision = Number(last.newest)

@@ -11,10 +11,10 @@ import type { Place } from './place.ts'
 import { PostgresCommands } from './postgres-commands.ts'
 import { PostgresConnection } from './postgres-connection.ts'
 
-/** What the thread is told of its engine. */
+/** The data with which the thread that renews leases connects to PostgreSQL. */
 export interface RenewalEngine {
   readonly source: PostgresSource
-  /** Of `pg`: a thread loads its own copy of the package. */
+  /** The defaults of `pg`, since the thread loads its own copy of the package. */
   readonly defaults: PostgresConfig
   readonly place: Place
   readonly timeoutMs: number
@@ -44,7 +44,7 @@ async function connectLeaseStore(
 
 export const { renewLeases, renewalEntry } = renewalThread(import.meta.url, connectLeaseStore)
 
-/** Lets the thread connect exactly as the application does. If no thread can, the event loop gets its share of the budget. */
+/** Sets up renewals on a thread that connects as the application does. Without a thread, they get their own pool. */
 export async function postgresRenewal(
   world: World,
   { source, place, timeoutMs, usesNames }: CheckedOptions,

@@ -5,11 +5,12 @@ import { canCall } from './sql/catalog.ts'
 import { isMixed } from './migrations/older-dump.ts'
 import { plainTxnFunction } from './sql/plain-txn.ts'
 
-/** The optional functions that the store's schema has, and that this role may use. Only the schema's owner installs them. */
+/** The optional functions that the schema has, and that this role may use. Only the schema's owner installs them. */
 export interface SchemaFeatures {
   readonly hasPlainTxn?: boolean
   readonly hasReadPage?: boolean
   readonly hasReadHistory?: boolean
+  /** Whether the schema has flush marks, with which the writes of several processes share one disk sync. */
   readonly sharesSyncs?: boolean
 }
 

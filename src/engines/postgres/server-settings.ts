@@ -1,3 +1,4 @@
+// Derives the store's guarantees from a PostgreSQL server's settings and replication state.
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { type StoreCapabilities, storeLimits } from '../../core/contracts/store.ts'
 import { maxSweepMs } from '../polling/upkeep.ts'
@@ -5,7 +6,7 @@ import type { Row } from './library.ts'
 
 const oldestVersion = 13
 
-/** Storage that makes commits durable by itself. Neon's confirms each one as a synchronous standby. */
+/** Names a storage layer that makes commits durable by itself. Neon's confirms each one as a synchronous standby. */
 const storage = `case when to_regproc('pg_catalog.aurora_version') is not null then 'Aurora'
   when current_setting('neon.timeline_id', true) <> '' and current_setting('synchronous_standby_names') = 'walproposer'
     and current_setting('synchronous_commit') not in ('local', 'remote_write') then 'Neon' end`
@@ -21,7 +22,7 @@ export const settingsQuery = `select
   pg_backend_pid() as pid,
   pg_is_in_recovery() as standby from (select ${storage} as storage) found`
 
-/** A slot stands for a standby that is away. Backups and logical subscribers are never promoted. */
+/** A replication slot counts as a standby, which may be away. Backups and logical subscribers are never promoted. */
 export const replicationQuery = `select exists (select from pg_replication_slots where slot_type = 'physical' and not temporary) or exists (
     select from pg_stat_replication r where application_name not in ('pg_basebackup', 'pg_receivewal')
       and not exists (select from pg_replication_slots where active_pid = r.pid and slot_type = 'logical')
@@ -33,15 +34,15 @@ export const asynchronousStandby = {
   advice: 'set synchronous_standby_names and synchronous_commit = on, or never promote the standby',
 }
 
-/** A standby can be promoted that lacks acknowledged commits. */
+/** Whether a standby that lacks acknowledged commits could be promoted. */
 export function mayLoseCommits({ replicates, standbys, commit }: Row): boolean {
   return standbys === '' ? replicates === true : commit === 'local'
 }
 
-/** An entry of an index of PostgreSQL has at most 2,704 bytes. */
+/** A PostgreSQL index entry has at most 2,704 bytes. */
 export const limits = { ...storeLimits, keyBytesMax: 2_048 } as const
 
-/** What the server can be trusted with, by its own settings. Throws `incompatible-peer` for a server on which the engine would not be right. */
+/** Returns the server's guarantees. Throws `incompatible-peer` if the engine would be incorrect on this server. */
 export function capabilitiesOf(settings: Row | undefined): StoreCapabilities {
   const version = Number(settings?.version)
   if (!(version >= oldestVersion * 10_000)) {
@@ -59,7 +60,7 @@ export function capabilitiesOf(settings: Row | undefined): StoreCapabilities {
     leaseSurvivesFailover: !isLossy,
     timeAuthority: 'server',
     leaseExpiryResolutionMs: 2 * maxSweepMs,
-    // A server that loses what it has acknowledged gives revisions a second time.
+    // A server that loses acknowledged writes reuses their revisions.
     fencing: durabilityOf(settings) !== 'memory',
     watchResume: true,
     exactlyOnce: true,
@@ -80,7 +81,8 @@ function remedyOf(settings: Row): string {
 }
 
 /**
- * Where a commit is when it is acknowledged. `synchronous_commit = off` is overruled by each command, so it counts as `on`. With `remote_write` and `local` a standby's disk is not waited for.
+ * Where a commit is when it is acknowledged. Each command overrides `synchronous_commit = off`, so that counts as
+ * `on`. With `remote_write` and `local`, a commit does not wait for a standby's disk.
  */
 function durabilityOf(settings: Row): StoreCapabilities['durability'] {
   if (settings.syncs !== true) return 'memory'

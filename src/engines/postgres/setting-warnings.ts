@@ -20,7 +20,7 @@ const replacements: ReadonlyMap<string, string> = new Map([
   ['maxConnections', "the pool's max"],
 ])
 
-/** Applications reuse a URL that was written for another client, such as Prisma. Logs no values, which may be secret. */
+/** Warns of ignored URL parameters, such as Prisma's. It logs no values, which may be secret. */
 export function warnOfSettings(logger: Logger, options: PostgresStoreOptions): void {
   const { url, config, pool, maxConnections } = options
   const parameters = parametersOf(url ?? config?.['connectionString'])

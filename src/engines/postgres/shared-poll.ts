@@ -8,7 +8,10 @@ const tickMs = 250
 /** The timers of one tick fire within this time of each other. */
 const gatherMs = 3
 
-/** One statement for all idle loops of a client behind a pooler. It also finds out whether the sweep of leases has work. */
+/**
+ * Combines the polls of a client's idle loops into one statement, for use behind a pooler. The statement also checks
+ * whether the sweep of leases has work.
+ */
 export class SharedPoll {
   readonly #calls: Calls<Statement, readonly Row[]>
   readonly #isQuiet: string
@@ -27,7 +30,7 @@ export class SharedPoll {
     return this.#calls.world.clock.monotonicMs() < this.#quietUntilMs
   }
 
-  /** A loop's pause. Once it wants a whole tick, it wakes with the other loops. */
+  /** Returns a loop's pause. A pause of a tick or more ends at the next tick, so that the loops wake together. */
   pauseMs(wantedMs: number): number {
     return wantedMs < tickMs ? wantedMs : untilTickMs(this.#calls.world.clock, tickMs)
   }

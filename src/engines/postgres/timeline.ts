@@ -5,31 +5,30 @@ import type { Place } from './place.ts'
 import { isOfMissingTable, isOfOtherServer, otherServer } from './postgres-errors.ts'
 import { adoptTimeline, currentTimeline, tableOid } from './sql/timeline.ts'
 
-/** Replication settings change without a restart. */
+/** How often the timeline is adopted again, since replication settings change without a restart. */
 const recheckMs = 30_000
 const replaced =
   "the store's tables were restored or created again while this process ran: writes may be lost, and fencing tokens may have repeated"
-/** Changes when the server restarts, or the tables are replaced. */
+/** A SQL expression whose value changes when the server restarts, or the tables are replaced. */
 const instanceOf = ({ schema }: Place): string =>
   `concat((date_part('epoch', pg_postmaster_start_time()) * 1000)::bigint, '/', ${tableOid(schema)})`
 
-/** A pooler makes up the process id that it gives its clients. */
+/** Whether no pooler is in between. A pooler makes up the process id that it gives its clients. */
 export function isDirect(client: PostgresClient, serverPid: unknown): boolean {
   return processIdOf(client) === serverPid
 }
 
 /**
- * Detects PostgreSQL failovers and restores, by letting statements run only on a primary whose WAL timeline the store has
- * recorded. The check is added to the first statement of each connection. Behind a pooler it is added to all,
- * because a pooler can switch servers under an open connection. See
- * `docs/decisions/0056-postgres-timelines.md`.
+ * Detects PostgreSQL failovers and restores, by letting statements run only on a primary whose WAL timeline the store
+ * has recorded. The check is added to the first statement of each connection. Behind a pooler it is added to all,
+ * because a pooler can switch servers under an open connection. See `docs/decisions/0056-postgres-timelines.md`.
  */
 export class Timeline {
   /** The start times of the latest servers. */
   runs: readonly string[] = []
   readonly #world: World
   readonly #place: Place
-  /** Empty where the server does not reveal it. */
+  /** The WAL timeline, or empty if the server does not reveal it. */
   #timeline = ''
   #server = ''
   /** Connections that need no further check. Absent behind a pooler. */
@@ -50,7 +49,7 @@ export class Timeline {
     return this.#checked === undefined
   }
 
-  /** No write has been lost for as long as this stays the same. */
+  /** Identifies the server's run. No write has been lost for as long as this stays the same. */
   get server(): string {
     return this.#server
   }
@@ -112,7 +111,7 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${in
     const isKnown = this.#timeline !== ''
     const marker = backendMarker(`$${values.length + 2}`)
     const server = `case when pg_is_in_recovery() then 'standby' when ${marker} then ${isKnown ? currentTimeline : "''"} || ${instanceOf(this.#place)} end`
-    // Null, or a cast that fails: plain SQL has no other way to raise an error.
+    // The guard is null, or else a cast that fails. Plain SQL has no other way to raise an error.
     const guard = `('${otherServer}' || nullif(${server}, $${values.length + 1}))::int`
     // A WITH clause that writes must stay at the top level.
     const at = /^with \w+ as \((?:delete|insert|update) /.test(text) ? text.lastIndexOf(') select ') + 2 : 0

@@ -9,14 +9,15 @@ import type { RunScript } from './redis-commands.ts'
 import { scripts } from './script.ts'
 import { spanArgs } from './spans.ts'
 
-/** Events, and bytes of them, of one script. */
+/** The most events and bytes that one script returns. */
 const maxEvents = 1_000
 const maxBytes = 1024 * 1024
 
 interface RawPage {
   readonly page: HistoryPage
-  /** Of the server's process. */
+  /** The `run_id` of the server's process. */
   readonly run: string
+  /** The position at which the next revision was cut off, or 0 if it was not. */
   readonly cut: number
   readonly changes: readonly RawChange[]
 }
@@ -30,7 +31,7 @@ type RawChange = readonly [
   previous: Buffer,
 ]
 
-/** Reads the log of the store. */
+/** Reads the store's change log in Redis, for watches and for reads at older revisions. */
 export class ChangesReader {
   readonly #run: RunScript
 
@@ -38,12 +39,12 @@ export class ChangesReader {
     this.#run = run
   }
 
-  /** The events after a revision, in the order of revision and key: whole revisions, at least one where there is one. */
+  /** Reads the events after a revision, by revision and key. A page holds whole revisions, at least one if any. */
   async page(attempt: Attempt, query: HistoryQuery): Promise<HistoryPage> {
     const first = await this.#script(attempt, query, { after: query.after, position: 1, withValues: true })
     const changes = [...first.changes]
     let { page, cut } = first
-    // A single revision that is larger than a page: on from where it was cut, until it is whole.
+    // A single revision may be larger than a page. This reads on from where it was cut, until it is whole.
     while (cut > 0) {
       const rest = await this.#script(attempt, query, { after: page.upTo, position: cut, withValues: true })
       assertSameRun(first.run, rest.run)
@@ -54,7 +55,7 @@ export class ChangesReader {
     return { ...page, events: eventsOf(changes, query.previous) }
   }
 
-  /** The versions that the changes after `at` (up to `to`) have replaced: mod revisions by key, 0 where there was none. */
+  /** For each key changed between `at` and `to`, returns its mod revision at `at`, or 0 if it did not exist then. */
   async before(
     attempt: Attempt,
     range: KeyRange,
@@ -143,7 +144,7 @@ function eventOf(
     : { revision, event: { type: 'delete', key, modRevision: revision, ...previous } }
 }
 
-/** The pieces of a read must come from one server: another may have lost what this one had. */
+/** Throws if the parts of a read came from different server processes, since the later one may have lost writes. */
 export function assertSameRun(before: string, now: string): void {
   if (before === now) return
   throw new AlthingError(

@@ -5,15 +5,15 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 import type { ClientFactory } from './library.ts'
 import { Link } from './link.ts'
 
-/** Subscribing again shows whether the connection is alive. */
+/** How often to subscribe again, which shows whether the connection is alive. */
 const checkMs = 5_000
-/** Also how often listeners poll where the server forbids subscriptions. */
+/** This is also how often listeners poll if the server forbids subscriptions. */
 const reconnectMs = 250
 
-/** Without a message: some may have been lost. */
+/** A listener. It is called without a message when messages may have been lost. */
 type Hear = (message?: string) => void
 
-/** One connection for many channels, open while somebody listens. */
+/** Shares one Redis connection among many pub/sub channels. It is open while there are listeners. */
 export class Channels {
   readonly #world: World
   readonly #factory: ClientFactory
@@ -27,7 +27,7 @@ export class Channels {
     this.#factory = factory
   }
 
-  /** Returns what stops it. */
+  /** Returns a function that unsubscribes. */
   listen(channel: string, hear: Hear): () => void {
     if (this.#isClosed) return () => {}
     const listeners = this.#listeners.get(channel) ?? new Set()
@@ -43,7 +43,7 @@ export class Channels {
 
   close(): void {
     this.#isClosed = true
-    for (const channel of this.#listeners.keys()) this.#tell(channel)
+    for (const channel of this.#listeners.keys()) this.#notify(channel)
     this.#listeners.clear()
     this.#disconnect()
   }
@@ -64,18 +64,18 @@ export class Channels {
         )
       this.#broken(link)
     }
-    for (const channel of channels) this.#tell(channel)
+    for (const channel of channels) this.#notify(channel)
   }
 
   #connect(): { link: Link; connected: Promise<void> } {
     const client = this.#factory()
     const link = new Link(this.#world, client, checkMs)
-    client.on('message', (channel, message) => this.#tell(channel as string, message as string))
+    client.on('message', (channel, message) => this.#notify(channel as string, message as string))
     client.on('end', () => this.#broken(link))
     return { link, connected: link.connect() }
   }
 
-  #tell(channel: string, message?: string): void {
+  #notify(channel: string, message?: string): void {
     for (const hear of this.#listeners.get(channel) ?? []) hear(message)
   }
 

@@ -1,3 +1,4 @@
+// Encodes the store's commands as arguments of the Lua scripts (`scripts/writing.ts`), and decodes their replies.
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { Compare, KeyRange, Operation, OperationReply, TxnReply } from '../../core/contracts/store.ts'
 import type { TxnMutation } from '../../core/model/txn.ts'
@@ -5,9 +6,7 @@ import type { StoreMutation } from '../../core/model/types.ts'
 import { keyValueOf, type RawKeyValue } from './key-values.ts'
 import type { RedisArgument } from './library.ts'
 
-/**
- * The form in which commands go to the scripts (`scripts/writing.ts`): a flat list of arguments, numbers as decimal text. It is the caller's command of this moment: what happens to its buffers afterwards does not matter.
- */
+/** Returns a flat list of arguments, with numbers as decimal text. It shares no buffer with the caller. */
 export function commandArgs(
   mutation: Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>,
 ): RedisArgument[] {
@@ -61,13 +60,13 @@ function operationArgs(operation: Operation): RedisArgument[] {
   ]
 }
 
-/** The two bounds as an index of Redis has them. */
+/** The range's two bounds, as `ZRANGEBYLEX` takes them. */
 export function boundArgs({ key, end }: KeyRange): [low: RedisArgument, high: RedisArgument] {
   if (end === null) return [argumentOf(`[${key}`), '+']
   return [argumentOf(`[${key}`), end === undefined ? argumentOf(`[${key}`) : argumentOf(`(${end}`)]
 }
 
-/** The library sends a command without buffers faster. */
+/** Uses a string if possible, because `ioredis` sends a command without buffers faster. */
 function argumentOf(bytes: ByteString): RedisArgument {
   return /^[ -~]*$/.test(bytes) ? bytes : bufferOf(bytes)
 }
@@ -92,7 +91,7 @@ export type RawTxnReply = readonly [number, number, readonly RawOperationReply[]
 /** `[count, more, kvs]` of a range, `[kv?]` of a put, `[deleted, kvs?]` of a delete. */
 type RawOperationReply = readonly unknown[]
 
-/** `txn` is the request that was answered. */
+/** Decodes the reply to the request `txn`. */
 export function txnReplyOf([revision, held, replies]: RawTxnReply, txn: TxnMutation): TxnReply {
   const succeeded = held === 1
   const operations = succeeded ? txn.then : txn.else

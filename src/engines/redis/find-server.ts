@@ -9,10 +9,10 @@ import { assertFit, type KnownSetUp, readSettings, type ServerSettings } from '.
 
 export interface FoundServer extends KnownSetUp {
   readonly factory: ClientFactory
-  /** Absent for a client of the application. */
+  /** Absent if the application passed its own client. */
   readonly config?: RedisOptions
   readonly settings: ServerSettings
-  /** Why only the given node of a Cluster is used. */
+  /** Why the rest of a Cluster could not be reached, so that only the given node is used. */
   readonly clusterError?: AlthingError
 }
 
@@ -27,12 +27,12 @@ export async function findServer(world: World, options: CheckedOptions): Promise
       return { factory, settings, mayFailOver, statedSyncedAlone }
     })
   if ('client' in source) return await primaryOf(factoryOfClient(source.client, connectMs))
-  const through = async (config: RedisOptions): Promise<FoundServer> => ({
+  const connectWith = async (config: RedisOptions): Promise<FoundServer> => ({
     ...(await primaryOf(await factoryOfOptions(config, connectMs))),
     config,
   })
   const { config } = source
-  if (config['sentinels'] !== undefined) return await through(config)
+  if (config['sentinels'] !== undefined) return await connectWith(config)
   const seeds = options.seeds ?? [{ host: config['host'], port: config['port'] }]
   const { settings, login } = await untilReady(world, timeoutMs, redisError, () =>
     Promise.any(seeds.map((seed) => probe(world, { ...config, ...seed, db: 0 }, connectMs))).catch(
@@ -42,11 +42,15 @@ export async function findServer(world: World, options: CheckedOptions): Promise
   if (settings.mode === 'sentinel') {
     const { tls } = config
     // The primary's certificate does not have the Sentinel's name.
-    const ofAnyHost = options.seeds === undefined ? tls : {}
+    const tlsForAnyHost = options.seeds === undefined ? tls : {}
     const name = primaryName(options.master, settings.monitored ?? [])
-    const secured = tls !== undefined && { enableTLSForSentinelMode: true, sentinelTLS: tls, tls: ofAnyHost }
+    const secured = tls !== undefined && {
+      enableTLSForSentinelMode: true,
+      sentinelTLS: tls,
+      tls: tlsForAnyHost,
+    }
     const watched = { ...config, ...login, ...secured, sentinels: seeds, name, followsSentinels: true }
-    return { ...(await through(watched)), mayFailOver: true }
+    return { ...(await connectWith(watched)), mayFailOver: true }
   }
   if (options.master !== undefined)
     throw invalidArgument('master', options.master, 'absent: this server is not a Sentinel')
@@ -54,17 +58,19 @@ export async function findServer(world: World, options: CheckedOptions): Promise
     if (Number(config['db'] ?? 0) !== 0)
       throw invalidArgument('database', config['db'], '0 on a Redis Cluster')
     // The other nodes may be forbidden or out of reach. A store on this node works without them.
-    return await through({ ...config, clusterNodes: seeds }).catch(async (clusterError: AlthingError) => ({
-      ...(await through(config)),
-      clusterError,
-    }))
+    return await connectWith({ ...config, clusterNodes: seeds }).catch(
+      async (clusterError: AlthingError) => ({
+        ...(await connectWith(config)),
+        clusterError,
+      }),
+    )
   }
   if (seeds.length > 1)
     throw invalidArgument('url', `${seeds.length} hosts`, 'one host, or several Sentinels or Cluster nodes')
-  return await through(config)
+  return await connectWith(config)
 }
 
-/** Sentinels often have no password where their primary has one. */
+/** Reads a server's settings. It also tries without a login, as Sentinels often lack their primary's password. */
 async function probe(world: World, config: RedisOptions, connectMs: number) {
   const ask = async (given: RedisOptions) =>
     await settingsOf(world, await factoryOfOptions(given, connectMs), connectMs)

@@ -1,4 +1,5 @@
-// A client's own settings can name a store or a database. They must lead where the same URL would, or be refused.
+// Chooses the store for an application's own `ioredis` client. The client's `keyPrefix`, URL or `SELECT` can name a
+// store or a database. They must lead where the same URL would, or be refused.
 import { createHash } from 'node:crypto'
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -19,7 +20,7 @@ type Presence = 'present' | 'absent' | 'forbidden'
 const presenceScript = `if redis.acl_check_cmd and not (redis.acl_check_cmd('PUBLISH', ARGV[1], '') and redis.acl_check_cmd('HSET', KEYS[1], '', '')) then return 'forbidden' end
 return redis.call('HEXISTS', KEYS[1], 'id') == 1 and 'present' or 'absent'`
 
-/** Chooses the store. One that may hold the client's data stays in use. Rejects with `conflict` where two may. */
+/** Returns the store to use. An existing store that may hold the client's data wins. If two may, throws `conflict`. */
 export async function choosePlace(
   world: World,
   options: CheckedOptions,
@@ -41,7 +42,7 @@ export async function choosePlace(
   })
 }
 
-/** A store that the client's own URL names counts as chosen by name. */
+/** Applies the choice. A store that the client's own URL names counts as chosen by name. */
 export function placed(options: CheckedOptions, place: Place): CheckedOptions {
   return { ...options, place, isNamed: options.isNamed || settingsOf(options).urlPrefix === place.name }
 }
@@ -52,7 +53,10 @@ export function storeOfKeyPrefix(options: CheckedOptions): string | undefined {
   return keyPrefix === '' ? undefined : storeNameOf(keyPrefix)
 }
 
-/** The `keyPrefix` names a new store. If only the default store exists, the first `keyPrefix` to come shares it, unless the store records an empty one. */
+/**
+ * A `keyPrefix` names a store of its own. But if only the default store exists, the first `keyPrefix` to arrive
+ * shares it, unless that store has recorded that its clients use none.
+ */
 async function byKeyPrefix(
   { logger }: World,
   link: Link,
@@ -70,9 +74,9 @@ async function byKeyPrefix(
     return place.name === own.name || place.name.includes(keyPrefix.replace(/:$/, ''))
       ? place
       : ignoring("Althing's own prefix option is set")
-  const [ofOwn, ofDefault] = await Promise.all([lookUp(link, own), lookUp(link, place)])
-  if (ofOwn === 'forbidden') return ignoring(`this client may not use the store '${own.name}'`)
-  if (ofOwn === 'present' || ofDefault !== 'present') return own
+  const [ownPresence, defaultPresence] = await Promise.all([lookUp(link, own), lookUp(link, place)])
+  if (ownPresence === 'forbidden') return ignoring(`this client may not use the store '${own.name}'`)
+  if (ownPresence === 'present' || defaultPresence !== 'present') return own
   const meta = place.keys[0] as string
   await link.command('hsetnx', [meta, 'keyPrefix', keyPrefix]).catch((error: unknown) => {
     // A full or read-only server can still be opened.
@@ -81,29 +85,29 @@ async function byKeyPrefix(
   const first = String((await link.command('hget', [meta, 'keyPrefix'])) ?? keyPrefix)
   if (first === keyPrefix) return ignoring(`the store '${place.name}' already exists`)
   const others = first === '' ? 'without a keyPrefix' : `with the keyPrefix '${first}'`
-  throw split(`clients ${others} use the store '${place.name}', and this one has '${keyPrefix}'`, advice)
+  throw conflict(`clients ${others} use the store '${place.name}', and this one has '${keyPrefix}'`, advice)
 }
 
 async function byUrlPrefix({ logger }: World, link: Link, usual: Place, named: Place): Promise<Place> {
   if (usual.name === named.name || (await lookUp(link, usual)) !== 'present') return named
   const problem = `the Redis client's URL has prefix=${named.name}, but the store '${usual.name}' exists`
   const advice = "choose one for all processes with Althing's prefix option, as in open({ client, prefix })"
-  if ((await lookUp(link, named)) === 'present') throw split(`${problem} too`, advice)
+  if ((await lookUp(link, named)) === 'present') throw conflict(`${problem} too`, advice)
   logger.log('warn', `${problem}, and stays in use`, { advice })
   return usual
 }
 
-/** Althing's connections use the client's `db` option. */
+/** Checks a client that has run `SELECT`. Althing's own connections can follow only the client's `db` option. */
 async function checkSelected({ logger }: World, link: Link, place: Place, selected: number): Promise<void> {
   const problem = `Althing cannot follow the Redis client's SELECT ${selected}`
   const advice = "pass a client whose db option names the store's database"
   const isInUse = (await lookUp(link, place)) === 'present'
   await link.command('select', [String(selected)])
-  if (!isInUse || (await lookUp(link, place)) === 'present') throw split(problem, advice)
+  if (!isInUse || (await lookUp(link, place)) === 'present') throw conflict(problem, advice)
   logger.log('warn', `${problem}, so its store stays in the database of its db option`, { advice })
 }
 
-function split(problem: string, advice: string): AlthingError {
+function conflict(problem: string, advice: string): AlthingError {
   return refusal('conflict', `${problem}; ${advice}`, { field: 'prefix' })
 }
 
@@ -120,7 +124,7 @@ function settingsOf({ source, isNamed }: CheckedOptions) {
   }
 }
 
-/** Stored data depends on these names: never change them. */
+/** Stored data depends on these names, so they must never change. */
 function storeNameOf(keyPrefix: string): string {
   const plain = keyPrefix.replace(/[^\w.:-]/g, '').slice(0, 40)
   if (plain === keyPrefix) return keyPrefix + defaultName

@@ -1,10 +1,12 @@
+// Decodes keys as Redis stores them. A key's "head" holds its revisions, version and lease. Each version of a key has
+// a "record", which holds its value. See `scripts/prelude.ts`.
 import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 
-/** `[key, head, record]` as they lie in the server; an empty record where the value was not asked for. */
+/** A key as a script returns it. The record is empty if the value was not requested. */
 export type RawKeyValue = readonly [key: Buffer, head: Buffer, record: Buffer]
 
-/** Before the value: create revision, version, lease. */
+/** A record begins with its create revision, version and lease. */
 const recordHeadBytes = 24
 
 export function keyValueOf([key, head, record]: RawKeyValue): KeyValue {
@@ -22,7 +24,7 @@ export function headedOf(key: ByteString, head: Buffer, record: Buffer): KeyValu
   }
 }
 
-/** A version by its record alone. */
+/** Decodes a version from its record alone. */
 export function versionOf(key: ByteString, modRevision: number, record: Buffer): KeyValue {
   return {
     key,
@@ -34,7 +36,7 @@ export function versionOf(key: ByteString, modRevision: number, record: Buffer):
   }
 }
 
-/** The name of a version among all. */
+/** The field under which the hash DATA stores a version's record. */
 export function versionField(modRevision: number, key: ByteString): Buffer {
   const field = Buffer.allocUnsafe(8 + key.length)
   field.writeDoubleBE(modRevision, 0)
@@ -42,7 +44,7 @@ export function versionField(modRevision: number, key: ByteString): Buffer {
   return field
 }
 
-/** A value of its own: not a view of what the connection has read. */
+/** Copies the value, so that it is not a view of the connection's buffer. */
 function valueOf(record: Buffer): Uint8Array {
   return record.byteLength <= recordHeadBytes
     ? new Uint8Array(0)

@@ -1,3 +1,4 @@
+// Loads `ioredis`, and creates its clients for a single server, Sentinels or a Cluster.
 import { loadOptionalPackage } from '../../core/contracts/optional-package.ts'
 
 /** The subset of an `ioredis` client (`Redis` or `Cluster`) that Althing uses. */
@@ -30,7 +31,7 @@ interface Library {
   ) => RedisClient & { nodes(): readonly RedisClient[] }
 }
 
-/** Rejects with `not-found` and how to install the package. */
+/** Rejects with `not-found` and installation advice if the package is missing. */
 export async function loadRedisLibrary(): Promise<Library> {
   return await loadOptionalPackage<Library>(
     'ioredis',
@@ -44,8 +45,8 @@ export async function loadRedisLibrary(): Promise<Library> {
 export type ClientFactory = () => RedisClient
 
 /**
- * What the engine decides by itself, whatever a user's client does: a connection is used until it breaks, and no command is sent twice behind the engine's back. Replies are to have the form
- * that the engine reads.
+ * Options that override the user's. The engine reconnects and retries by itself, so `ioredis` must never send a
+ * command twice. Replies must also have the form that the engine decodes.
  */
 export function ownOptions(connectMs: number): RedisOptions {
   return {
@@ -72,12 +73,12 @@ export function ownOptions(connectMs: number): RedisOptions {
   }
 }
 
-/** With `clusterNodes`, the clients are those of a Cluster. With `followsSentinels`, they end at a failover. */
+/** `clusterNodes` gives Cluster clients. `followsSentinels` gives clients that disconnect at a failover. */
 export async function factoryOfOptions(options: RedisOptions, connectMs: number): Promise<ClientFactory> {
   const { Redis, Cluster } = await loadRedisLibrary()
   // Load balancers drop a connection that is silent for some minutes.
   const given: RedisOptions = { connectionName: 'althing', keepAlive: 30_000, ...options }
-  const { clusterNodes, host: _host, port: _port, ...each } = given
+  const { clusterNodes, host: _host, port: _port, ...nodeOptions } = given
   if (given['followsSentinels'] === true)
     return () => clientBehindSentinels((own) => new Redis(own), given, connectMs)
   if (clusterNodes === undefined) return () => new Redis({ ...given, ...ownOptions(connectMs) })
@@ -85,11 +86,11 @@ export async function factoryOfOptions(options: RedisOptions, connectMs: number)
   const dnsLookup = (name: string, found: (error: null, address: string) => void) => found(null, name)
   return clusterFactory(
     clusterNodes as RedisOptions[],
-    (nodes) => new Cluster(nodes, { ...clusterOptions(each, connectMs), dnsLookup }),
+    (nodes) => new Cluster(nodes, { ...clusterOptions(nodeOptions, connectMs), dnsLookup }),
   )
 }
 
-/** The first nodes may be gone at the next connection, so each client also gets those that the last one knew. */
+/** The seed nodes may be gone at the next connection, so each client also gets the nodes that the last one knew. */
 function clusterFactory(
   first: readonly RedisOptions[],
   create: (nodes: readonly RedisOptions[]) => RedisClient,
@@ -107,7 +108,10 @@ function nodesOf(cluster: RedisClient): RedisOptions[] {
   return nodes.map(({ options }) => ({ host: options?.['host'], port: options?.['port'] }))
 }
 
-/** A replaced primary accepts writes for some seconds. The library's `failoverDetector` prints an error for each Sentinel that is down. */
+/**
+ * Creates a client that disconnects as soon as a Sentinel announces a failover, since the old primary still accepts
+ * writes for some seconds. The library's own `failoverDetector` would print an error for each Sentinel that is down.
+ */
 function clientBehindSentinels(
   create: (options: RedisOptions) => RedisClient,
   given: RedisOptions,
@@ -118,7 +122,7 @@ function clientBehindSentinels(
   const sentinelCommandTimeout = connectMs / sentinels.length
   const client = create({ sentinelCommandTimeout, ...given, ...ownOptions(connectMs) })
   const { sentinelUsername: username, sentinelPassword: password, sentinelTLS: tls, keepAlive } = given
-  const patient = { enableReadyCheck: false, maxRetriesPerRequest: null, retryStrategy: () => 5_000 }
+  const retrying = { enableReadyCheck: false, maxRetriesPerRequest: null, retryStrategy: () => 5_000 }
   // A duplicate of the application's client would inherit these.
   const plain = {
     sentinels: null,
@@ -130,7 +134,7 @@ function clientBehindSentinels(
   let listeners: readonly RedisClient[] = []
   client.on('ready', () => {
     listeners = sentinels.map((address) =>
-      create({ ...address, ...patient, ...plain, username, password, tls, keepAlive, disconnectTimeout: 0 }),
+      create({ ...address, ...retrying, ...plain, username, password, tls, keepAlive, disconnectTimeout: 0 }),
     )
     for (const listener of listeners) {
       listener.on('error', () => undefined)
@@ -146,7 +150,7 @@ function clientBehindSentinels(
   return client
 }
 
-/** Clients like the user's, which itself is left alone. */
+/** Creates duplicates of the application's client, which itself stays untouched. */
 export function factoryOfClient(client: RedisClient, connectMs: number): ClientFactory {
   const { options = {} } = client
   if (client.isCluster === true) {

@@ -24,7 +24,7 @@ export class Link {
     this.#client = client
     this.#maxSilentMs = maxSilentMs
     client.on('error', (error) => {
-      // Of a cluster the library says that none of its nodes will do, and why beside it.
+      // For a Cluster, the error only says that no node is usable. `lastNodeError` has the reason.
       this.#problem = (error as { readonly lastNodeError?: Error | null }).lastNodeError ?? (error as Error)
     })
     client.on('end', () => this.abandon(this.#problem ?? new Error('the connection to Redis was closed')))
@@ -37,14 +37,14 @@ export class Link {
 
   /** Resolves when commands can be sent. */
   async connect(): Promise<void> {
-    await this.#bounded(async () => {
+    await this.#withWatchdog(async () => {
       try {
         await this.#client.connect()
       } catch (error) {
-        // What the connection died of says more than that it did.
+        // The `error` event names the cause, while this error only says that the connection closed.
         throw this.#problem ?? error
       }
-      // So the library tells of a database that there is not: it would go on in another one.
+      // `ioredis` reports a missing database only as an event, and would carry on in another database.
       if (this.#problem !== undefined) throw this.#problem
     })
   }
@@ -65,7 +65,7 @@ export class Link {
   }
 
   command(name: string, args: readonly RedisArgument[]): Promise<unknown> {
-    return this.#bounded(() => this.#client.callBuffer(name, args))
+    return this.#withWatchdog(() => this.#client.callBuffer(name, args))
   }
 
   /** Runs a read command, guarding against a reply from a replica. */
@@ -89,7 +89,7 @@ export class Link {
     this.#client.disconnect()
   }
 
-  #bounded<T>(start: () => Promise<T>): Promise<T> {
+  #withWatchdog<T>(start: () => Promise<T>): Promise<T> {
     if (this.#isOver) return Promise.reject(this.#problem ?? new Error('the connection to Redis was closed'))
     if (this.#waiting.size === 0) this.#heard()
     return new Promise<T>((resolve, reject) => {

@@ -1,3 +1,4 @@
+// Opens a store on Redis or Valkey: it finds the primary, creates the store if needed, and assembles a `PollingStore`.
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { decorated } from '../../core/base/decorated.ts'
 import type { EngineControl } from '../../core/contracts/engine-control.ts'
@@ -31,10 +32,10 @@ export type { RedisStoreOptions }
 /** A store in Redis or Valkey; see `docs/engines/redis.md`. */
 export type RedisStore = RenewingStore
 
-/** Enough to spread over a Cluster's nodes, and few enough that calls share batches. */
+/** The partitions of plain keys: enough to spread over a Cluster's nodes, and few enough that calls share batches. */
 const clusterPartitions = 64
 
-/** `openRedisStore` with the given adapters. */
+/** Like `openRedisStore`, but with the given adapters for the blocks. */
 export async function connectRedis(
   world: World,
   options: RedisStoreOptions,
@@ -45,18 +46,18 @@ export async function connectRedis(
   const checked = placed(given, await choosePlace(world, given, server))
   const { place, timeoutMs, plainKeys } = checked
   const { factory, settings, clusterError } = server
-  const spread = settings.mode === 'cluster' && clusterError === undefined ? clusterPartitions : 1
+  const partitionCount = settings.mode === 'cluster' && clusterError === undefined ? clusterPartitions : 1
   const founding = {
-    partitions: plainKeys === false ? 0 : spread,
+    partitions: plainKeys === false ? 0 : partitionCount,
     isGuarded: evictedKeys(settings) === 'all',
   }
-  const mayBeginAnew = !capabilitiesOf(settings, server).fencing
+  const mayRecreate = !capabilitiesOf(settings, server).fencing
   const connection = new RedisConnection({
     world,
     factory,
     place,
-    silentMsMax: timeoutMs / 2,
-    mayBeginAnew,
+    maxSilentMs: timeoutMs / 2,
+    mayRecreate,
     founding,
     hidesInfo: settings.hidesInfo,
   })
@@ -65,7 +66,7 @@ export async function connectRedis(
       if (!checked.isNamed) await refuseSplit(await connection.link(), place.name)
       return await connection.found(plainKeys !== undefined)
     })
-    if (found.layout !== layoutVersion) throw ofAnotherProgram(checked, found.layout)
+    if (found.layout !== layoutVersion) throw wrongLayout(checked, found.layout)
     if (clusterError !== undefined && found.founding.partitions > 1) throw clusterError
     if (founding.isGuarded)
       world.logger.log(
@@ -83,7 +84,7 @@ export async function connectRedis(
   }
 }
 
-/** A client that sets `prefix` has chosen its store, and needs no warning. */
+/** Warns if the server has another store by accident. A client that sets `prefix` has chosen, and is not warned. */
 async function watchForSplit(
   world: World,
   options: CheckedOptions,
@@ -125,9 +126,9 @@ function storeOn(
     keepBytes,
     connection,
     reserveShare,
-    inspect: () => inspect(opening, partitions),
+    inspect: () => recheckServer(opening, partitions),
   })
-  const engine = { name: place.name, identity: connection.identity, mayBeginAnew: !capabilities.fencing }
+  const engine = { name: place.name, identity: connection.identity, mayRecreate: !capabilities.fencing }
   const renewal =
     config && renewalOf(renewalEntry, { ...engine, config, timeoutMs, founding } satisfies RenewalEngine)
   const makeRoom = (): void => {
@@ -135,16 +136,10 @@ function storeOn(
     store.makeRoom()
   }
   const openJobs = async (): Promise<JobStore> => {
-    const jobs = await (adapters.redisJobs?.({
-      world,
-      factory,
-      connection,
-      place,
-      timeoutMs,
-      makeRoom,
-      reserveShare,
-    }) ?? noAdapter('queues'))
-    return founding.isGuarded ? decorated(jobs, { run: () => Promise.reject(evicts(server, 'jobs')) }) : jobs
+    const access = { world, factory, connection, place, timeoutMs, makeRoom, reserveShare }
+    const jobs = await (adapters.redisJobs?.(access) ?? noAdapter('queues'))
+    if (!founding.isGuarded) return jobs
+    return decorated(jobs, { run: () => Promise.reject(evictionError(server, 'jobs')) })
   }
   const database = Number(('client' in source ? source.client.options : config)?.['db'] ?? 0)
   const mayEvict = evictedKeys(settings) !== 'none'
@@ -200,31 +195,31 @@ async function logOn(opening: Opening): Promise<Log> {
   const { place, timeoutMs } = checked
   const { factory, settings } = server
   if (adapters.redisLog === undefined) return noAdapter('topics')
-  const { durability: ofStore } = capabilitiesOf(settings, server)
-  const durability = ofStore === 'memory' && settings.keepsLog ? 'buffered' : ofStore
+  const { durability: storeDurability } = capabilitiesOf(settings, server)
+  const durability = storeDurability === 'memory' && settings.keepsLog ? 'buffered' : storeDurability
   const connection = new RedisConnection({
     world,
     factory,
     place,
-    silentMsMax: timeoutMs / 2,
-    mayBeginAnew: false,
+    maxSilentMs: timeoutMs / 2,
+    mayRecreate: false,
   })
   const log = await adapters.redisLog({ world, factory, connection, timeoutMs, durability, healthSlot })
   if (evictedKeys(settings) === 'none') return log
   return decorated(log, {
-    append: () => Promise.reject(evicts(server, 'messages')),
+    append: () => Promise.reject(evictionError(server, 'messages')),
     // Reads stay open, so that `migrate` and `doctor` work, and consumers can finish older messages.
     read(from, request, call) {
       const message = 'a consumer is waiting for messages, but the server refuses to store any'
       if ((request.waitMs ?? 0) > 0)
-        reportFailure(world, message, evicts(server, 'messages'), { topic: from.topic })
+        reportFailure(world, message, evictionError(server, 'messages'), { topic: from.topic })
       return log.read(from, request, call)
     },
   })
 }
 
-/** Programs rely on the settings and the form of the store that they found. */
-async function inspect(
+/** Logs an error if the server's settings or the store's layout have changed since the store was opened. */
+async function recheckServer(
   { world, checked, server, connection, split }: Opening,
   partitions: number,
 ): Promise<void> {
@@ -253,14 +248,14 @@ async function inspect(
   }
 }
 
-function evicts({ settings }: FoundServer, what: string): AlthingError {
+function evictionError({ settings }: FoundServer, what: string): AlthingError {
   return refusal(
     'incompatible-peer',
     `this server may evict ${what} (${settings.evictionPolicy}): set 'maxmemory-policy noeviction'`,
   )
 }
 
-function ofAnotherProgram({ place }: CheckedOptions, layout: number): AlthingError {
+function wrongLayout({ place }: CheckedOptions, layout: number): AlthingError {
   return refusal(
     'incompatible-peer',
     `the store '${place.name}' has storage format ${layout}, but this program supports format ${layoutVersion}${layout > layoutVersion ? ': use a newer Althing' : ''}`,

@@ -33,7 +33,10 @@ export interface RedisStoreOptions extends PollingOptions {
    * memory in use, and at least 3 MB.
    */
   readonly keepBytes?: number
-  /** Changes whether the store keeps caches, rate limits and web sessions in plain keys. Stop its other clients first. Default: unchanged, and true for a new store. */
+  /**
+   * Changes whether the store keeps caches, rate limits and web sessions in plain keys. Stop its other clients first.
+   * Default: unchanged, and true for a new store.
+   */
   readonly plainKeys?: boolean
   /**
    * Declares that the server can fail over, so that the store claims no guarantee that a failover could
@@ -50,7 +53,7 @@ export interface RedisStoreOptions extends PollingOptions {
 
 export interface CheckedOptions extends CheckedPollingOptions {
   readonly place: Place
-  /** The caller gave `prefix`. */
+  /** Whether the caller set `prefix`. */
   readonly isNamed: boolean
   readonly source: { readonly client: RedisClient } | { readonly config: RedisOptions }
   /** The hosts of a URL. */
@@ -69,17 +72,17 @@ const schemes: Readonly<Record<string, { readonly tls: boolean }>> = {
   'valkeys:': { tls: true },
 }
 
-/** `more` adds ioredis options to those of the URL. Throws `invalid-argument`. */
+/** Applies the defaults, or throws `invalid-argument`. `more` adds `ioredis` options to those of the URL. */
 export function checkOptions(options: RedisStoreOptions & { readonly more?: RedisOptions }): CheckedOptions {
   const given = [options.url, options.config, options.client].filter((each) => each !== undefined)
   if (given.length !== 1)
     throw invalidArgument('options', Object.keys(options), "one of 'url', 'config' and 'client'")
-  const url = options.url === undefined ? undefined : partsOf(options.url)
+  const url = options.url === undefined ? undefined : parseUrl(options.url)
   const { client } = options
   const tls = url?.config.tls && { tls: { ...url.config.tls, ...(options.more?.['tls'] as object) } }
   if (url !== undefined) Object.assign(url.config, options.more, tls)
   const config = url?.config ?? options.config ?? {}
-  const isWatched = client?.isCluster === true || sentinelsOf(client?.options ?? config)
+  const canFailOver = client?.isCluster === true || hasSentinels(client?.options ?? config)
   const { keepBytes = options.keepRevisions === 0 && options.keepMs === 0 ? 0 : undefined } = options
   const plainKeys = options.plainKeys ?? url?.plainKeys
   if (plainKeys !== undefined && !/^(true|false)$/.test(String(plainKeys)))
@@ -94,17 +97,17 @@ export function checkOptions(options: RedisStoreOptions & { readonly more?: Redi
     place: placeOf(options.prefix ?? url?.prefix ?? defaultName),
     isNamed: (options.prefix ?? url?.prefix) !== undefined,
     source: client === undefined ? { config } : { client },
-    mayFailOver: (options.mayFailOver ?? false) || isWatched,
+    mayFailOver: (options.mayFailOver ?? false) || canFailOver,
     statedSyncedAlone: options.iStateThatItSyncsEveryWriteAndNeverFailsOver ?? false,
   }
 }
 
-function sentinelsOf(options: RedisOptions): boolean {
+function hasSentinels(options: RedisOptions): boolean {
   const { sentinels } = options
   return Array.isArray(sentinels) && sentinels.length > 0
 }
 
-function partsOf(text: string) {
+function parseUrl(text: string) {
   const allowed = "'redis://USER:PASSWORD@HOST:PORT/DATABASE', with optional parameters such as prefix"
   const refused = invalidArgument('url', withoutCredentials(text), allowed)
   const [, start = '', hosts = text, end = ''] = /^([^/]*\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/s.exec(text) ?? []

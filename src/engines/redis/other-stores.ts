@@ -6,7 +6,7 @@ import type { Link } from './link.ts'
 import { defaultName } from './place.ts'
 import { replyCodeOf } from './redis-errors.ts'
 
-/** Its fields are the stores that a `keyPrefix` has selected. */
+/** A hash whose fields are the stores that a `keyPrefix` has selected. */
 const registry = `{${defaultName}}:stores`
 const maxNamed = 10
 const maxScans = 1_000
@@ -19,7 +19,7 @@ export function splitWarning(own: string, others: readonly string[]): { message:
   }
 }
 
-/** A client without a `keyPrefix` must not begin the default store beside one that a `keyPrefix` chose. Rejects with `conflict`. */
+/** Rejects with `conflict` if this client would create the default store beside one that a `keyPrefix` selected. */
 export async function refuseSplit(link: Link, store: string): Promise<void> {
   if (store !== defaultName) return
   const names = await registered(link).catch(orIfOutOfReach<string[]>([]))
@@ -40,7 +40,7 @@ export class SplitWatch {
     this.#store = store
   }
 
-  /** Never rejects. */
+  /** Registers this store, and checks for others. Never rejects. */
   async look(connection: { link(): Promise<Link> }): Promise<void> {
     if (this.#isOver) return
     const store = this.#store
@@ -103,7 +103,7 @@ async function registered(link: Link): Promise<string[]> {
   return [defaultName, ...((await link.command('hkeys', [registry])) as Buffer[]).map(String)]
 }
 
-/** A store that this client may not read counts as existing. */
+/** Returns the names of the stores that exist. A store that this client may not read counts as existing. */
 async function existing(link: Link, names: readonly string[], own: string): Promise<string[]> {
   const found: string[] = []
   for (const name of names) {

@@ -1,6 +1,6 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 
-/** Of the keys of a store. A program refuses a store of another. */
+/** The version of the store's Redis keys. A client refuses a store with another version. */
 export const layoutVersion = 1
 
 /** The Redis keys and channels of a store. The keys share a hash tag, so they are in one Cluster slot. */
@@ -24,7 +24,7 @@ export const defaultName = 'althing'
 
 const parts = ['meta', 'index', 'heads', 'data', 'log', 'leases', 'expiry', 'owned', 'epochs', 'marks']
 
-/** Throws `invalid-argument`. */
+/** Derives the store's keys and channels. Throws `invalid-argument` for a bad name. */
 export function placeOf(name: string): Place {
   if (!/^[A-Za-z0-9_.:-]{1,64}$/.test(name))
     throw invalidArgument('prefix', name, 'a name of at most 64 letters, digits and _ . : -')

@@ -15,7 +15,7 @@ import { keyValueOf, type RawKeyValue, versionField, versionOf } from './key-val
 import type { RunScript } from './redis-commands.ts'
 import { scripts } from './script.ts'
 
-/** Of one script: others wait for it. */
+/** Limits for one script, since Redis serves no other client while it runs. */
 const maxPageKeys = 2_000
 const maxPageBytes = 1024 * 1024
 const maxVersions = 500
@@ -29,23 +29,24 @@ interface Page {
   readonly kvs: readonly KeyValue[]
 }
 
-/** A version that a reply shows. */
-interface Shown {
+/** A version of a key that belongs in the reply. */
+interface KeyVersion {
   readonly key: ByteString
   readonly modRevision: number
-  /** Known where the page that showed it said so. */
+  /** The key without its value, if a page has provided that. */
   readonly head?: KeyValue
 }
 
-/** What a reply holds. */
+/** The limits of a reply. */
 interface Bounds {
   readonly limit: number
   readonly bytesMax: number
 }
 
 /**
- * Ranges. What fits into one page is read by one script. Everything else is read in pieces, at one revision all the same: the pages show the keys as they are while they are read, and the log says how those that have changed
- * since were at that revision. A version never changes.
+ * Reads ranges of keys from Redis. One script reads a range that fits into a page. A larger range, or an older
+ * revision, is read in pieces that all reflect one revision: the pages show the current keys, and the change log
+ * gives the earlier version of each key that has changed since. A stored version never changes.
  */
 export class RangeReader {
   readonly #run: RunScript
@@ -76,7 +77,7 @@ export class RangeReader {
     try {
       return await this.#readAt(attempt, { ...request, revision: at }, bounds, first)
     } catch (error) {
-      // Who asked for the newest did not choose the revision: a newer one does as well.
+      // The caller asked for the newest revision, so a retry at a newer one is just as good.
       if (isOlder || !isAlthingError(error) || error.code !== 'compacted') throw error
       throw new AlthingError(
         'unavailable',
@@ -88,7 +89,7 @@ export class RangeReader {
     }
   }
 
-  /** In pieces. `first` was read from the same history, and tells the number of keys where it is of the revision that is read. */
+  /** Reads the range in pieces. If the page `first` is of the requested revision, it provides the count. */
   async #readAt(
     attempt: Attempt,
     request: RangeRequest & { readonly revision: number },
@@ -96,33 +97,33 @@ export class RangeReader {
     first: Page,
   ): Promise<RangeReply> {
     const { revision: at } = request
-    const known = at === first.revision ? first.count : undefined
-    const mustCount = known === undefined && (request.skipCount !== true || request.countOnly === true)
+    const knownCount = at === first.revision ? first.count : undefined
+    const mustCount = knownCount === undefined && (request.skipCount !== true || request.countOnly === true)
     // One key beyond the limit shows that there are more.
     const enough = mustCount
       ? { limit: Infinity, bytesMax: Infinity }
       : { ...bounds, limit: bounds.limit + 1 }
     const current = await this.#currentAt(attempt, request, enough, first.run)
     const before = await this.#changes.before(attempt, current.span, at, current.newest, first.run)
-    const all: Shown[] = current.shown.filter(({ key }) => !before.has(key))
+    const all: KeyVersion[] = current.shown.filter(({ key }) => !before.has(key))
     for (const [key, modRevision] of before) if (modRevision > 0) all.push({ key, modRevision })
     all.sort((a, b) => (a.key < b.key ? -1 : 1))
     if (request.order === 'descending') all.reverse()
-    const count = known ?? all.length
+    const count = knownCount ?? all.length
     if (request.countOnly === true) return { revision: first.revision, count, kvs: [], more: false }
     const shown = bounds.limit < all.length ? all.slice(0, bounds.limit) : all
     const kvs = await this.#versions(attempt, shown, request, bounds.bytesMax, first.run)
     return { revision: first.revision, count, kvs, more: kvs.length < count }
   }
 
-  /** The keys that have not changed since, as far as they are needed; and which part of the range that is. */
+  /** Collects enough of the keys that are unchanged since the revision. `span` is the part of the range it covered. */
   async #currentAt(
     attempt: Attempt,
     request: RangeRequest & { readonly revision: number },
     enough: Bounds,
     run: string,
-  ): Promise<{ readonly shown: Shown[]; readonly span: KeyRange; readonly newest: number }> {
-    const shown: Shown[] = []
+  ): Promise<{ readonly shown: KeyVersion[]; readonly span: KeyRange; readonly newest: number }> {
+    const shown: KeyVersion[] = []
     let bytes = 0
     let newest = request.revision
     let rest: KeyRange = request
@@ -141,7 +142,7 @@ export class RangeReader {
       const isDescending = request.order === 'descending'
       rest = isDescending ? { key: request.key, end: last } : { end: request.end, key: `${last}\u0000` }
       if (shown.length < enough.limit && bytes <= enough.bytesMax) continue
-      // What is shown is complete up to the last key that was looked at.
+      // The result is complete up to the last key that was read.
       return {
         shown,
         newest,
@@ -163,7 +164,7 @@ export class RangeReader {
       revision,
       compactRevision,
       count,
-      // One key alone may be larger than a page.
+      // A single key may be larger than a page.
       more: more === 1 || (maxKeys === 0 && count > 0),
       kvs: kvs.map(keyValueOf),
     }
@@ -171,7 +172,7 @@ export class RangeReader {
 
   async #versions(
     attempt: Attempt,
-    shown: readonly Shown[],
+    shown: readonly KeyVersion[],
     request: RangeRequest & { readonly revision: number },
     maxBytes: number,
     run: string,
@@ -194,11 +195,11 @@ export class RangeReader {
       }
       const records = await this.#records(attempt, wanted, request.revision, run)
       for (const [i, record] of records.entries()) {
-        const { key, modRevision } = wanted[i] as Shown
+        const { key, modRevision } = wanted[i] as KeyVersion
         const kv = versionOf(key, modRevision, record)
-        const asked = request.keysOnly === true ? { ...kv, value: new Uint8Array(0) } : kv
-        if (!fits(asked)) return kvs
-        kvs.push(asked)
+        const returned = request.keysOnly === true ? { ...kv, value: new Uint8Array(0) } : kv
+        if (!fits(returned)) return kvs
+        kvs.push(returned)
       }
       next += records.length
     }
@@ -207,7 +208,7 @@ export class RangeReader {
 
   async #records(
     attempt: Attempt,
-    wanted: readonly Shown[],
+    wanted: readonly KeyVersion[],
     revision: number,
     run: string,
   ): Promise<readonly Buffer[]> {

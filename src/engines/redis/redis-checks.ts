@@ -1,3 +1,4 @@
+// The checks of `althing doctor` for a Redis server: durability, memory, plain keys and other stores.
 import type { World } from '../../core/contracts/world.ts'
 import type { CheckServer, ServerCheck } from '../server-checks.ts'
 import { findServer, type FoundServer } from './find-server.ts'

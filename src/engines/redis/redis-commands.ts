@@ -33,7 +33,7 @@ import { type Script, scripts } from './script.ts'
 
 const leasesPerSweep = 500
 const purgedPerStep = 1_000
-/** For which what was compacted stays readable to watches that are up to date. */
+/** How long compacted events stay readable, for watches that are up to date. */
 const graceMs = 10_000
 /** On a full server, room matters more than sparing slow watchers a resync. */
 const graceWhenFullMs = 500
@@ -41,10 +41,10 @@ const graceWhenFullMs = 500
 /** Runs one script, once. Rejects with an `AlthingError`. */
 export type RunScript = (attempt: Attempt, script: Script, args: readonly RedisArgument[]) => Promise<unknown>
 
-/** One command as it goes to the server. */
+/** One command as arguments of a script. */
 interface EncodedCommand {
   readonly args: readonly RedisArgument[]
-  /** It may make the store larger: refused where there is no room. */
+  /** Whether the command may make the store larger. A full server refuses it. */
   readonly grows: boolean
 }
 
@@ -59,15 +59,15 @@ type RawLease = readonly [
 export interface RedisCommandsOptions {
   readonly calls: Calls<ScriptCall, unknown>
   readonly place: Place
-  /** Of the history. 0: no bound. Default: by the server's memory. */
+  /** The most bytes of history, or 0 for no limit. The default depends on the server's memory. */
   readonly keepBytes?: number | undefined
-  /** Looks whether the server still keeps what the capabilities say. Never rejects. */
+  /** Checks that the server still provides the store's guarantees. Never rejects. */
   readonly inspect?: () => Promise<void>
   readonly reserveShare?: ReserveShare
   readonly connection?: { seenRevision: number }
 }
 
-/** The commands of a store in Redis or Valkey: keys with one hash tag, changed only by scripts. */
+/** The store's commands as calls of Lua scripts, for Redis or Valkey. Only these scripts change the store's keys. */
 export class RedisCommands implements ServerCommands<ScriptCall, unknown, EncodedCommand, unknown> {
   readonly writes: Batches<EncodedCommand, unknown, ScriptCall, unknown>
   readonly gets: Batches<ByteString, RangeReply, ScriptCall, unknown>
@@ -80,9 +80,9 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   readonly #changes: ChangesReader
   readonly #ranges: RangeReader
   readonly #inspect: () => Promise<void>
-  /** Empty until the first sweep. */
+  /** The lease epoch at this client's first sweep, and empty until then. See `sweepMain`. */
   #firstLeaseEpoch = ''
-  /** A write was refused, and the history has not been purged since. */
+  /** Whether a write was refused for lack of memory, and the history has not been purged since. */
   isFull = false
 
   constructor({
@@ -140,7 +140,7 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
     return (await this.#run(attempt, scripts.keepAlive, leases.map(String))) as number[]
   }
 
-  /** In pages, each of its own moment. */
+  /** Reads the leases in pages, so the result is not one snapshot. */
   async leases(attempt: Attempt, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     const found = new Map<LeaseId, LeaseStatus>()
     let cursor = '0'
@@ -174,7 +174,7 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
     return nextMs
   }
 
-  /** Where all is cleared, the server's settings are looked at too. */
+  /** Once everything is purged, this also checks the server's settings. */
   async shortenHistory({ keepRevisions, keepMs }: HistoryBounds, attempt: Attempt): Promise<boolean> {
     await this.#run(attempt, scripts.mark, [String(keepRevisions), String(keepMs)])
     const waitMs = this.isFull ? graceWhenFullMs : graceMs
@@ -185,7 +185,7 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   }
 }
 
-/** Commands of one client, each batch with the number by which the server knows a repeat of it. */
+/** Batches one client's writes. Each batch has a number, by which the server recognises a retry. */
 function writeBatches(place: Place, random: Random, keepBytes: string): RedisCommands['writes'] {
   const session = place.session(Buffer.from(random.bytes(16)).toString('hex'))
   return {
@@ -208,7 +208,7 @@ function writeBatches(place: Place, random: Random, keepBytes: string): RedisCom
   }
 }
 
-/** Reads that wait together are read at one moment, later than the call of each. */
+/** Batches reads of single keys. They share one snapshot, which is newer than each caller's request. */
 function getBatches(place: Place): RedisCommands['gets'] {
   return {
     bytesOf: (key) => key.length,
@@ -241,7 +241,7 @@ function broadcastBatches({ broadcasts }: Place): RedisCommands['broadcasts'] {
   }
 }
 
-/** Throws what a script refuses: `[name, numbers...]`. */
+/** Returns the reply, or throws if it is a refusal of the form `[name, ...numbers]`. */
 function accepted(reply: unknown): readonly unknown[] {
   const [name, first, second] = reply as readonly [unknown, number?, number?]
   if (!Buffer.isBuffer(name)) return reply as readonly unknown[]

@@ -46,7 +46,7 @@ describe('the connection to Redis', () => {
     const client = new ClientInTheMaking()
     const connection = new RedisConnection({
       ...{ world, factory: () => client, place: placeOf('any') },
-      ...{ silentMsMax: 60_000, mayBeginAnew: false },
+      ...{ maxSilentMs: 60_000, mayRecreate: false },
     })
     const calls = new Calls(world, connection, 60_000)
     const call = () => ({ script: scripts.keepAlive, args: [] })

@@ -43,18 +43,18 @@ export interface RedisConnectionOptions {
   readonly world: World
   readonly factory: ClientFactory
   readonly place: Place
-  /** A connection that is silent for longer, while an answer is due, is given up. */
-  readonly silentMsMax: number
-  /** A store that the server has lost is made anew: where no more was promised. */
-  readonly mayBeginAnew: boolean
-  /** Of the store; absent before it was found. */
+  /** The connection is closed if an expected answer takes longer than this. */
+  readonly maxSilentMs: number
+  /** Whether to recreate a store that the server has lost. It is set if the store promised no durability. */
+  readonly mayRecreate: boolean
+  /** The store's id, if it is already known. */
   readonly identity?: string
   readonly founding?: Founding
   /** See `ServerSettings`. */
   readonly hidesInfo?: boolean | undefined
 }
 
-const writes = new Set(['apply', 'runJobs', 'plainJobs'])
+const writeScripts = new Set(['apply', 'runJobs', 'plainJobs'])
 
 /** A store's connection to Redis, which reconnects automatically. */
 export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, unknown> {
@@ -62,7 +62,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   connectCount = 0
   /** @internal */
   health: StoreHealth | undefined
-  /** Set once a block needs fencing tokens. */
+  /** Set once a block needs fencing tokens. Each new connection then checks for lost writes first. */
   protectsTokens = false
   /** The highest revision that the server has acknowledged. */
   seenRevision = 0
@@ -73,8 +73,8 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   #link: Link | undefined
   #opening: Promise<Link> | undefined
   #failures = 0
-  /** Queue scripts do not read the server's run, so each new connection is checked first. */
-  #protected: Link | undefined
+  /** The connection that has passed that check. Queue scripts cannot detect a restart of the server by themselves. */
+  #protectedLink: Link | undefined
   #protecting: Promise<void> | undefined
 
   constructor(options: RedisConnectionOptions) {
@@ -114,14 +114,14 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
 
   async run(compose: () => ScriptCall | LinkCall, attempt: Attempt): Promise<unknown> {
     const link = this.#ready ?? (await this.link())
-    if (this.protectsTokens && this.#protected !== link)
+    if (this.protectsTokens && this.#protectedLink !== link)
       await (this.#protecting ??= this.#protect(link).finally(() => (this.#protecting = undefined)))
     if (link.isOver) throw new Error('the connection to Redis was closed')
     const call = attempt.send(compose)
     try {
       if (typeof call === 'function') return await call(link)
       const { script, args, session, keys = this.#options.place.keys } = call
-      if (this.#isSealed && writes.has(script.name)) {
+      if (this.#isSealed && writeScripts.has(script.name)) {
         attempt.wasSent = false
         throw sealedError(this.#identity.slice(sealedIdentity.length))
       }
@@ -129,7 +129,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
       return await link.run(script, all, [this.#identity, ...args])
     } catch (error) {
       if (hasDoneNothing(error)) attempt.wasSent = false
-      throw await this.#handled(error)
+      throw await this.#recover(error)
     }
   }
 
@@ -144,9 +144,9 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   }
 
   subscribe(channel: string, { listening, heard, broken }: ListenerEvents, own?: string): () => void {
-    const { world, factory, silentMsMax } = this.#options
+    const { world, factory, maxSilentMs } = this.#options
     const client = factory()
-    const link = new Link(world, client, silentMsMax)
+    const link = new Link(world, client, maxSilentMs)
     client.on('end', broken)
     client.on('messageBuffer', (_, message) => heard(message as Buffer))
     const start = async (): Promise<void> => {
@@ -175,14 +175,14 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     const args = [candidate, wanted, converts, isGuarded, isUnshared].map(String)
     const reply = await link.run(scripts.found, keys, args)
     const [identity, layout, epoch, revision, partitions] = reply as [Buffer, number, Buffer, number, number]
-    // A store that is lost later comes back in the form that its clients use.
+    // If the store is lost later, it is recreated with the layout that its clients already use.
     if (this.#identity === '') this.#founding = { partitions, isGuarded }
     this.#identity = identity.toString()
-    this.#protected = undefined
+    this.#protectedLink = undefined
     return { layout, epoch: epoch.toString(), revision, founding: this.#founding }
   }
 
-  /** Makes the server refuse writes with this note, or accept them again. */
+  /** Makes the server refuse writes with this note. Without a note, it accepts them again. */
   async seal(part: SealedPart, note = ''): Promise<void> {
     const topics = `{${this.name}}:topics`
     const keys = [...this.#options.place.keys, topics, `${topics}-sealed`]
@@ -195,21 +195,24 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   }
 
   async #protect(link: Link): Promise<void> {
-    const { place, mayBeginAnew } = this.#options
-    const args = [this.#identity, mayBeginAnew, this.seenRevision].map(String)
+    const { place, mayRecreate } = this.#options
+    const args = [this.#identity, mayRecreate, this.seenRevision].map(String)
     try {
       await link.run(scripts.protect, place.keys, args)
     } catch (error) {
-      throw await this.#handled(error)
+      throw await this.#recover(error)
     }
-    this.#protected = link
+    this.#protectedLink = link
   }
 
-  /** Prepares for the next attempt, and resolves with what to tell the caller. */
-  async #handled(error: unknown): Promise<unknown> {
+  /** Prepares for the next attempt, and resolves with the error for the caller. */
+  async #recover(error: unknown): Promise<unknown> {
     const word = replyCodeOf(error)
-    if (word === 'ALTHINGMOVED') [this.protectsTokens, this.#protected] = [true, undefined]
-    return word === 'ALTHINGGONE' || word === 'ALTHINGOTHER' ? await this.#lost(error) : error
+    if (word === 'ALTHINGMOVED') {
+      this.protectsTokens = true
+      this.#protectedLink = undefined
+    }
+    return word === 'ALTHINGGONE' || word === 'ALTHINGOTHER' ? await this.#onStoreLost(error) : error
   }
 
   get #isSealed(): boolean {
@@ -221,14 +224,14 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   }
 
   async #open(): Promise<Link> {
-    const { world, factory, silentMsMax } = this.#options
+    const { world, factory, maxSilentMs } = this.#options
     if (this.#failures > 0) await pause(world, backoffMs(world.random, callBackoff, this.#failures - 1))
     if (this.closing.aborted) throw new Error('the store is closed')
-    const link = new Link(world, factory(), silentMsMax)
+    const link = new Link(world, factory(), maxSilentMs)
     this.#link = link
     try {
       await link.connect()
-      if (this.#options.hidesInfo === true) await this.#tellInfo(link)
+      if (this.#options.hidesInfo === true) await this.#storeServerInfo(link)
     } catch (error) {
       this.#failures++
       link.abandon(error as Error)
@@ -238,19 +241,19 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     return link
   }
 
-  async #tellInfo(link: Link): Promise<void> {
+  async #storeServerInfo(link: Link): Promise<void> {
     const told = toldInfoOf(String(await link.command('info', [])))
     await link.run(scripts.tell, this.#options.place.keys, [told])
   }
 
-  /** The server has another store in its place, or none. Resolves with what to tell the caller. */
-  async #lost(cause: unknown): Promise<AlthingError> {
-    const { world, place, mayBeginAnew } = this.#options
+  /** Handles a store that is missing, or was replaced by another. Resolves with the error for the caller. */
+  async #onStoreLost(cause: unknown): Promise<AlthingError> {
+    const { world, place, mayRecreate } = this.#options
     if (this.#isSealed || String(cause).includes(`ALTHINGOTHER ${sealedIdentity}`)) {
       await this.found()
       return new AlthingError('unavailable', 'the store was sealed or unsealed', { cause, outcome: 'none' })
     }
-    if (!mayBeginAnew) {
+    if (!mayRecreate) {
       const message = `the store '${place.name}' is no longer on the Redis server: it was deleted, or replaced by an older state. The call had no effect. Reopen the store, and restart every process that holds its locks or leases`
       return new AlthingError('corrupt', message, { cause, outcome: 'none' })
     }

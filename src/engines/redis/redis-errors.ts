@@ -1,8 +1,9 @@
+// Translates the errors of `ioredis` and Redis to `AlthingError`s.
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError, type ErrorCode } from '../../core/contracts/errors.ts'
 import { withCertificateHint } from '../certificate-hint.ts'
 
-/** By the first word of an error reply. With each of these nothing was done: they come before a script begins, or from its beginning. */
+/** Error codes by the first word of a reply. All of these come before a script has changed anything. */
 const codes: Readonly<Record<string, ErrorCode>> = {
   LOADING: 'unavailable',
   BUSY: 'unavailable',
@@ -29,7 +30,7 @@ const codes: Readonly<Record<string, ErrorCode>> = {
   NOPERM: 'permission-denied',
 }
 
-/** By a part of the message, for errors that have no word of their own. */
+/** Error codes by a part of the message, for replies that have no word of their own. */
 const phrases: Readonly<Record<string, ErrorCode>> = {
   'max number of clients reached': 'unavailable',
   'max number of clients + cluster connections reached': 'unavailable',
@@ -38,19 +39,18 @@ const phrases: Readonly<Record<string, ErrorCode>> = {
   'unknown command': 'permission-denied',
 }
 
-/** As `phrases`, from the middle of a script. Before 7.2, and from then on; Valkey as the latter. */
+/** The same for errors from the middle of a script: first as before Redis 7.2, then as in later ones and Valkey. */
 const phrasesFromWithin: Readonly<Record<string, ErrorCode>> = {
   'The user executing the script': 'permission-denied',
   'ACL failure in script': 'permission-denied',
 }
 
-/** The first word of what the server answered, where it answered with an error. */
+/** The first word of the server's error reply, or `undefined` if the error is not a reply. */
 export function replyCodeOf(error: unknown): string | undefined {
   if (!(error instanceof Error) || error.name !== 'ReplyError') return undefined
   return /^-?([A-Z]+)\b/.exec(error.message)?.[1] ?? 'ERR'
 }
 
-/** What a failure of the library or of the server means. */
 export function redisError(error: unknown): AlthingError {
   const message = withCertificateHint(errorText(error), 'redis')
   const word = replyCodeOf(error)
@@ -61,32 +61,30 @@ export function redisError(error: unknown): AlthingError {
       : ''
     return new AlthingError('unavailable', `Redis cannot be reached: ${message}${hint}`, { cause: error })
   }
-  const code = codes[word] ?? saidIn(message, phrases) ?? saidIn(message, phrasesFromWithin) ?? 'internal'
-  const setting = message.includes('max number of clients')
-    ? ' (maxclients)'
-    : word === 'NOREPLICAS'
-      ? ' (min-replicas-to-write)'
-      : ''
+  const code =
+    codes[word] ?? codeByPhrase(message, phrases) ?? codeByPhrase(message, phrasesFromWithin) ?? 'internal'
+  let setting = word === 'NOREPLICAS' ? ' (min-replicas-to-write)' : ''
+  if (message.includes('max number of clients')) setting = ' (maxclients)'
   return new AlthingError(code, `Redis answers: ${message}${setting}`, {
     cause: error,
     details: { reply: word },
   })
 }
 
-/** The server has surely done nothing. A script that fails otherwise may have done something before. */
+/** Whether the server has certainly changed nothing. A script with any other error may have run in part. */
 export function hasDoneNothing(error: unknown): boolean {
   const { message } = error as Error
   const word = replyCodeOf(error)
-  // So says the library of what it did not write to a connection.
+  // `ioredis` mentions this option when it has not sent the command.
   if (word === undefined) return message.includes('enableOfflineQueue')
-  return word in codes || saidIn(message, phrases) !== undefined
+  return word in codes || codeByPhrase(message, phrases) !== undefined
 }
 
-function saidIn(message: string, among: Readonly<Record<string, ErrorCode>>): ErrorCode | undefined {
+function codeByPhrase(message: string, among: Readonly<Record<string, ErrorCode>>): ErrorCode | undefined {
   return Object.entries(among).find(([phrase]) => message.includes(phrase))?.[1]
 }
 
-/** The connection that gave this answer leads to the wrong server. */
+/** Whether the reply shows that the connection does not lead to a usable primary. */
 export function isOfWrongServer(error: unknown): boolean {
   return ['READONLY', 'REDIRECT', 'MASTERDOWN', 'LOADING'].includes(replyCodeOf(error) ?? '')
 }

@@ -15,11 +15,14 @@ export interface RedisNoticesOptions {
   readonly factory: ClientFactory
   readonly place: Place
   readonly timeoutMs: number
-  /** A node of a Cluster cannot count the subscribers on other nodes, so all use the common channel. */
+  /** A Cluster node cannot count the subscribers on other nodes, so its clients all use the common channel. */
   readonly isCluster: boolean
 }
 
-/** The client's side of `scripts/announcing.ts`. */
+/**
+ * Subscribes to one channel for each watched key or folder, so that a client is woken only by changes that concern
+ * it. `scripts/announcing.ts` publishes the notices.
+ */
 export class RedisNotices implements ChangeNotices {
   readonly #options: RedisNoticesOptions
   readonly #addresses = new FollowedAddresses()
@@ -78,7 +81,7 @@ export class RedisNotices implements ChangeNotices {
   }
 }
 
-/** A single key, or else the deepest folder that holds the whole range. */
+/** The channel address for a range: its single key, or else the deepest folder that holds the whole range. */
 export function addressOf({ key, end }: KeyRange): ByteString {
   if (end === undefined) return key
   let folder = ''

@@ -53,7 +53,7 @@ interface Partition {
   readonly writes: BatchQueue<Write, PlainReply, LinkCall, unknown>
 }
 
-/** A step with a capital letter has no key. */
+/** The letter of each step in the write script. A step with a capital letter has no key. */
 const letters = {
   expect: 'e',
   expectMember: 'm',
@@ -65,8 +65,13 @@ const letters = {
   notify: 'N',
   nextToken: 'T',
 } as const
+/** What a write's reply has in place of a revision. Any other negative number means that the server is full. */
+const statuses = { conditionFailed: 0, staleFence: -2 } as const
 
-/** A value is a Redis string that begins with its revision. Each partition has a hash tag, and a single one has the store's. */
+/**
+ * Plain keys for caches, rate limits and web sessions: ordinary Redis keys without history. A value is a string that
+ * begins with its revision. Each partition has its own hash tag, except that a sole partition uses the store's.
+ */
 export class RedisPlainKeys implements PlainKeys {
   readonly partitions: number
   readonly mayEvict: boolean
@@ -110,7 +115,7 @@ export class RedisPlainKeys implements PlainKeys {
     const keys: string[] = []
     const args: RedisArgument[] = []
     if (this.partitions === 1) for (const { key, token } of fences) args.push(`F${token}`, bufferOf(key))
-    // The fence is in another slot.
+    // With several partitions the fence is in another Cluster slot, so it is checked first.
     else if (fences.length > 0) await fencedTxn(this.#parts.store, fences, {}, { signal: options.signal })
     if (steps.some((step) => step.op === 'put' && step.value !== '')) args.push('G', '')
     for (const step of steps) {
@@ -119,8 +124,8 @@ export class RedisPlainKeys implements PlainKeys {
     }
     args.push('')
     const reply = await writes.submit({ keys, args }, options)
-    if (reply[0] === -2) throw staleToken(fences[reply[1] as number] as Fence)
-    if (reply[0] >= 0) return reply[0] === 0 ? undefined : reply
+    if (reply[0] === statuses.staleFence) throw staleToken(fences[reply[1] as number] as Fence)
+    if (reply[0] >= 0) return reply[0] === statuses.conditionFailed ? undefined : reply
     this.#parts.makeRoom()
     throw refusalOf('no-space')
   }
@@ -190,7 +195,7 @@ export class RedisPlainKeys implements PlainKeys {
   }
 
   #at(partition: number): Partition {
-    // See `standInPlainKeys`.
+    // A store that is not open yet gives this partition. See `standInPlainKeys`.
     if (partition === -1) throw refusal('unavailable', 'the store was not open yet when this call began')
     return this.#all[partition] as Partition
   }
@@ -241,7 +246,7 @@ export class RedisPlainKeys implements PlainKeys {
 
 function numberOf(step: PlainStep): number | '' {
   if (step.op === 'put' && step.ttlMs === Infinity) return ''
-  // Redis refuses any other expiry, in the middle of the batch.
+  // Redis would refuse an expiry outside these bounds, in the middle of the batch.
   if ('ttlMs' in step) return Math.min(2 ** 48, Math.max(1, Math.ceil(step.ttlMs)))
   return 'revision' in step ? step.revision : ''
 }

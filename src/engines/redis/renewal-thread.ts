@@ -7,13 +7,13 @@ import { placeOf } from './place.ts'
 import { RedisCommands } from './redis-commands.ts'
 import { type Founding, RedisConnection, type ScriptCall } from './redis-connection.ts'
 
-/** What the thread is told of its engine. */
+/** The data with which the thread that renews leases connects to Redis. */
 export interface RenewalEngine {
   readonly config: RedisOptions
   readonly name: string
   readonly identity: string
   readonly timeoutMs: number
-  readonly mayBeginAnew: boolean
+  readonly mayRecreate: boolean
   readonly founding: Founding
 }
 
@@ -24,7 +24,7 @@ async function connectLeaseStore(world: World, engine: RenewalEngine): Promise<L
   const place = placeOf(name)
   const calls = new Calls<ScriptCall, unknown>(
     world,
-    new RedisConnection({ world, factory, place, silentMsMax: maxSilentMs, ...rest }),
+    new RedisConnection({ world, factory, place, maxSilentMs, ...rest }),
     timeoutMs,
   )
   return new LeaseCalls(calls, new RedisCommands({ calls, place }))

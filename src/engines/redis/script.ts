@@ -28,7 +28,7 @@ export interface Script {
   readonly digest: string
 }
 
-/** What must go on where the memory is full: it makes room, or keeps what there is. */
+/** The header for scripts that must run on a full server, because they make room or keep existing data alive. */
 const whereFull = '#!lua flags=allow-oom\n'
 
 export const scripts = {

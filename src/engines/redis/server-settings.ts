@@ -1,3 +1,4 @@
+// Reads a Redis server's settings, and derives the store's guarantees from them.
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { StoreCapabilities } from '../../core/contracts/store.ts'
 import { maxSweepMs } from '../polling/upkeep.ts'
@@ -7,37 +8,37 @@ import { infoProbe } from './scripts/server-info.ts'
 
 const oldestVersion = 7
 
-/** What is known of the set-up besides what the server says. */
+/** What the options say about the deployment, beyond what the server reports. */
 export interface KnownSetUp {
-  /** The client asks Sentinels for the primary, or knows a cluster: another server may take over. */
+  /** Whether the client uses Sentinels or a Cluster, so that another server may take over. */
   readonly mayFailOver: boolean
-  /** The user's word for what the server does not let be read. */
+  /** Whether the user has stated that the server syncs every write and never fails over. */
   readonly statedSyncedAlone: boolean
 }
 
-/** What the engine reads of a server. */
+/** The settings that the engine reads from `INFO` and `CONFIG GET`. */
 export interface ServerSettings {
   readonly version: string
-  /** Name and version, for people. */
+  /** The name and version, for display. */
   readonly product?: string
   /** `ElastiCache` or `MemoryDB`, by the server's own report. */
   readonly service?: string | undefined
-  /** The primaries of a Sentinel. */
+  /** The primaries that a Sentinel monitors. */
   readonly monitored?: readonly string[]
   readonly hasMemoryLimit?: boolean
   readonly mode: string
   readonly role: string
   readonly evictionPolicy: string
   readonly keepsLog: boolean
-  /** `undefined` where the server does not let it be read. */
+  /** `undefined` if the server forbids `CONFIG GET`. */
   readonly syncsAlways: boolean | undefined
-  /** There are, or were, replicas: one of them may be promoted. */
+  /** Whether the server has or had replicas, one of which may be promoted. */
   readonly hasReplicas: boolean
-  /** Scripts cannot learn the server's run from `INFO`, so they notice a restart only after a client reconnects. */
+  /** Whether scripts cannot read `INFO`. They then notice a restart only after a client reconnects. */
   readonly hidesInfo?: boolean
 }
 
-/** Rejects with whatever the library rejects with. */
+/** Rejects with the client library's error. */
 export async function readSettings(link: Link): Promise<ServerSettings> {
   const info = fieldsOf(String(await link.command('info', [])))
   const config = await readConfig(link)
@@ -62,7 +63,7 @@ export async function readSettings(link: Link): Promise<ServerSettings> {
   }
 }
 
-/** A user who may run no script here learns so from the first real one. */
+/** Ignores a refusal: a user who may run no scripts learns that from the first real one. */
 async function hidesInfo(link: Link): Promise<boolean> {
   try {
     return (await link.command('eval', [infoProbe, '0'])) === 0
@@ -72,7 +73,7 @@ async function hidesInfo(link: Link): Promise<boolean> {
   }
 }
 
-/** Many managed servers forbid it. */
+/** Returns `undefined` if the server forbids `CONFIG GET`, as many managed ones do. */
 async function readConfig(link: Link): Promise<ReadonlyMap<string, string> | undefined> {
   try {
     const wanted = ['appendfsync', 'no-appendfsync-on-rewrite', 'maxmemory-policy']
@@ -86,7 +87,7 @@ async function readConfig(link: Link): Promise<ReadonlyMap<string, string> | und
   }
 }
 
-/** A replica that is away for a moment is one all the same: what was kept for it tells of it, and so does a change of primary in the past. */
+/** A replica that is briefly away counts too. The replication backlog reveals it, and so does a past failover. */
 function hasReplicas(info: ReadonlyMap<string, string>): boolean {
   return (
     info.get('connected_slaves') !== '0' ||
@@ -96,7 +97,7 @@ function hasReplicas(info: ReadonlyMap<string, string>): boolean {
   )
 }
 
-/** Throws `incompatible-peer` for a server on which the engine would not be right, and `unavailable` for a replica. */
+/** Throws `incompatible-peer` if the engine would be incorrect on this server, and `unavailable` for a replica. */
 export function assertFit(settings: ServerSettings): void {
   const { version, mode, role } = settings
   if (mode === 'sentinel')
@@ -106,7 +107,7 @@ export function assertFit(settings: ServerSettings): void {
   if (role !== 'master') throw refusal('unavailable', 'this server is a replica: connect to the primary')
 }
 
-/** `volatile`: only keys with an expiry, which the store's own keys and jobs are not. */
+/** Which keys the server may evict. `volatile` means those with an expiry, so not the store's own keys or jobs. */
 export function evictedKeys({ evictionPolicy }: ServerSettings): 'none' | 'volatile' | 'all' {
   if (evictionPolicy === 'noeviction') return 'none'
   return evictionPolicy.startsWith('volatile-') ? 'volatile' : 'all'
@@ -114,7 +115,7 @@ export function evictedKeys({ evictionPolicy }: ServerSettings): 'none' | 'volat
 
 type Weakness = [applies: boolean, message: string, advice: string]
 
-/** Each way in which the server can lose an acknowledged write. */
+/** Lists each way in which the server can lose an acknowledged write. */
 export function weaknessesOf(
   settings: ServerSettings,
   known: KnownSetUp,
@@ -156,24 +157,25 @@ export function weaknessesOf(
   return all.filter(([applies]) => applies).map(([, message, advice]) => ({ message, advice }))
 }
 
-/** What the server can be trusted with. */
+/** The guarantees that a store on this server provides. */
 export function capabilitiesOf(settings: ServerSettings, known: KnownSetUp): StoreCapabilities {
   const remedy = weaknessesOf(settings, known)
     .map(({ advice }) => advice)
     .join(', ')
-  const keeps = remedy === ''
+  const isDurable = remedy === ''
   const evicted = evictedKeys(settings)
+  const disk = settings.service === 'MemoryDB' ? 'quorum-disk' : 'disk'
   return {
-    linearizable: keeps,
-    durability: !keeps ? 'memory' : settings.service === 'MemoryDB' ? 'quorum-disk' : 'disk',
-    leaseSurvivesFailover: keeps,
+    linearizable: isDurable,
+    durability: isDurable ? disk : 'memory',
+    leaseSurvivesFailover: isDurable,
     timeAuthority: 'server',
     leaseExpiryResolutionMs: 2 * maxSweepMs,
-    fencing: keeps,
+    fencing: isDurable,
     watchResume: true,
     exactlyOnce: evicted === 'none',
     // A cache can load its values again.
-    ...(keeps ? {} : { remedy, bestEffort: ['cache'] }),
+    ...(isDurable ? {} : { remedy, bestEffort: ['cache'] }),
   }
 }
 

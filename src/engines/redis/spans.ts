@@ -3,12 +3,12 @@ import type { KeyRange } from '../../core/contracts/store.ts'
 import { bufferOf } from './command-args.ts'
 import type { RedisArgument } from './library.ts'
 
-/** Ranges that are named to the server; of more, everything is asked for, and looked through here. */
+/** With more ranges than this, the client asks for all changes and filters them itself. */
 const maxSpans = 1_024
-/** Of those, the ranges that are neither a key nor a prefix. */
+/** The same limit for ranges that are neither a key nor a prefix. */
 const maxCompared = 64
 
-/** How the server is told which keys are wanted: a single key and a prefix cost it nothing, another range a comparison of bytes. */
+/** Encodes watched ranges for the script. A key or a prefix is cheap, while other ranges need byte comparisons. */
 export function spanArgs(ranges: readonly KeyRange[]): RedisArgument[] {
   const spans = new Map<string, RedisArgument[]>()
   for (const range of ranges) spans.set(`${range.key}\u0100${range.end}`, spanOf(range))

@@ -6,7 +6,7 @@ type Reader = readonly [allowed: string, pattern: RegExp, read: (text: string) =
 const text: Reader = ['any text', /^/, String]
 const count: Reader = ['a whole number', /^\d+$/, Number]
 
-/** `ioredis` takes any of its options from the query. These describe the connection. */
+/** `ioredis` takes any of its options from a URL's query. The engine accepts these, which describe the connection. */
 const readers: Readonly<Record<string, Reader>> = {
   family: ['0, 4 or 6', /^[046]$/, Number],
   protocol: ['2 or 3', /^[23]$/, Number],

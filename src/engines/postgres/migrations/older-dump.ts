@@ -1,4 +1,5 @@
-// `pg_restore --clean` of a dump up to 0.3 cannot drop the tables that newer functions depend on, and adds its rows to theirs.
+// Repairs a schema after `pg_restore --clean` of a dump from release 0.3 or older. That restore cannot drop the
+// tables that newer functions depend on, so it adds the dump's rows to theirs.
 import type { Migration } from '../migration-sql.ts'
 import { hasFunction, hasRelation } from '../sql/catalog.ts'
 
@@ -12,7 +13,7 @@ export const restorableLeases = (schema: string): Migration => ({
   sql: 'create trigger restored instead of insert on leases for each row execute function mark_at_commit();',
 })
 
-/** The row was written after the restore had created the table `history`. */
+/** A SQL condition: the row was written after the restore had created the table `history`. */
 const isRestored = `age(xmin) between 0 and (select age(xmin) from pg_attribute where attrelid = 'history'::regclass and attnum = 1)`
 const isInDump = (table: string): string =>
   `exists (select from pg_attribute where attrelid = to_regclass('${table}') and ${isRestored})`
@@ -22,7 +23,7 @@ const keepRestored = (table: string, key: string, constraint = `${table}_pkey`):
     if (select count(distinct xmin::text) > 1 from ${table}) then raise 'a client has written since the restore'; end if;
     alter table ${table} drop constraint if exists ${constraint} cascade, add constraint ${constraint} primary key (${key});`
 
-/** Leaves only the dump's rows. The tables of queues and topics get their older form, so their migrations run again. */
+/** Keeps only the dump's rows. The tables of queues and topics get their older form, so their migrations rerun. */
 export const finishRestore = (schema: string): Migration => ({
   name: 'the rest of a restore of an older dump',
   isApplied: `not ${isMixed(schema)}`,

@@ -1,12 +1,13 @@
 /**
- * One statement, one database transaction: the commands of a batch, each whole and at a revision of its own, in order.
+ * The SQL function that applies a batch of commands in one database transaction, in order, each at its own revision.
  *
- * - The lock of the row of `meta` is held to the commit: revisions are given in one order, and become visible in it.
- * - A batch carries its client and a number that grows. A repeat of the last one is answered from `sessions` and changes nothing; one that comes after a later
- *   one (a copy that hung in the network) is refused.
- * - It is on the disk when it is acknowledged, even where the role or the database has `synchronous_commit = off`.
+ * - It locks the row of `meta` until the commit, so revisions become visible in their order.
+ * - A batch carries its client's id and a rising number. A retry of the last batch is answered from `sessions`, and
+ *   changes nothing. An older batch, delayed in the network, is refused.
+ * - An acknowledged batch is on disk, even if the role or the database has `synchronous_commit = off`.
  *
- * `p_commands`: [{type: 'txn', compare, then, else} | {type: 'grantLease', ttlMs} | {type: 'revokeLease', lease}, ...] -> the replies, in the same order.
+ * `p_commands` is a JSON array of `{type: 'txn', compare, then, else}`, `{type: 'grantLease', ttlMs}` and
+ * `{type: 'revokeLease', lease}`. The function returns their replies in the same order.
  */
 export function applying(schema: string, channel: string, name: string): string {
   return `

@@ -1,9 +1,9 @@
 // SQL that the migrations of several blocks share.
 
-/** Autovacuum's defaults would let a fifth of a large table lie dead. */
+/** Table settings. With autovacuum's defaults, a fifth of a large table could be dead rows. */
 export const oftenVacuumed = 'autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_cost_limit = 2000'
 
-/** For functions that clients call. These tables change faster than their statistics, so the planner is left no choice. */
+/** Settings for functions that clients call. Our tables change faster than their statistics, so plans are forced. */
 export const entrySettings = `set search_path from current set plan_cache_mode = force_generic_plan set jit = off
 set enable_seqscan = off set enable_bitmapscan = off set enable_hashjoin = off set enable_mergejoin = off`
 

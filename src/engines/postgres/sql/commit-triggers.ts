@@ -1,4 +1,4 @@
-// Our deferred triggers run in a user's commit, under whatever role and replication mode the transaction has by then.
+// Our deferred triggers run in a user's commit, under the role and replication mode that the transaction has by then.
 import type { Migration } from '../migration-sql.ts'
 import { hasFunction } from './catalog.ts'
 
@@ -14,8 +14,8 @@ export const ownTablesOnly =
   'if tg_table_schema <> current_schema() then raise insufficient_privilege; end if;'
 
 /**
- * A second trigger fires under `session_replication_role = replica`, which imports use. It leaves replicated rows alone:
- * only our functions write with this search path.
+ * Adds a second trigger that fires under `session_replication_role = replica`, which imports use. It ignores
+ * replicated rows, since only our functions write with this search path.
  */
 export function commitTriggers(
   schema: string,

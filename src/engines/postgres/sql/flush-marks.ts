@@ -1,30 +1,32 @@
+// The SQL for flush marks. A "late" write commits without waiting for the disk, so that several writes can share one
+// sync. A flush mark records up to which revision writes are durable, and readers read only up to that mark.
 import { commitDurably, entrySettings, oftenVacuumed } from './block-terms.ts'
 import { ownTablesOnly } from './commit-triggers.ts'
 
-/** A setting of the transaction: `store` or `log` if it commits without a flush, and empty otherwise. */
+/** The name of a transaction's setting: `store` or `log` if it commits without a flush, and empty otherwise. */
 export const lateWrite = `'althing.late_write'`
 export const isLate = `coalesce(current_setting(${lateWrite}, true), '') <> ''`
 
 /**
- * A new index may be unusable until older transactions end. The scan that replaces it then looks so costly that PostgreSQL
- * would compile the query in every call.
+ * Settings that force index scans. A new index may be unusable until older transactions end. The scan that replaces
+ * it then looks so costly that PostgreSQL would JIT-compile the query in every call.
  */
 export const byIndex = 'set enable_seqscan = off set jit = off'
-/** The same for the rest of a transaction, as a list of expressions. */
+/** The same settings for the rest of a transaction, as a list of expressions. */
 export const byIndexHere = `set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true)`
 export const cachedPlans = `${byIndex} set enable_bitmapscan = off set plan_cache_mode = force_generic_plan`
-/** Takes revisions from the table itself, which is cheaper than its view. */
+/** Reserves revisions in the table itself, which is cheaper than going through its view. */
 export const takeRevisions = (schema: string, count: string): string =>
   `update ${schema}.store_head set revision = revision + ${count}, era = greatest(era, revision / 64)
     where era >= (select era from ${schema}.store_head order by era desc limit 1)`
 export const asOwner = 'security definer set search_path from current'
 
 /**
- * How far readers may read. A mark is inserted by a transaction that commits synchronously, so PostgreSQL shows it only
+ * The table of marks. A mark is inserted by a transaction that commits synchronously, so PostgreSQL shows it only
  * once everything before it is durable. Marks are appended and read from the top, so dead rows cost nothing.
  *
- * Scope 0 is the store, whose positions are revisions. Other scopes are partitions of topics, whose positions are offsets.
- * A mark with `needs` counts from that revision of the store on.
+ * Scope 0 is the store, whose positions are revisions. Other scopes are partitions of topics, whose positions are
+ * offsets. A mark with `needs` counts from that revision of the store on.
  */
 export const flushedTable = `
   create table flushed (
@@ -77,8 +79,8 @@ export const flushMarks = (schema: string): string => `
 ${viewFunctions(schema)}`
 
 /**
- * Keeps SQL that knows no marks correct. All of it goes through `meta` or `leases`, which become views.
- * A transaction that sees unflushed changes there, or makes changes, sets a mark with its own commit.
+ * Keeps older SQL correct, which knows nothing of marks. All such SQL uses `meta` or `leases`, which become views. A
+ * transaction that sees unflushed changes there, or makes changes, sets a mark with its own commit.
  */
 export const flushingViews = (schema: string): string => `
 ${viewFunctions(schema)}

@@ -1,12 +1,13 @@
+// SQL functions that read the store as of its flush mark: the newest revision that is known to be durable.
 import { entrySettings } from './block-terms.ts'
 import { byIndex, cachedPlans } from './flush-marks.ts'
 import { isInSpans } from './read-history.ts'
 import { comparesHold, rangeReply } from './reading.ts'
 
-/** A watch that has waited so long leaves the rest to its next poll. */
+/** After waiting this long for a flush, a watch leaves the rest to its next poll. */
 const maxWait = `interval '500 milliseconds'`
 
-/** The row that `key` had in `keys` at a revision, if any. The condition's form makes the planner use the index by key. */
+/** A query for the row that `key` had at a revision, if any. The condition's form makes the planner use the index. */
 export const versionAt = (schema: string, key: string, revision: string): string => `select * from (
         select o.key, o.value, o.create_revision, o.revision as mod_revision, o.version, o.lease from ${schema}.history o
         where o.key >= ${key} and (o.key, o.revision) <= (${key}, ${revision}) order by o.key desc, o.revision desc limit 1
@@ -15,7 +16,7 @@ export const versionAt = (schema: string, key: string, revision: string): string
 const keyAt = (schema: string, key: string, revision: string): string =>
   `select * from ${schema}.keys n where n.key = ${key} and n.mod_revision <= ${revision} union all ${versionAt(schema, key, revision)} limit 1`
 
-/** Reads of the store as it was at its flush mark. They take keys that have changed since from the history, so they wait for no writer. */
+/** These reads take keys that have changed since the mark from the history, so they wait for no writer. */
 export const flushedReads = (schema: string): string => `
   create function flushed_meta(out id smallint, out revision bigint, out compact_revision bigint, out next_lease bigint)
   language plpgsql stable ${byIndex} as $$
@@ -58,7 +59,7 @@ ${flushedGets(schema)}
   end $$;
 ${flushedPage(schema, 'first', 'key')}${flushedPage(schema, 'last', 'key desc')}${flushedTxn(schema)}`
 
-/** `guard` is SQL that runs first. */
+/** The function that reads single keys. `guard` is SQL that runs first. */
 export const flushedGets = (schema: string, guard = ''): string => `\
   -- The columns are those of get-batches.ts.
   create function flushed_gets(p_keys bytea[]) returns table (numbers text, value bytea)
@@ -69,7 +70,7 @@ export const flushedGets = (schema: string, guard = ''): string => `\
     from unnest(p_keys) with ordinality w(wanted, place) left join lateral (${keyAt(schema, 'w.wanted', 'v_at')}) k on true order by w.place;
   end $$;`
 
-/** The keys at one end of a range, in the columns of `range-query.ts`. An empty page is one row without a key. */
+/** The function that reads a range from one end, for `range-query.ts`. An empty page is one row without a key. */
 const flushedPage = (schema: string, end: string, order: string): string => `
   create function flushed_${end}(p_from bytea, p_end bytea, p_limit bigint, p_bytes bigint, p_keys_only boolean) returns table (
     newest bigint, count bigint, key bytea, value bytea, create_revision bigint, mod_revision bigint, version bigint, lease bigint
@@ -99,7 +100,7 @@ const flushedPage = (schema: string, end: string, order: string): string => `
     if v_is_empty then key := null; value := null; return next; end if;
   end $$;`
 
-/** The parts of `flushed_read_txn`. Nothing calls `flushed_range_reply` now, but `pg_restore --clean` of an existing dump expects to drop it. */
+/** The parts of `flushed_read_txn`. `flushed_range_reply` is unused, but `pg_restore --clean` expects to drop it. */
 function flushedTxn(schema: string): string {
   const at = `(select ${schema}.flushed_revision())`
   const changed = `

@@ -2,7 +2,7 @@ import { hexOf } from '../command-json.ts'
 
 export const queueKeys = hexOf('/althing/queues/')
 
-/** Sets `v_held`. Keys of queues may be in other tables, which only `compares_hold` knows. */
+/** SQL that evaluates the conditions into `v_held`. Only `compares_hold` can find the keys of queues' own tables. */
 const compares = (schema: string): string => `
   for i in 0 .. jsonb_array_length(p_txn->'compare') - 1 loop
     v_item := p_txn->'compare'->i;
@@ -22,9 +22,10 @@ const compares = (schema: string): string => `
   end loop;`
 
 /**
- * Returns `{revision, succeeded, replies}` or `{refused, ...}`. The revision rises by one if a key changed.
- * The common cases are inline: equal revisions or values, and puts and deletes without a lease or `previous`.
- * PL/pgSQL sets up each expression again in every transaction, so a lone write spent most of its time in the general functions.
+ * The SQL function that applies one transaction. It returns `{revision, succeeded, replies}` or `{refused, ...}`. The
+ * revision rises by one if a key changed. The common cases are inline: equal revisions or values, and puts and
+ * deletes without a lease or `previous`. Calls of general functions are slow, because PL/pgSQL sets up each
+ * expression again in every transaction.
  */
 export const applyTxn = (schema: string): string => `
 drop function if exists apply_txn(jsonb, meta, bigint), apply_txn(jsonb, store_head, bigint);

@@ -1,10 +1,10 @@
+// The SQL functions for the store's upkeep: they renew and expire leases, and compact and purge the history.
 import { ownClient } from './timeline.ts'
 
-/** When a restart last extended the leases, if the store tracks that. After a promotion, renewals since then may be missing. */
+/** When a restart last extended the leases, if that is tracked. After a promotion, later renewals may be missing. */
 const extendedAt = `case when reply#>'{extended,timeline}' = to_jsonb(sequence) then (reply#>>'{extended,at}')::timestamptz end`
 const renewedAt = `expires_at - ttl_ms * interval '1 millisecond'`
 
-/** Leases in time, and the length of the history: what clients call beside the commands of their users. */
 export function keeping(schema: string, channel: string): string {
   return (
     keepAlive(schema) +
@@ -17,8 +17,8 @@ export function keeping(schema: string, channel: string): string {
 }
 
 /**
- * Renews the leases that have not ended by the clock of the server, and returns them. It rarely needs a sync of the disk: after a crash, in which renewals may have been forgotten,
- * every lease begins anew. Takes locks in the order of the ids, so that two calls never wait for each other.
+ * Renews the leases that have not expired by the server's clock, and returns them. It rarely needs a disk sync,
+ * because a crash restarts every lease. It locks rows in the order of their ids, so two calls cannot deadlock.
  */
 function keepAlive(schema: string): string {
   return `
@@ -43,7 +43,10 @@ end $$;
 `
 }
 
-/** After a start of the server, a crash or a promotion every lease is given its full time anew: so none ends early because its holder could not renew it. The caller holds the lock of `meta`. */
+/**
+ * Gives every lease its full TTL again after a server start, crash or promotion, during which its holder could not
+ * renew it. The caller holds the lock of `meta`.
+ */
 function refreshEpoch(schema: string): string {
   return `
 create function ${schema}.refresh_epoch() returns boolean language plpgsql volatile as $$
@@ -64,8 +67,8 @@ end $$;
 }
 
 /**
- * Ends at most `p_max` leases whose time is over, at one revision. Any client may call it at any time: who finds another at it leaves it to that one. A lease that is being renewed is
- * passed over. Returns the milliseconds until the next lease ends; null when there is none.
+ * Ends at most `p_max` expired leases, at one revision. Any client may call it, and only one sweeps at a time. It
+ * skips a lease that is being renewed. Returns the milliseconds until the next expiry, or null without leases.
  */
 function sweepLeases(schema: string, channel: string): string {
   return `
@@ -100,7 +103,7 @@ end $$;
 `
 }
 
-/** -> `{compactRevision}` or `{refused, ...}`. Rows are cleared afterwards, by `purge_history`. */
+/** Returns `{compactRevision}` or `{refused, ...}`. `purge_history` deletes the rows afterwards. */
 function compact(schema: string): string {
   return `
 create function ${schema}.compact(p_revision bigint) returns jsonb language plpgsql volatile as $$
@@ -122,8 +125,9 @@ end $$;
 }
 
 /**
- * Clears what the events of at most `p_revisions` compacted revisions have replaced, and their deletions; but only once they have been compacted for `p_grace_ms`, so that watches that are up to date can
- * read what was compacted right after it happened. One client at a time; holds no lock that a command waits for. Returns whether there is more to clear, now or soon.
+ * Deletes the rows that at most `p_revisions` compacted revisions have made obsolete. It waits `p_grace_ms` after the
+ * compaction, so that watches that are up to date can still read them. One client purges at a time, and holds no lock
+ * that a command needs. Returns whether there is more to purge, now or soon.
  */
 function purgeHistory(schema: string): string {
   return `
@@ -153,8 +157,9 @@ end $$;
 }
 
 /**
- * Remembers which revision is the newest now, and compacts by number (at one and a half times `p_keep_revisions`, down to it) and by age. 0: not by that. Forgets clients that have sent
- * nothing for a day.
+ * Records the newest revision with the time, and compacts by count and by age. A limit of 0 is off. By count, it
+ * compacts down to `p_keep_revisions` once there are 1.5 times as many. It also forgets clients that were idle for a
+ * day.
  */
 function markAndCompact(schema: string): string {
   return `

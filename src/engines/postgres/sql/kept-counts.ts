@@ -1,13 +1,14 @@
 import { entrySettings, grantLikeKeys } from './block-terms.ts'
 
-/** A smaller range is as cheap to count again. */
+/** A smaller range is cheap enough to count each time. */
 const minKeys = 500
 /** A kept count is rewritten once it is this many revisions behind. */
 const maxLag = 32
 
 /**
- * PostgreSQL counts by reading every row. So readers keep the count of a large prefix with its revision, and later add the
- * creates and deletes in the history since. Writers do nothing for it. See `docs/decisions/0108-readers-keep-the-counts.md`.
+ * PostgreSQL counts by reading every row. So readers store the count of a large prefix with its revision, and later
+ * add the creates and deletes from the history. Writers pay nothing. See
+ * `docs/decisions/0108-readers-keep-the-counts.md`.
  */
 export const keyCountsTable = `
   create unlogged table key_counts (

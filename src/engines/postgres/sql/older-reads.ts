@@ -1,4 +1,4 @@
-// Where a format level has moved data out of the keys, a client that does not follow the level would read that nothing is there.
+// A format level can move data out of the keys. An older client would then wrongly read that nothing is there.
 import { flushedGets } from './flushed-reads.ts'
 import { readPage } from './paged-reads.ts'
 import { levelMark } from './level-mark.ts'

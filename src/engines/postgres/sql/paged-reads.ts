@@ -5,12 +5,13 @@ import { queueKeys } from './inlined-writes.ts'
 const columns = 'key, value, create_revision, mod_revision, version, lease'
 const inRange = 'key >= p_from and key < p_end'
 
-/** Range reads that stop at their limit, alone and in transactions. */
+/** The SQL functions for range reads that stop at their limit, alone and in transactions. */
 export const pagedReads = (schema: string): string => readPage(schema) + pageReply(schema)
 
 /**
- * The keys of a page, and then one row without a key, which has `count` and `more`. It reads at the revision `p_at`, or else
- * at the flush mark if `p_is_flushed`, or else what the transaction sees. A `p_limit` of 0 only counts, and null is no limit.
+ * Returns the keys of a page, and then one row without a key, which has `count` and `more`. It reads at the revision
+ * `p_at` if that is set. Otherwise it reads at the flush mark (the newest durable revision) if `p_is_flushed`, or
+ * else what the transaction sees. A `p_limit` of 0 only counts, and null means no limit.
  */
 export const readPage = (schema: string, guard = ''): string => `
   create function read_page(
@@ -62,7 +63,7 @@ function pageRows(schema: string, direction: 'asc' | 'desc'): string {
   const current = `select * from ${schema}.keys where ${inRange}`
   const flushed = `(${current} and mod_revision <= v_flushed ${order} limit v_rows) union all
         (select ${columns} from ${schema}.changed_keys(v_flushed, p_from, p_end) where version > 0 ${order}) ${order}`
-  // It jumps from key to key, so a key with many versions costs no more than others.
+  // This query jumps from key to key, so a key with many versions costs no more than others.
   const firstKey = (where: string): string =>
     `(select key from ${schema}.history where ${where} ${order} limit 1)`
   const rest = direction === 'asc' ? 'key > w.found and key < p_end' : 'key >= p_from and key < w.found'
@@ -75,7 +76,7 @@ function pageRows(schema: string, direction: 'asc' | 'desc'): string {
       end if;`
 }
 
-/** Stands in for `range_reply`. That one still answers single keys of queues, since their migration replaces it to show jobs as keys. */
+/** Replaces `range_reply`, except for single keys of queues. Their migration redefines it to show jobs as keys. */
 const pageReply = (schema: string): string => `
   create function page_reply(p_is_flushed boolean, p_range jsonb, p_budget bigint) returns jsonb language plpgsql stable
   set plan_cache_mode = force_generic_plan as $$

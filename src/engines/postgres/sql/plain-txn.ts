@@ -2,15 +2,15 @@ import { storeLimits } from '../../../core/contracts/store.ts'
 import { commitDurably } from './block-terms.ts'
 import { takeRevisions } from './flush-marks.ts'
 
-/** The types after the client and the batch's number. */
+/** The function's parameter types after the client's id and the batch's number. */
 export const plainTxnTypes =
   'bytea[], bigint[], bigint[], bytea[], bytea[], bytea[], bigint[], bigint[], text'
-/** Some schemas have another function of this name. */
+/** The full signature, since some schemas have another function of this name. */
 export const plainTxnFunction = `apply_plain_txn(uuid, bigint, ${plainTxnTypes})`
 
 /**
- * `apply_batch` for a lone transaction that writes single keys, with fewer statements and no JSON to parse. A null value deletes its key.
- * It records the same reply, so `apply_batch` answers a retry.
+ * A faster `apply_batch` for a lone transaction that writes single keys: it has fewer statements and no JSON to
+ * parse. A null value deletes its key. It records the same reply, so `apply_batch` can answer a retry.
  */
 export const plainTxn = (schema: string, channel: string): string => `
   create function ${schema}.apply_plain_txn(
@@ -54,7 +54,7 @@ export const plainTxn = (schema: string, channel: string): string => `
     return v_reply;
   end $$;`
 
-/** The limit keeps the planner from choosing a join that reads a whole table. */
+/** Checks the conditions and leases. The `limit` keeps the planner from choosing a join that reads a whole table. */
 const checks = (schema: string): string => `
     select not exists (
       select from (select unnest(p_compared), unnest(p_modified), unnest(p_created), unnest(p_expected)) c(key, modified, created, expected)
@@ -67,7 +67,7 @@ const checks = (schema: string): string => `
       v_missing := null;
     end loop;`
 
-/** A transaction writes each key once, so the order does not matter. */
+/** Applies the writes. A transaction writes each key once, so their order does not matter. */
 const writes = (schema: string): string => `
       with written as (
         insert into ${schema}.keys as k select w.key, w.value, v_revision, v_revision, 1, w.lease

@@ -1,10 +1,9 @@
 import { takeRevisions } from './flush-marks.ts'
 
 /**
- * Transactions of one put each, without a comparison and a lease: the commonest ones, without the cost of a command's JSON and of looking for what could be refused. Under the same lock,
- * the same numbering of batches and the same durability as `apply_batch` (see there).
- *
- * -> the revision of the first; each of the others has the next one.
+ * The SQL function for a batch of simple puts, without conditions or leases. These are the most common writes, and
+ * they need no JSON and cannot be refused. Locking, batch numbers and durability are as in `apply_batch`. It returns
+ * the revision of the first put, and each further put has the next revision.
  */
 export function putting(schema: string, channel: string): string {
   return `

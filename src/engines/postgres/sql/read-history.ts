@@ -1,11 +1,10 @@
-/** `bounds` is a sorted array in which the starts and ends of spans alternate. */
+/** A SQL condition: `key` is in a span. `bounds` is a sorted array in which the spans' starts and ends alternate. */
 export const isInSpans = (key: string, bounds: string): string => `width_bucket(${key}, ${bounds}) % 2 <> 0`
 
 /**
- * The events in the spans after a revision. If they exceed `p_bytes`, a row without a key follows the last that fits.
- *
- * Planning this as a query costs more than running it. A function caches its plans, and its settings and orders make them use
- * the right indexes even if the table was small at the time.
+ * The SQL function that reads the spans' events after a revision. If they exceed `p_bytes`, a row without a key
+ * follows the last that fits. Planning this as a query would cost more than running it. A function caches its plans,
+ * and its settings make them use the right indexes even if the table was small at the time.
  */
 export const readHistory = (schema: string): string => `
   create function ${schema}.read_history(p_after bigint, p_bounds bytea[], p_events bigint, p_bytes bigint, p_previous boolean)

@@ -1,12 +1,12 @@
 /**
- * The reading half of a transaction, in the server. The functions are STABLE: called by themselves they see one moment; called by a changing function they see what
- * it has done so far. Byte strings come and go as hexadecimal text.
+ * The SQL functions for the reads of a transaction. They are STABLE: a direct call sees one snapshot, and a call from
+ * a writing function sees that function's changes. Byte strings are hexadecimal text.
  */
 export function reading(schema: string): string {
   return keyValue(schema) + refusalOfRange(schema) + readTxn(schema, false) + readTxn(schema, true)
 }
 
-/** Some functions have a twin that reads at the flush mark. */
+/** Some functions have a twin that reads at the flush mark, the newest revision that is known to be durable. */
 const prefixOf = (isFlushed: boolean): string => (isFlushed ? 'flushed_' : '')
 
 function keyValue(schema: string): string {
@@ -19,7 +19,7 @@ $$;
 `
 }
 
-/** \`p_compares\`: [[target, key, operator, value], ...]. Whether all hold. `otherKeys` is SQL that looks in further tables, here and below. */
+/** Returns whether all conditions `[target, key, operator, value]` hold. `otherKeys` is SQL for further tables. */
 export function comparesHold(schema: string, otherKeys = '', isFlushed = false): string {
   const key = `decode(v_compare->>1, 'hex')`
   return `
@@ -53,7 +53,7 @@ end $$;
 `
 }
 
-/** One range of a transaction: \`{from, end, at?, limit?, descending?, keysOnly?, countOnly?}\` -> \`{kvs, count, more, bytes}\`. */
+/** Reads one range `{from, end, at?, limit?, descending?, keysOnly?, countOnly?}` as `{kvs, count, more, bytes}`. */
 export function rangeReply(schema: string, otherKeys = '', isFlushed = false): string {
   const isVisible = isFlushed ? ` and k.mod_revision <= (select ${schema}.flushed_revision())` : ''
   return `
@@ -96,7 +96,7 @@ end $$;
 `
 }
 
-/** Why a read at an older revision cannot be made; null when it can. */
+/** Returns why a revision cannot be read, or null if it can. */
 function refusalOfRange(schema: string): string {
   return `
 create function ${schema}.refusal_of_range(p_at bigint, p_revision bigint, p_compact bigint) returns jsonb language sql immutable as $$
@@ -108,7 +108,7 @@ $$;
 `
 }
 
-/** A transaction that only reads, at the moment of the calling statement. */
+/** Runs a read-only transaction on the snapshot of the calling statement. */
 function readTxn(schema: string, isFlushed: boolean): string {
   return `
 create function ${schema}.${prefixOf(isFlushed)}read_txn(p_txn jsonb, p_budget bigint) returns jsonb language plpgsql stable as $$

@@ -1,8 +1,9 @@
+// The SQL that seals a store, log or blob store after `althing migrate` has moved it, so that it refuses writes.
 import type { SealedPart } from '../../../core/contracts/seals.ts'
 import { entrySettings } from './block-terms.ts'
 import { hasFunction, hasRelation } from './catalog.ts'
 
-/** Old messages and blobs can still be deleted, and leases still expire. */
+/** The events and tables that each seal guards. Old messages and blobs can still be deleted, and leases expire. */
 const guarded: Readonly<Record<SealedPart, readonly [events: string, ...tables: string[]]>> = {
   store: [
     'insert or update or delete',
@@ -18,7 +19,7 @@ const guarded: Readonly<Record<SealedPart, readonly [events: string, ...tables: 
   blobs: ['insert or update', 'blob_keys', 'blob_uploads'],
 }
 
-/** Triggers refuse the writes of every release. Creating them waits for the writes in flight. Without a note, drops them. */
+/** Creates triggers that refuse writes with `note`, after the writes in flight. Without a note, it drops them. */
 export function sealing(schema: string, part: SealedPart, note: string | undefined): string {
   const [events, ...tables] = guarded[part]
   const name = `${schema}.sealed_${part}()`

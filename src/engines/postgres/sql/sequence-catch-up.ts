@@ -4,8 +4,8 @@ import { asOwner } from './flush-marks.ts'
 
 /**
  * Logical replication copies rows but not sequences, so a new queue or partition would get the number of an old one.
- * A trigger moves a column's sequence past the table's rows before an insert. For a `busy` table, whose column has no
- * index, it looks only while the sequence is unused.
+ * This migration adds a trigger that moves a column's sequence past the table's rows before an insert. For a `busy`
+ * table, whose column has no index, the trigger checks only while the sequence is unused.
  */
 export function sequenceCatchUp(
   schema: string,

@@ -8,16 +8,18 @@ import { hasCommonListener, notifyWatchers, spanTtlMs, watchedSpansTable } from 
 export const hasSharedSyncs = (schema: string): string => hasFunction(schema, 'begin_late_write')
 
 /**
- * Lets processes share syncs. A late write commits without waiting, which frees the store's lock. It then notifies its
- * watchers, and waits for the flush by committing a mark. See `docs/decisions/0107-postgres-reads-at-a-flush-mark.md`.
+ * Lets processes share disk syncs. A "late" write commits without waiting for the disk, which frees the store's lock.
+ * It then notifies its watchers, and waits for the disk by committing a flush mark. Readers read only up to that
+ * mark. See `docs/decisions/0107-postgres-reads-at-a-flush-mark.md`.
  */
 export const sharedSyncs = (schema: string): string =>
   `${renameTables}${watchedSpansTable}${flushedTable}${flushingViews(schema)}
   ${grantLikeKeys('meta, leases, flushed, watched_spans')}`
 
 /**
- * Under a long snapshot, a row that is updated in place is found only behind all its dead versions. The head's key changes
- * every 64 revisions, which bounds that chain. A generated column would rewrite the table, and hide its row from running readers.
+ * Under a long snapshot, a row that is updated in place is found only behind all its dead versions. So the head row's
+ * key, `era`, changes every 64 revisions, which bounds that chain. A generated column would rewrite the table, and
+ * hide its row from running readers.
  */
 const renameTables = `
   lock table meta, leases;
@@ -33,7 +35,7 @@ export const endLateWrite = (schema: string): string => `
     if ${schema}.announce(v_from, v_to) then commit; end if;
     v_done := ${schema}.mark_flushed(v_to);`
 
-/** Waiters for a row lock all wake at each commit. The advisory lock lets them come one by one. */
+/** Waiters for a row lock all wake at each commit. An advisory lock wakes them one by one. */
 const takeTurn = (schema: string): string =>
   `v_void text := concat(set_config(${lateWrite}, 'store', true), ${byIndexHere}, pg_advisory_xact_lock(hashtextextended('${schema}_write', 0)));`
 
@@ -96,8 +98,9 @@ function lateProcedures(schema: string): string {
 }
 
 /**
- * Every client sweeps several times a second. So `sweep_leases` learns that a client without flush marks runs, and `late_sweep`
- * sets the mark for a writer that died: `p_seen` is the newest revision at the client's previous sweep.
+ * The sweeps of leases, which every client runs several times a second. A call of `sweep_leases` reveals an older
+ * client without flush marks. `late_sweep` sets the mark for a writer that died. `p_seen` is the newest revision at
+ * the client's previous sweep.
  */
 export const lateSweeps = (schema: string, channel: string): string => `
   create function sweep_leases(p_max int) returns double precision language plpgsql as $$

@@ -1,20 +1,20 @@
 /**
- * The tables. `keys` is the store as it is now; `history` has a row for each event that is not compacted away, and the newest version of each key whatever its age.
+ * The SQL that creates the store's tables:
  *
- *     meta      one row: the newest revision, the compact revision. Every change of the store holds its lock until it is committed: so revisions become visible in their order
- *     keys      key -> value, revisions, version, lease
- *     history   (revision, key) -> the key as it was from then on; version 0: it was deleted
- *     leases    id -> length and end, by the clock of the server
- *     epoch     empty after a crash or a promotion (unlogged), and of another start after a restart: then all leases begin anew
- *     sessions  of each client the number and the reply of its last batch of commands
- *     marks     which revision was the newest when: for compaction by age
- *     purge     up to which compact revision the history has been cleared, and is to be
+ * - `meta`: the newest and the compact revision. Each write locks this one row, so revisions appear in order.
+ * - `keys`: the current value, revisions, version and lease of each key.
+ * - `history`: each event that is not purged, and the newest version of each key. Version 0 is a deletion.
+ * - `leases`: the TTL and expiry of each lease, by the server's clock.
+ * - `epoch`: the server's start time. A crash, promotion or restart invalidates it, and all leases then restart.
+ * - `sessions`: the number and reply of each client's last batch.
+ * - `marks`: the newest revision at past times, for compaction by age.
+ * - `purge`: up to which revision the history has been purged, and is to be.
  */
 export function tables(schema: string): string {
   return storeTables(schema) + leaseTables(schema) + keepingTables(schema)
 }
 
-/** `meta` as `m`, for lateral joins. By its size on disk the planner may expect a thousand rows, and then spends 100 ms on compiling the query. */
+/** `meta` as `m`. Without the condition, the planner may expect 1,000 rows, and spend 100 ms compiling the query. */
 export const metaRow = (schema: string, isFlushed: boolean): string =>
   isFlushed ? `${schema}.flushed_meta() m` : `(select * from ${schema}.meta where id = 1) m`
 

@@ -1,7 +1,10 @@
-/** A row of `sessions` that never expires. Its sequence is the timeline, so no migration and no further privilege is needed. */
+// The SQL that detects a failover, restart or restore of PostgreSQL, each of which may lose writes. Revisions and
+// lease ids then skip ahead, so that no fencing token repeats. See `docs/decisions/0056-postgres-timelines.md`.
+
+/** The id of a row of `sessions` that holds the WAL timeline. Using that table needs no migration or privilege. */
 export const ownClient = `'00000000-0000-0000-0000-000000000000'`
 
-/** More than a failover is expected to lose, as with etcd's `--bump-revision`. */
+/** The revisions to skip: more than a failover is expected to lose, as with etcd's `--bump-revision`. */
 const bump = 1_000_000_000
 
 /** More revisions than a store can use in a second. */
@@ -14,7 +17,7 @@ const bumpOfCopy = (schema: string): string =>
 /** Dumps and logical replication give a table a new OID. Standbys, `vacuum full` and `pg_upgrade` keep it. */
 export const tableOid = (schema: string): string => `'${schema}.sessions'::regclass::oid`
 
-/** Sets `v_origin` and `v_is_copy`. An OID can recur in another database or cluster, whose ids only `pg_upgrade` may change. */
+/** Sets `v_origin` and `v_is_copy`. An OID can recur in another database or cluster, so their ids count too. */
 const compareOrigin = (schema: string): string => `
     v_origin := jsonb_strip_nulls(jsonb_build_object(
       'table', ${tableOid(schema)}, 'database', v_database,
@@ -29,12 +32,12 @@ const compareOrigin = (schema: string): string => `
 export const incarnationQuery = (schema: string): string =>
   `select reply->>'copy' as copy, reply->>'lostBefore' as "lostBefore", reply ?| '{copy,lostBefore}' as "mayHaveLostWrites" from ${schema}.sessions where client = ${ownClient}`
 
-/** Hosts refuse in many ways. Tokens still rise, because they skip ahead at each restart. */
+/** Ignores the many ways in which hosts refuse a query. Tokens still rise, as they skip ahead at each restart. */
 const unlessHidden = `exception when insufficient_privilege or feature_not_supported or undefined_function or object_not_in_prerequisite_state or internal_error then null;`
 
 export const currentTimeline = 'left(pg_walfile_name(pg_current_wal_lsn()), 8)'
 
-/** A standby has each commit before it is acknowledged. Commands overrule `synchronous_commit = off`. */
+/** Whether a standby has each commit before it is acknowledged. Commands override `synchronous_commit = off`. */
 const isSynchronous = `(current_setting('synchronous_standby_names') <> '' and current_setting('synchronous_commit') <> 'local')`
 
 /** The store takes each restart for a possible restore. See `docs/decisions/0160-a-restart-may-be-a-restore.md`. */
@@ -44,13 +47,14 @@ const serverStart = `to_jsonb((date_part('epoch', pg_postmaster_start_time()) * 
 export const lostBefore = (schema: string): string =>
   `(select (reply->>'lostBefore')::bigint from ${schema}.sessions where client = ${ownClient})`
 
-/** Has a row if the latest failover lost the revision `$1`. */
+/** A query that returns a row if the latest failover lost the revision `$1`. */
 export const lossQuery = (schema: string): string =>
   `select from ${schema}.sessions where client = ${ownClient} and $1::bigint <@ (reply->>'lost')::int8range`
 
 /**
- * Moves the store to the server's timeline, or into a copy of its tables, once for all clients. Counters always skip ahead. Writes count as lost unless replication was synchronous,
- * and also if the server lacks the revision that this client has `seen`. Sets `althing.timeline` for the transaction, if the server reveals it.
+ * Moves the store to the server's timeline, or into a copy of its tables, once for all clients. Counters always skip
+ * ahead. Writes count as lost unless replication was synchronous, and also if the server lacks the revision that this
+ * client has `seen`. Sets `althing.timeline` for the transaction, if the server reveals it.
  */
 export const adoptTimeline = (schema: string, seen: number): string => `do $$
 declare
@@ -105,7 +109,7 @@ begin
   perform set_config('synchronous_commit', 'local', true);
 end $$`
 
-/** Sets `v_step`, which stays 0 if nothing has happened. */
+/** Skips the counters ahead by `v_step`, which stays 0 if nothing has happened. */
 const skipAhead = (schema: string, seen: number): string => `
   if v_is_new or v_is_lost or v_is_copy then
     -- The bumps of the timelines in between may be lost too.
@@ -124,7 +128,10 @@ const skipAhead = (schema: string, seen: number): string => `
       else jsonb_build_object('skipped', int8range(v_meta.revision + 1, v_meta.revision + v_step)) end where client = ${ownClient};
   end if;`
 
-/** Leases get new ids. Their holders cannot renew them, yet their keys stay for the TTL: so a holder stops before the next one starts, and sessions survive. */
+/**
+ * Gives the leases new ids, so that their holders cannot renew them. Their keys stay for the TTL. So a holder stops
+ * before the next one starts, and sessions survive.
+ */
 const disownLeases = (schema: string): string => `
     v_shift := coalesce(v_meta.next_lease + v_step - (select min(id) from (select id from ${schema}.leases order by id for update) held), v_step);
     update ${schema}.leases set id = id + v_shift;
@@ -132,7 +139,10 @@ const disownLeases = (schema: string): string => `
     update ${schema}.history h set lease = m.lease from moved m where h.revision = m.mod_revision and h.key = m.key;
     update ${schema}.meta set next_lease = v_meta.next_lease + v_shift, compact_revision = revision;`
 
-/** The first client on a new timeline may use no queue itself. It needs no locks, since all other clients wait for it. Event positions count bytes. */
+/**
+ * Skips the queues' counters ahead too, even if this client uses no queue. On a new timeline it needs no locks, since
+ * all other clients wait for it. Event positions count bytes.
+ */
 const bumpQueues = (schema: string): string => `
     if has_table_privilege(to_regclass('${schema}.job_queues'), 'update') then
       perform set_config('search_path', '${schema}, pg_temp', true);

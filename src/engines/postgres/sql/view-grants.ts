@@ -3,9 +3,9 @@ import { hasFunction } from './catalog.ts'
 import { asOwner } from './flush-marks.ts'
 
 /**
- * A script that grants table by table misses the views `meta` and `leases`, so `grant_views` copies their tables' grants to them.
- * Any role may call it: with `security_invoker`, a view allows only what its table allows at that moment.
- * A grant to `public` would not do, because a client takes every role that may update `meta` for a writer.
+ * A script that grants table by table misses the views `meta` and `leases`. So `grant_views` copies their tables'
+ * grants to them. Any role may call it: with `security_invoker`, a view allows only what its table allows. A grant to
+ * `public` would not do, because a client takes every role that may update `meta` for a writer.
  */
 export const viewGrants = (schema: string): Migration => ({
   name: 'grants on views',

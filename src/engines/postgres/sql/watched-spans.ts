@@ -1,14 +1,14 @@
 import { locksStore } from './block-terms.ts'
 import { asOwner, byIndex, cachedPlans, isLate } from './flush-marks.ts'
 
-/** How long a client's spans stay unless it states them again. */
+/** How long the server keeps a client's watched spans of keys, unless the client registers them again. */
 export const spanTtlMs = 120_000
 /** An index entry is limited in size, so longer bounds are widened to this many bytes. */
 export const maxBoundBytes = 256
 /** The payload of the notices that only clients without a channel of their own need. */
 export const addressed = 'addressed'
 
-/** A SQL condition: a client relies on the store's common channel, because it opened the schema before it had flush marks. */
+/** A SQL condition: an older client, which opened the schema before it had flush marks, uses the common channel. */
 export const hasCommonListener = (schema: string, channel: string, marginMs = 0): string =>
   `exists (select from ${schema}.watched_spans where channel = '${channel}' and until > now() + interval '${marginMs} milliseconds')`
 
@@ -18,8 +18,9 @@ export const notifyWatchers = (schema: string, keys: string): string =>
       lateral (select channel from ${schema}.watched_spans where span @> substr(h.key, 1, ${maxBoundBytes}) and until > now() offset 0) w;`
 
 /**
- * Which client watches which keys. Any `NOTIFY` wakes every listening backend of the database, so a write that nobody
- * watches sends none. Clients state their spans again after they reconnect, so the table needs no WAL.
+ * The table of which client watches which keys. Any `NOTIFY` wakes every listening backend of the database, so a
+ * write that nobody watches sends none. Clients register their spans again after they reconnect, so the table needs
+ * no WAL.
  */
 export const watchedSpansTable = `
   create type key_span as range (subtype = bytea);

@@ -1,3 +1,4 @@
+// Lets a block write its SQL functions once, for stores with and without flush marks (see `flush-marks.ts`).
 import type { Migration } from '../migration-sql.ts'
 import { hasFunction } from './catalog.ts'
 
@@ -19,7 +20,7 @@ export const withMarks = (schema: string) => ({
 
 export type Marks = ReturnType<typeof withMarks>
 
-/** The same in a store whose writes are durable before they are visible. */
+/** The same expressions for a store without marks, whose writes are durable before they are visible. */
 export const noMarks: Marks = {
   newestRevision: '(select revision from meta where id = 1)',
   isStoreAhead: 'false',
@@ -31,7 +32,7 @@ export const noMarks: Marks = {
   position: () => 'null::bigint',
   keyRow: (key) => `keys where key = (${key})`,
   notify: 'pg_notify',
-  // Commit triggers get the owner's rights only with the update.
+  // Commit triggers get the owner's privileges only with the update that adds the marks.
   triggerRights: 'security invoker',
 }
 

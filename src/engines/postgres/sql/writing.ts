@@ -1,12 +1,12 @@
 /**
- * What changes keys. The caller holds the lock of the row of `meta`, and moves its revision. Nothing is changed before all that can be refused has been looked at, so a
- * refusal needs no rollback and leaves the other commands of the same statement alone.
+ * The SQL functions that change keys. The caller holds the lock of `meta`, and advances its revision. Every reason to
+ * refuse is checked before the first change, so a refusal needs no rollback and spares the batch's other commands.
  */
 export function writing(schema: string): string {
   return refusalOfBranch(schema) + putKey(schema) + deleteKeys(schema) + endLeases(schema)
 }
 
-/** Why a branch cannot be applied as a whole: `{refused, ...}`; otherwise `{budget}`, the bytes that its ranges may add to the reply. */
+/** Returns `{refused, ...}` if a branch cannot be applied, or else `{budget}`: the bytes left for its ranges. */
 function refusalOfBranch(schema: string): string {
   return `
 drop function if exists refusal_of_branch(jsonb, meta, bigint), refusal_of_branch(jsonb, store_head, bigint);
@@ -39,7 +39,7 @@ end $$;
 `
 }
 
-/** Lease -1: the one that the key has. */
+/** Writes one key. The lease -1 keeps the key's current lease. */
 function putKey(schema: string): string {
   return `
 create function ${schema}.put_key(p_put jsonb, p_revision bigint) returns jsonb language plpgsql volatile as $$
@@ -93,7 +93,7 @@ end $$;
 `
 }
 
-/** Ends leases that exist and deletes their keys, all at one revision. Returns the newest revision afterwards. */
+/** Ends the leases and deletes their keys, all at one revision. Returns the newest revision. */
 function endLeases(schema: string): string {
   return `
 create function ${schema}.end_leases(p_leases bigint[], p_revision bigint) returns bigint language plpgsql volatile as $$

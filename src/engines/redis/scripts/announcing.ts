@@ -1,13 +1,14 @@
-/** The first byte of a notice that lists the changed keys, each after its length. Any other notice concerns everyone. */
+/** The first byte of a notice that lists the changed keys, each after its length. Other notices concern everyone. */
 export const keysFollow = 0
 /** Deeper folders have no channel of their own. */
 export const maxDepth = 8
 
 /**
- * Tells watchers of the keys in `changedKeys`. Each key, and each folder above it, has the channel `COMMON:NAME`.
+ * The Lua that notifies the watchers of `changedKeys`. Each key, and each folder above it, has a channel
+ * `COMMON:NAME`.
  *
- * Clients that subscribe to those also subscribe to `COMMON+`. If the common channel has further subscribers, such as
- * users that may not subscribe to those, the notice goes there instead. So does that of a very large change.
+ * Clients that subscribe to such channels also subscribe to `COMMON+`. If the common channel has other subscribers,
+ * whose ACL may forbid those channels, the notice goes to the common one. So does the notice of a very large change.
  */
 export const announcing = String.raw`
 local changedKeys = {}

@@ -1,11 +1,12 @@
 /**
- * What was changed after a revision, of the ranges wanted: whole revisions, but for a single one that is larger than a page. \`lost\` is -1 where the history that the caller knows goes on here; otherwise
- * the last revision that it may still believe, because the server has lost what came after it.
+ * The script that reads the changes of some ranges after a revision. It cuts only a revision that exceeds a page.
  *
- * ARGV: store, epoch that the caller knows, revision, position in the next one, events at most, bytes at most, with values, with previous versions,
- * number of ranges, ranges: '*' | '=' key | '^' prefix | '<' low high | '>' low.
- * -> { epoch, run, lost, revision, compacted, purged, up to which revision it is whole, position where the next one was cut (0: it was not), events, gaps },
- * an event being { revision, put, key, mod revision before, record, record before }
+ * ARGV: store, the caller's epoch, revision, position in the next revision, most events, most bytes, with values,
+ * with previous versions, number of ranges, and the ranges as '*' | '=' key | '^' prefix | '<' low high | '>' low.
+ *
+ * Returns { epoch, run, lost, revision, compacted, purged, last whole revision, cut position or 0, events, gaps }. An
+ * event is { revision, is put, key, previous mod revision, record, previous record }. `lost` is the last revision
+ * before those that the server has lost, or -1 if it has lost none of the caller's epoch.
  */
 export const changesMain = String.raw`
 local scannedMax, changesMax = 2000, 20000
@@ -98,8 +99,8 @@ return { epoch, run, lostSince(known), revision, compacted, purged, upTo, cut, e
 `
 
 /**
- * Passes messages on to who listens. An ACL may forbid the sender or the addressee its channel; the common one then serves.
- * ARGV: store, the common channel, then a channel and a message each. -> one answer for each
+ * The script that publishes broadcasts. It falls back to the common channel if an ACL forbids an addressee's own.
+ * ARGV: store, the common channel, then a channel and a message each. Returns one answer for each message.
  */
 export const broadcastMain = String.raw`
 enter()

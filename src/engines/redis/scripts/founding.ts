@@ -1,9 +1,12 @@
 import { layoutVersion } from '../place.ts'
 
 /**
- * Makes the store where there is none, and finds out whether this user of the server may do all that the scripts do: a script that is stopped in its middle is not undone. KEYS[12]: to try it on.
- * ARGV: identity for a new store, partitions of plain keys, whether to convert an existing store, whether to guard it,
- * whether a new store is closed to clients with a `keyPrefix`. -> { identity, layout, epoch, revision, partitions }
+ * The script that creates the store if it is missing. It first tries each command that the other scripts use, on the
+ * scratch key KEYS[12], because Redis does not roll back a script that an ACL stops halfway.
+ *
+ * ARGV: the id for a new store, partitions of plain keys, whether to convert an existing store, whether to guard it
+ * against eviction, and whether a new store is closed to clients with a `keyPrefix`.
+ * Returns { identity, layout, epoch, revision, partitions }.
  */
 export const foundMain = String.raw`
 local TRIED = KEYS[12]

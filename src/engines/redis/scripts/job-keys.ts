@@ -1,6 +1,6 @@
 const prefix = '/althing/queues/'
 
-/** Exists while the worker has the job. Its create revision is the delivery's token. */
+/** The key that exists while the worker holds the job. Its create revision is the delivery's fencing token. */
 export function jobFenceKey(queue: string, worker: string, id: string): string {
   return `${prefix}${queue}/active/${worker}/${id}`
 }
@@ -8,7 +8,10 @@ export function jobFenceKey(queue: string, worker: string, id: string): string {
 /** A job's record begins with its token and its worker, in this format of Lua's `struct`. */
 export const jobRecordStart = '>ds'
 
-/** Jobs are not store keys. Compares and reads of one key answer the two keys above from the job's record, unless a real key has that name. */
+/**
+ * Jobs are not stored as keys. This Lua answers conditions and reads on a job's key and its fence key from the job's
+ * record, unless a real key has that name.
+ */
 export const jobKeys = String.raw`
 -- As headOf.
 local function jobHeadOf(key)

@@ -1,4 +1,6 @@
-/** Frees history. `boundHistory` runs with the writes, because a timer cannot keep up with large values. */
+// The Lua scripts for the store's upkeep: they renew and expire leases, and compact and purge the history.
+
+/** Functions that free history. `boundHistory` runs with each write, as a timer cannot keep up with large values. */
 export const purging = String.raw`
 local function saveHistory()
   local floor = skips and skips.floor or 0
@@ -56,9 +58,7 @@ local function boundHistory(keepBytes)
 end
 `
 
-/**
- * Renews leases by the server's clock. ARGV: store, leases. -> for each its length, 0 where it is not there or its time is over
- */
+/** Renews leases. ARGV: store, leases. Returns the TTL of each, or 0 if it is missing or has expired. */
 export const keepAliveMain = String.raw`
 enter()
 refresh()
@@ -81,9 +81,12 @@ return answer
 `
 
 /**
- * Ends leases whose time is over, at one revision: at most so many, and no more than \`keysMax\` keys but for a single lease. Gives those of an earlier epoch their time anew. Any client may call it at any time.
- * Every short-lived client begins an epoch, so it extends a lease only once between renewals; see decision 163.
- * ARGV: store, channel, leases at most, the epoch of the client's first sweep or '', bytes of history. -> { lease epoch, milliseconds until the next lease ends, if there is one }
+ * Ends expired leases at one revision, with at most `keysMax` keys unless a single lease has more. A lease from
+ * before a restart or a gap in sweeps (an earlier "lease epoch") is extended instead. Every short-lived client begins
+ * such an epoch, so a lease is extended only once between renewals; see decision 163. Any client may call it.
+ *
+ * ARGV: store, channel, most leases, the epoch of the client's first sweep or '', bytes of history.
+ * Returns { lease epoch, milliseconds until the next lease expires, if there is one }.
  */
 export const sweepMain = String.raw`
 enter()
@@ -126,7 +129,7 @@ local first = call('ZRANGE', EXPIRY, 0, 0, 'WITHSCORES')
 return { leaseEpoch, first[2] and math.max(0, tonumber(first[2]) - now) }
 `
 
-/** ARGV: store, revision. -> { compacted } or a refusal. What it makes superfluous is cleared afterwards, by purge. */
+/** Compacts. ARGV: store, revision. Returns { compacted } or a refusal. `purgeMain` frees the data afterwards. */
 export const compactMain = String.raw`
 enter()
 local wanted = takeNumber()
@@ -139,8 +142,8 @@ return { compacted }
 `
 
 /**
- * Clears what compacted revisions have replaced, a piece at a time; but only once they have been compacted for \`graceMs\`, so that watches that are up to date can read what was compacted right after it happened.
- * ARGV: store, changes at most, graceMs. -> whether there is more to clear, now or soon
+ * Frees one piece of the compacted history. It waits `graceMs` after the compaction, so that watches that are up to
+ * date can still read it. ARGV: store, most changes, graceMs. Returns whether there is more to free, now or soon.
  */
 export const purgeMain = String.raw`
 enter()
@@ -163,8 +166,9 @@ return clearedUpTo() < target and 1 or 0
 `
 
 /**
- * Remembers which revision is the newest now, and says how far to compact by number (at one and a half times as many, down to it) and by age. 0: not by that.
- * ARGV: store, revisions to keep, milliseconds to keep. -> the compact revision that holds now
+ * Records the newest revision with the time, and compacts by count and by age. A limit of 0 is off. By count, it
+ * compacts down to the limit once there are 1.5 times as many revisions.
+ * ARGV: store, revisions to keep, milliseconds to keep. Returns the compact revision.
  */
 export const markMain = String.raw`
 enter()
@@ -187,7 +191,10 @@ end
 return compacted
 `
 
-/** A page of the leases, by the cursor of HSCAN. ARGV: store, cursor, and optionally the only ids to read. -> { cursor, lease, ttl, milliseconds left, number of keys, keys as long as there is room, ... } */
+/**
+ * Reads a page of leases. ARGV: store, HSCAN cursor, and optionally the only ids to read.
+ * Returns the cursor, and for each lease { id, ttl, milliseconds left, number of keys, its keys if they fit }.
+ */
 export const leasesMain = String.raw`
 enter()
 readClock()
@@ -218,7 +225,7 @@ end
 return answer
 `
 
-/** The keys of one lease. ARGV: store, lease. */
+/** Reads the keys of one lease. ARGV: store, lease. */
 export const leaseKeysMain = String.raw`
 enter()
 local low, high = leaseBounds(takeNumber())
@@ -248,8 +255,8 @@ if wanted > revision then skipTo(wanted, true) end
 `
 
 /**
- * Keeps tokens rising on a server that may have lost writes; see decision 138. Other scripts fail until `tokenRun` is this run.
- * ARGV: store, whether the client found the server unsafe, the highest revision that it has seen.
+ * Keeps fencing tokens rising on a server that may have lost writes; see decision 138. After a restart or failover,
+ * other scripts fail until this has run. ARGV: store, whether the server is unsafe, the highest revision seen.
  */
 export const protectMain = String.raw`${skipping}
 enter(false, true)

@@ -1,13 +1,15 @@
+// The Lua scripts for plain keys: the Redis keys without history that hold caches, rate limits and web sessions.
 import { script } from '../script.ts'
 import { jobKeys } from './job-keys.ts'
 
 /**
- * One client's waiting writes to one partition. A repeat of the last batch is answered from the session.
- * Revisions are microseconds of the server's clock, so they keep growing when the head is evicted or lost.
+ * Applies one client's batch of writes to one partition. A retry of the last batch is answered from the session.
+ * Revisions are microseconds of the server's clock, so they keep growing if the head is evicted or lost.
  *
  * KEYS: head, session, and the key of each step that has one.
- * ARGV: channel, partition, batch, lowest token, and for each write its steps and ''. A step is a letter with a number, then a text.
- * -> for each write { revision, results... }, or { 0 } a condition failed, { -1 } no room, { -2, n } fence n has ended
+ * ARGV: channel, partition, batch, lowest token, and for each write its steps and ''. A step is a letter with a
+ * number, then a text. Each write returns { revision, results... }, { 0 } if a condition failed, { -1 } if there is
+ * no room, or { -2, n } if fence n has ended.
  */
 export const writeScript = script(
   'plainWrite',
@@ -82,8 +84,9 @@ return answer
 )
 
 /**
- * GCRA: each key holds the microsecond at which its bucket is full again. There is no session: a repeat can only waste tokens.
- * ARGV: one JSON list of requests. -> for each key the tokens taken, the microseconds until it is full, and its value
+ * Takes rate limit tokens by GCRA: each key holds the microsecond at which its bucket is full again. It needs no
+ * session, since a retry can only waste tokens. ARGV: one JSON list of requests. For each key it returns the tokens
+ * taken, the microseconds until the bucket is full, and the key's value.
  */
 export const takeScript = script(
   'plainTake',
@@ -108,7 +111,10 @@ return answer
 `,
 )
 
-/** KEYS: head. A missing one begins at the present time, so a listener cannot mistake it for one that it knew. */
+/**
+ * Reads a partition's head. A missing head begins at the present time, so that a listener cannot take it for an old
+ * one.
+ */
 export const headScript = script(
   'plainHead',
   `#!lua flags=allow-oom
@@ -119,7 +125,7 @@ return redis.call('GET', KEYS[1])
 `,
 )
 
-/** KEYS: any key on the node to scan. ARGV: cursor, pattern. -> { the node's run or else that key, { cursor, keys } } */
+/** KEYS: any key on the node. ARGV: cursor, pattern. Returns { the node's run id or that key, { cursor, keys } }. */
 export const scanScript = script(
   'plainScan',
   `local info = redis.pcall('INFO', 'server')

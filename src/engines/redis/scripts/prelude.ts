@@ -1,24 +1,26 @@
 import { serverInfo } from './server-info.ts'
 
 /**
- * What every script begins with. A store is a handful of keys that share one hash tag, and so one slot:
+ * The Lua with which every script begins. A store is ten Redis keys that share a hash tag, and so a Cluster slot:
  *
- *     META     hash    identity, revision, compact revision, what is cleared, the server it was last on
- *     INDEX    zset    the keys there are, in the order of their bytes
- *     HEADS    hash    key -> create revision, mod revision, version, lease
- *     DATA     hash    (mod revision, key) -> create revision, version, lease, value: each version once, those of the past too
- *     LOG      hash    revision -> what it changed: (key, mod revision before, put or deleted)...
- *     LEASES   hash    lease -> length, lease epoch
- *     EXPIRY   zset    leases by their end, in milliseconds of the server's clock
- *     OWNED    zset    (lease, key), in the order of their bytes
- *     EPOCHS   list    under which name the history went on from which revision
- *     MARKS    zset    which revision was the newest when: for compaction by age
+ * - META (hash): the store's id, its newest, compact and purged revisions, and the server that it was last on.
+ * - INDEX (zset): the existing keys, in byte order.
+ * - HEADS (hash): key -> create revision, mod revision, version, lease.
+ * - DATA (hash): (mod revision, key) -> create revision, version, lease, value. It also holds past versions.
+ * - LOG (hash): revision -> its changes, each as (key, previous mod revision, put or delete).
+ * - LEASES (hash): lease -> TTL, lease epoch.
+ * - EXPIRY (zset): leases by their expiry, in milliseconds of the server's clock.
+ * - OWNED (zset): (lease, key), in byte order.
+ * - EPOCHS (list): the name and first revision of each epoch of the history.
+ * - MARKS (zset): the newest revision at past times, for compaction by age.
  *
- * `compacted` and `purged` in META never precede the last skip, and the field `skips` has the
- * true values: { gaps = { { from, to }, ... }, floor = the last gap's end, compacted, purged, cleared = how far LOG is deleted }.
+ * After revisions were skipped, `compacted` and `purged` in META never precede the skip. The field `skips` has the
+ * true values: { gaps = { { from, to }, ... }, floor = the last gap's end, compacted, purged, cleared = how far LOG
+ * is deleted }.
  *
- * A version is never changed once it is written, so what is read in several steps at one revision is read at one moment. Numbers are packed as doubles, which hold every
- * whole number up to 2^53, and sort as bytes. Lua's own order of strings goes by the locale of the server, its own `tostring` loses digits past 10^14: neither is used.
+ * A stored version never changes, so a read in several steps at one revision is consistent. Numbers are packed as
+ * doubles, which hold every integer up to 2^53 and sort as bytes. The scripts avoid Lua's order of strings, which
+ * follows the server's locale, and its `tostring`, which loses digits past 10^14.
  */
 export const prelude = String.raw`
 local META, INDEX, HEADS, DATA, LOG = KEYS[1], KEYS[2], KEYS[3], KEYS[4], KEYS[5]
@@ -77,8 +79,9 @@ end
 `
 
 /**
- * Who the server is, and what time it has. Two things make the time of leases begin anew: another process than before (a restart, a promotion), and a clock that has jumped, or that nobody looked at for
- * \`silentMsMax\` (a server that stood still). And another process begins another epoch of the history: what comes now may not follow what was told before.
+ * Lua functions for the server's clock and restarts. All leases get their full TTL again if the server is a new
+ * process (after a restart or promotion), its clock has jumped, or no client has read the clock for `silentMsMax`. A
+ * new process also begins a new epoch of the history, because it may have lost acknowledged writes.
  */
 export const timekeeping = String.raw`
 local silentMsMax, backMsMax = 5000, 100
@@ -116,7 +119,7 @@ local function refresh()
 end
 `
 
-/** Where a page of keys is read from the index, in either direction, from behind a key. */
+/** Lua functions that scan the key index in either direction, and walk the change log. */
 export const scanning = String.raw`
 -- Calls 'each' with the keys between two bounds of the index, in order, until it returns false.
 local function scan(low, high, descending, each)

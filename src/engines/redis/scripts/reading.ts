@@ -2,7 +2,8 @@ import { jobKeys } from './job-keys.ts'
 import { serverInfo } from './server-info.ts'
 
 /**
- * The reading half of a transaction. Refusals are tables whose first member is a name; \`kvs\` are lists of { key, head, record }, as they lie in HEADS and DATA.
+ * The Lua functions for a transaction's conditions and reads. A refusal is a table whose first member is a name.
+ * `kvs` are lists of { key, head, record }, as HEADS and DATA store them (see `prelude.ts`).
  */
 export const reading = String.raw`${jobKeys}
 local shownMax, walkedMax = 10000, 100000
@@ -209,7 +210,7 @@ local function readRange(range, budget)
 end
 `
 
-/** A transaction that only reads. ARGV: store, bytes of the reply, transaction. -> { revision, succeeded, replies } or a refusal */
+/** Runs a read-only transaction. ARGV: store, most bytes, transaction. Returns { revision, succeeded, replies }. */
 export const readTxnMain = String.raw`
 enter()
 local budget = takeNumber()
@@ -230,8 +231,9 @@ return { revision, held and 1 or 0, replies }
 `
 
 /**
- * Single keys as they are now. The commonest script: by itself, with no more keys and calls than it needs. KEYS: META, HEADS, DATA. ARGV: store, keys.
- * -> { revision, head, record, head, record, ... }, empty where there is none. Stops at the bytes of a reply: the rest is asked for again.
+ * Reads single keys. This is the most common script, so it omits the prelude and makes as few calls as possible.
+ * KEYS: META, HEADS, DATA. ARGV: store, keys. Returns { revision, head, record, head, record, ... }, with empty texts
+ * for a missing key. It stops when the reply is full, and the client then asks for the rest.
  */
 export const getsMain = String.raw`
 local META, HEADS, DATA, call = KEYS[1], KEYS[2], KEYS[3], redis.call${serverInfo}${jobKeys}
@@ -265,8 +267,8 @@ return answer
 `
 
 /**
- * A page of the keys as they are now. ARGV: store, low, high, descending, keys only, keys at most, bytes at most.
- * -> { run, revision, compacted, count, whether there are more, kvs }
+ * Reads a page of current keys. ARGV: store, low, high, descending, keys only, most keys, most bytes.
+ * Returns { run, revision, compacted, count, whether there are more, kvs }.
  */
 export const pageMain = String.raw`${jobKeys}
 enter()
@@ -291,7 +293,10 @@ if job then count, kvs[1] = 1, keysMax > 0 and job or nil end
 return { run, revision, compacted, count, more, kvs }
 `
 
-/** Versions by their fields. ARGV: store, bytes at most, fields of DATA. -> { run, purged, record, record, ... }: at least one, '' where it is gone, and no more than the bytes allow. */
+/**
+ * Reads versions. ARGV: store, most bytes, fields of DATA. Returns { run, purged, record, record, ... }: as many
+ * records as fit but at least one, with '' for a record that is gone.
+ */
 export const versionsMain = String.raw`
 enter()
 local bytesMax, bytes, answer = takeNumber(), 0, { run, purged }

@@ -1,8 +1,8 @@
-/** The identity of a sealed store is this, followed by the forwarding note. */
+/** A sealed store, which has moved elsewhere, has this id followed by the forwarding note. */
 export const sealedIdentity = 'sealed: '
 
 /**
- * A seal breaks what every script checks anyway: the store's identity, and the types of two keys.
+ * Seals or unseals a store. A seal breaks what every script checks anyway: the store's id, and the types of two keys.
  * KEYS: the store's, then the topics and where they are kept while sealed. ARGV: part, note or ''.
  */
 export const sealMain = String.raw`

@@ -14,7 +14,7 @@ local function serverInfo(...)
 end
 `
 
-/** -> 1 if scripts learn the server's run from `INFO`. */
+/** A script that returns 1 if scripts can read the server's `run_id` from `INFO`. */
 export const infoProbe =
   "local text = redis.pcall('INFO', 'server', 'replication') return type(text) == 'string' and string.find(text, 'run_id:', 1, true) and 1 or 0"
 

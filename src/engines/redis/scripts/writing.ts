@@ -1,9 +1,7 @@
 import { reserveSize } from '../../../core/contracts/store-reserve.ts'
 import { announcing } from './announcing.ts'
 
-/**
- * What changes keys. Nothing is changed before all that can be refused has been looked at: a script is not undone.
- */
+/** The Lua functions that change keys. They check every reason to refuse first, since Redis has no rollback. */
 export const writing = String.raw`${announcing}
 local deletedMax, leasesMax, leaseKeysMax = 10000, 200000, 10000
 
@@ -143,7 +141,7 @@ local function endLease(lease)
 end
 `
 
-/** Whether a write fits where the memory is full. */
+/** The Lua functions that decide whether a write fits into the reserve of a full server. */
 export const room = String.raw`
 local function isOutOfMemory(result)
   if type(result) ~= 'table' or not result.err then return false end
@@ -166,14 +164,16 @@ end
 export const sessionMs = 86_400_000
 
 /**
- * The commands of one client that wait together, in order, each whole and at a revision of its own.
+ * The script that applies one client's batch of commands, in order, each at its own revision.
  *
- * - They carry the number of their batch, which grows. A repeat of the last batch is answered from the session and changes nothing; one that comes after a later one (a copy that hung in the network) is refused.
- * - A script keeps the whole server waiting. So after a good piece of work it stops, and answers fewer commands than it was given: the rest was not looked at.
- * - Where the memory is full, what would make the store grow is refused, unless it fits into its share of the reserve. Deletions and ends of leases are let in.
+ * - Batches have rising numbers. A retry of the last batch is answered from the session, and an older one is refused.
+ * - A script blocks the server. So this one stops after `workMax`, and leaves the other commands unanswered.
+ * - A full server refuses growth beyond a command's share of the reserve. Deletions and revocations always run.
  *
- * KEYS[11]: the session. ARGV: store, channel, batch, whether it was sent before, whether a command may make the store grow, bytes of a reply, number of commands, commands, each after its share of the reserve:
- * 'T' transaction | 'G' ttl | 'R' lease, and last the bytes of history to keep. -> for each command { revision, succeeded, replies } | { lease } | { revision } | a refusal
+ * KEYS[11]: the session. ARGV: store, channel, batch number, whether it is a retry, whether the store may grow, most
+ * bytes of a reply, number of commands, the commands, and the bytes of history to keep. A command is its share of the
+ * reserve, then 'T' transaction | 'G' ttl | 'R' lease. Each returns { revision, succeeded, replies }, { lease }, {
+ * revision } or a refusal.
  */
 export const applyMain = String.raw`
 local SESSION = KEYS[11]
