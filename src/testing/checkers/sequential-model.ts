@@ -41,9 +41,7 @@ export interface SequentialModel<State, Op> {
    * can drop such an operation if its outcome is unknown, or to shorten a counterexample.
    */
   unobserved?(part: readonly DecodedOperation<Op>[]): (op: Op) => boolean
-  /**
-   * Checks a property that spans partitions. Returns the violation and the operations that show it, if any.
-   */
+  /** Checks a property that spans partitions. Returns the violation and the operations that show it, if any. */
   checkWhole?(operations: readonly DecodedOperation<Op>[]): WholeHistoryFault | undefined
   /** Formats a state for violation reports. */
   describeState(state: State): string

@@ -12,9 +12,7 @@ export interface WatchObservation {
   readonly request: Pick<WatchRequest, 'key' | 'end' | 'fromRevision' | 'previous'>
   /** The batches that the watcher received, in arrival order. */
   readonly batches: readonly WatchBatch[]
-  /**
-   * The revision up to which the watcher must have received every event. Default: the last one that it saw.
-   */
+  /** The revision up to which the watcher must have received every event. Default: the last one that it saw. */
   readonly completeUntil?: number
 }
 

@@ -14,9 +14,7 @@ export interface BedOf<Client> {
    * one is open at a time.
    */
   open(): Promise<Client>
-  /**
-   * Restarts the server on the same data, and resolves once it is serving. Required by the `restart` ability.
-   */
+  /** Restarts the server on the same data, and resolves once it is serving. Required by the `restart` ability. */
   restart?(): Promise<void>
   /**
    * Kills the leader so that another member takes over, and resolves once it is back. Required by the
@@ -53,7 +51,7 @@ export interface ConformanceOptions {
   readonly abilities?: readonly ConformanceAbility[]
 }
 
-/** What a bed without the ability answers. */
+/** The error that a test fixture throws for an ability that it lacks. */
 export function lacksAbility(ability: ConformanceAbility): AlthingError {
   return new AlthingError(
     'invalid-argument',

@@ -66,9 +66,7 @@ const without: Readonly<Record<BlobAbility, string>> = {
   'any-key': 'takes keys for paths',
 }
 
-/**
- * Returns the conformance cases for a blob engine. The fixture's `open` must return a new client each time.
- */
+/** Returns the conformance cases for a blob engine. The fixture's `open` must return a new client each time. */
 export function blobConformance(options: BlobConformanceOptions): readonly CaseOf<Blobs, BlobClaim>[] {
   return toCases({ areas, holds, without }, options, (bed, play) => new BlobScene(bed, options).play(play))
 }

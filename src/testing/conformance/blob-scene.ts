@@ -19,10 +19,7 @@ export type BlobAbility =
   | 'fences'
   /** The engine has `locate`. */
   | 'locate'
-  /**
-   * The server treats keys as opaque: it stores and lists `..`, `a//b`, both `a` and `a/b`, and 1,024-byte
-   * keys.
-   */
+  /** The server treats keys as opaque: it stores and lists `..`, `a//b`, both `a` and `a/b`, and 1,024-byte keys. */
   | 'any-key'
 
 /** A declared engine capability that a conformance case verifies. */
@@ -41,10 +38,10 @@ export interface BlobConformanceOptions {
 
 export type BlobCases = CasesOf<BlobScene, BlobClaim, BlobAbility>
 
-/** One case on a bed: a client, keys of its own, and an end that leaves no blob and no upload behind. */
+/** What one blob conformance case works with: a client, and a key prefix whose blobs and uploads are removed after. */
 export class BlobScene extends Stage<Blobs> {
   readonly options: BlobConformanceOptions
-  /** All keys of the case begin with it. */
+  /** All keys of the case begin with this. */
   readonly prefix: string
 
   constructor(bed: BedOf<Blobs>, options: BlobConformanceOptions) {
@@ -74,7 +71,7 @@ export class BlobScene extends Stage<Blobs> {
     return (await this.bytes(name)).toString()
   }
 
-  /** All pages of a list: on each its blobs, then its prefixes in brackets. `prefix` and `after` come behind the case's prefix. */
+  /** Lists all pages, each as its blobs and then its prefixes in brackets. Names are relative to the case's prefix. */
   async pages({ prefix = '', after, ...rest }: ListBlobsOptions = {}): Promise<string[][]> {
     const pages: string[][] = []
     const short = (key: string): string => key.slice(this.prefix.length)
@@ -103,14 +100,14 @@ export class BlobScene extends Stage<Blobs> {
   }
 }
 
-/** Bytes in which no stretch repeats another, so that a chunk in the wrong place shows. */
+/** Bytes without a repeating pattern, so that a misplaced chunk is noticed. */
 export function patterned(size: number, seed = 1): Buffer {
   const words = new Uint32Array(Math.ceil(size / 4))
   for (let i = 0; i < words.length; i++) words[i] = Math.imul(i + seed * 0x1000193, 0x9e3779b1)
   return Buffer.from(words.buffer, 0, size)
 }
 
-/** Hands out one buffer again and again, as a reader of a file may. */
+/** Reuses one buffer for all chunks, as a reader of a file may. */
 export async function* streamOf(bytes: Uint8Array, chunkBytes: number): AsyncGenerator<Uint8Array> {
   const buffer = Buffer.alloc(chunkBytes)
   for (let at = 0; at < bytes.byteLength; at += chunkBytes) {
@@ -127,7 +124,7 @@ export async function joined(body: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return Buffer.concat(chunks)
 }
 
-/** `deepEqual` would print megabytes. */
+/** Compares bytes without `deepEqual`, which would print megabytes. */
 export function checkBytes(actual: Buffer, expected: Uint8Array, what: string): void {
   check.equal(actual.byteLength, expected.byteLength, `the length of ${what}`)
   check.ok(actual.equals(expected), `${what} has the bytes that were written`)

@@ -64,10 +64,7 @@ export interface JudgedHistory {
   readonly shortest?: readonly Operation[]
 }
 
-/**
- * Lets clients read and write the same few keys at the same time, and checks whether what they saw is
- * linearizable.
- */
+/** Lets clients read and write the same few keys at the same time, and checks whether what they saw is linearizable. */
 export async function concurrentRun(options: ConcurrentRunOptions): Promise<ConcurrentRunResult> {
   const { stores, world, clients = 8, during } = options
   if (stores.length === 0) throw invalidArgument('stores', stores.length, 'one store or more')
@@ -106,7 +103,7 @@ function judge<State, Op>(
   return { result, events, shortest: shrinkViolation(model, operations, limits) }
 }
 
-/** Keys of the calls on several at once. */
+/** The keys of the multi-key transactions. */
 const sharedNames = ['m1', 'm2', 'm3']
 
 class Run {
@@ -121,7 +118,7 @@ class Run {
   constructor(options: ConcurrentRunOptions) {
     this.#options = options
     this.#prefix = `h${Buffer.from(options.world.random.bytes(6)).toString('hex')}/`
-    // All is written down in one process: its order is the order of time, and a finer one than that of any clock.
+    // One process records all calls, so a counter orders them, more finely than any clock.
     const order = { monotonicMs: () => ++this.#written }
     this.keys = new HistoryRecorder(order)
     this.txns = new HistoryRecorder(order)
@@ -146,7 +143,7 @@ class Run {
       try {
         await callOnce(calls, random, keys)
       } catch (error) {
-        // It is in the history, with what is known of its effect.
+        // The history already has the failure, with its outcome.
         if (!isAlthingError(error)) throw error
       }
       if (this.#isSettled) left--

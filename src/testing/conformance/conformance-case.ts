@@ -18,16 +18,13 @@ export interface CaseOf<Client, Claim> {
   readonly proves?: Claim
   /** Why the case should be skipped: the engine or the fixture lacks a feature that it needs. */
   readonly absence?: string
-  /**
-   * Runs the case, and rejects if it fails. It closes its clients and, on success, removes its keys and
-   * leases.
-   */
+  /** Runs the case, and rejects if it fails. It closes its clients and, on success, removes its keys and leases. */
   run(bed: BedOf<Client>): Promise<void>
 }
 
 type Play<On> = (scene: On) => Promise<void>
 
-/** A case that not every engine or bed can show. */
+/** A case that needs a capability of the engine, or an ability of the test fixture. */
 export interface CaseDefinition<On = Scene, Claim = ConformanceClaim, Ability = ConformanceAbility> {
   readonly proves?: Claim
   readonly needs?: Ability | readonly Ability[]
@@ -53,7 +50,7 @@ function definitionOf<On, Claim, Ability>(
   return typeof each === 'function' ? { play: each } : each
 }
 
-/** A rarer report of progress is none, for a case that is not to last. */
+/** The cases do not wait for progress notifications that are rarer than this. */
 const maxProgressMs = 5_000
 
 export const holds: Readonly<Record<ConformanceClaim, (capabilities: StoreCapabilities) => boolean>> = {
@@ -67,7 +64,7 @@ export const holds: Readonly<Record<ConformanceClaim, (capabilities: StoreCapabi
   'watch-progress': ({ watchProgressMsMin = 0 }) => watchProgressMsMin <= maxProgressMs,
 }
 
-/** Why a case that needs the ability is absent. */
+/** Why a case that needs the ability is skipped. */
 export const lacking: Readonly<Record<ConformanceAbility, string>> = {
   clients: 'has one client at a time',
   restart: 'cannot be restarted on the same data',
@@ -77,7 +74,7 @@ export const lacking: Readonly<Record<ConformanceAbility, string>> = {
   broadcast: 'has no broadcast',
 }
 
-/** The cases of a contract, for one engine. */
+/** Turns a contract's case definitions into runnable cases for one engine. */
 export function toCases<Client, On, Capabilities, Claim extends string, Ability extends string>(
   suite: {
     readonly areas: Readonly<Record<string, CasesOf<On, Claim, Ability>>>

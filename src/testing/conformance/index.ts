@@ -1,4 +1,4 @@
-/** The conformance suites of the store, log and blobs contracts, for engines of Althing and of others. See `docs/internals/simulation.md`. */
+/** The conformance suites for store, log and blob engines, ours and yours. See `docs/internals/simulation.md`. */
 export type {
   BedOf,
   ConformanceAbility,

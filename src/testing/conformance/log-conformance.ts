@@ -59,9 +59,7 @@ const holds: Readonly<Record<LogClaim, (capabilities: LogCapabilities) => boolea
   'restores-offsets': ({ restoresOffsets }) => restoresOffsets,
 }
 
-/**
- * Returns the conformance cases for a log engine. The fixture's `open` must return a new client each time.
- */
+/** Returns the conformance cases for a log engine. The fixture's `open` must return a new client each time. */
 export function logConformance(options: LogConformanceOptions): readonly CaseOf<Log, LogClaim>[] {
   const without = { ...lacking, 'prompt-upkeep': 'takes too long to delete old records' }
   return toCases({ areas, holds, without }, options, (bed, play) =>

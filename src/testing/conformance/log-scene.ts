@@ -48,10 +48,10 @@ export interface LogConformanceOptions {
 
 export type LogCases = CasesOf<LogScene, LogClaim, LogAbility>
 
-/** One case on a bed: a log, topics of its own, and an end that leaves nothing behind. */
+/** What one log conformance case works with: a client, and a prefix whose topics are removed afterwards. */
 export class LogScene extends Stage<Log> {
   readonly capabilities: LogCapabilities
-  /** The names of all topics of the case begin with it. */
+  /** The names of all the case's topics begin with this. */
   readonly prefix: string
   readonly #topics = new Set<string>()
 
@@ -61,12 +61,12 @@ export class LogScene extends Stage<Log> {
     this.prefix = `${this.name}-`
   }
 
-  /** The one opened first. */
+  /** The client opened first. */
   get log(): Log {
     return this.clientAt(0)
   }
 
-  /** Makes a topic, and resolves with its first partition. `name` comes after the prefix. */
+  /** Creates a topic, and resolves with its first partition. `name` comes after the prefix. */
   async topic({ name = 'a', ...settings }: Partial<TopicSettings> = {}): Promise<Partition> {
     const topic = this.prefix + name
     await this.log.create({ name: topic, partitions: 1, ...settings })
@@ -79,7 +79,7 @@ export class LogScene extends Stage<Log> {
     return (await this.log.topics()).filter(({ name }) => name.startsWith(this.prefix))
   }
 
-  /** One record for each character of `values`. Resolves with the offset of the first. */
+  /** Appends one record for each character of `values`. Resolves with the offset of the first. */
   async append(
     to: Partition,
     values: string,
@@ -91,7 +91,7 @@ export class LogScene extends Stage<Log> {
     return offset
   }
 
-  /** All that can be read now, by default from the start. */
+  /** All records that can be read now, by default from the start. */
   async records(of: Partition, from?: number): Promise<LogRecord[]> {
     const all: LogRecord[] = []
     for (let offset = from ?? (await this.log.state(of)).start; ; ) {
@@ -107,12 +107,12 @@ export class LogScene extends Stage<Log> {
     }
   }
 
-  /** Their values, joined. */
+  /** The values of those records, joined. */
   async values(of: Partition, from?: number): Promise<string> {
     return valuesOf(await this.records(of, from))
   }
 
-  /** Start and high watermark. */
+  /** The partition's start offset and high watermark. */
   async span(of: Partition): Promise<[number, number]> {
     const { start, highWatermark } = await this.log.state(of)
     return [start, highWatermark]

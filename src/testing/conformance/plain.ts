@@ -1,7 +1,7 @@
 import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
 import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
 
-/** A key-value as it is shown and compared: bytes as text, one character a byte, whatever class of array they came in. */
+/** A key-value pair for messages and comparisons. Its bytes are text, so the class of their array does not matter. */
 export interface PlainKeyValue {
   readonly key: ByteString
   readonly value: ByteString
@@ -28,7 +28,7 @@ export function withoutPrefix(key: ByteString, prefix: ByteString): ByteString {
   return key.startsWith(prefix) ? key.slice(prefix.length) : key
 }
 
-/** `put a=1 @7`, `delete a @8`: an event in a line. */
+/** Formats an event, such as `put a=1 @7` or `delete a @8`. */
 export function eventText(event: WatchEvent, prefix: ByteString): string {
   if (event.type === 'delete') return `delete ${withoutPrefix(event.key, prefix)} @${event.modRevision}`
   const { key, value, modRevision } = plainKeyValue(event.kv, prefix)

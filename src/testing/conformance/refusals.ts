@@ -1,7 +1,7 @@
 import { strict as check } from 'node:assert'
 import { type AlthingError, type ErrorCode, isAlthingError } from '../../core/contracts/errors.ts'
 
-/** The error of a call that must be refused with the code. */
+/** Checks that the call is refused with this code, and returns the error. */
 export async function refused(call: Promise<unknown>, code: ErrorCode, what: string): Promise<AlthingError> {
   const error = await failureOf(call)
   check.ok(error !== undefined, `expected ${what} to fail with ${code}, but it succeeded`)
@@ -13,7 +13,7 @@ export async function refused(call: Promise<unknown>, code: ErrorCode, what: str
   return error
 }
 
-/** As {@link refused}, of a mutating call, which says that nothing was and will be done. */
+/** Like {@link refused}, for a write. Its error must also say that it had no effect. */
 export async function refusedChange(
   call: Promise<unknown>,
   code: ErrorCode,
@@ -24,7 +24,7 @@ export async function refusedChange(
   return error
 }
 
-/** The error of a call; `undefined` when it succeeds. Whatever is thrown must be an `AlthingError`. */
+/** Resolves with the call's error, or `undefined` if it succeeds. The error must be an `AlthingError`. */
 export async function failureOf(call: Promise<unknown>): Promise<AlthingError | undefined> {
   try {
     await call

@@ -38,7 +38,6 @@ export const runLogConformance = runCases<Log, LogClaim>
 /** Runs blob conformance cases in sequence, without a test runner. Failures are reported, not thrown. */
 export const runBlobConformance = runCases<Blobs, BlobClaim>
 
-/** Runs conformance cases in sequence, without a test runner. Failures are reported, not thrown. */
 async function runCases<Client, Claim>(
   cases: readonly CaseOf<Client, Claim>[],
   bed: BedOf<Client>,

@@ -18,14 +18,14 @@ import { bytesOf, type PlainKeyValue, plainKeyValue } from './plain.ts'
 import { Stage } from './stage.ts'
 import { WatchedBatches } from './watched-batches.ts'
 
-/** Leases that must outlive their case. */
+/** For leases that must not expire during their case. */
 const longTtlMs = 600_000
 
-/** One case on a bed: a client, keys of its own, and an end that leaves nothing behind. */
+/** What one store conformance case works with: a client, and a key prefix whose keys and leases are removed after. */
 export class Scene extends Stage<Store> {
   readonly capabilities: StoreCapabilities
   readonly limits: StoreLimits
-  /** All keys of the case begin with it. */
+  /** All keys of the case begin with this. */
   readonly prefix: ByteString
   readonly #abilities: readonly ConformanceAbility[]
   readonly #leases: number[] = []
@@ -39,13 +39,13 @@ export class Scene extends Stage<Store> {
     this.capabilities = capabilities
     this.limits = limitsOf(capabilities)
     this.#abilities = abilities
-    // The keys of a lease end shard by shard. With a tag they lie on one, and end at one revision.
+    // A lease's keys are deleted shard by shard. A `{tag}` puts them on one shard, so they go at one revision.
     this.prefix = isOfLeases && capabilities.sharded === true ? `{${this.name}}/` : `${this.name}/`
   }
 
   override play(body: (scene: this) => Promise<void>): Promise<void> {
     return super.play(async () => {
-      // Earlier cases leave shards at different revisions. An empty transaction sees them all, so each change gets the next.
+      // Earlier cases leave shards at different revisions. After an empty transaction, each change gets the next one.
       if (this.capabilities.sharded === true) await this.store.txn({})
       await body(this)
     })
@@ -85,7 +85,7 @@ export class Scene extends Stage<Store> {
     return this.store.txn({ then })
   }
 
-  /** Puts one key; the revision of it. */
+  /** Puts one key, and resolves with the revision. */
   async put(name: string, value: string, lease: number | 'keep' = 0): Promise<number> {
     return (await this.txn(this.putting(name, value, lease))).revision
   }
@@ -103,50 +103,50 @@ export class Scene extends Stage<Store> {
     return (await this.get(name))?.value
   }
 
-  /** The keys of the case, or of a part of it. */
+  /** The case's keys with their values, or some of them. */
   async list(request: Partial<RangeRequest> = {}): Promise<PlainKeyValue[]> {
     const { kvs } = await this.store.range({ ...this.range, ...request })
     return kvs.map((kv) => this.plain(kv))
   }
 
-  /** Their names. */
+  /** The names of the case's keys. */
   async keys(): Promise<string[]> {
     return (await this.list()).map(({ key }) => key)
   }
 
-  /** On a sharded store a revision speaks only of the keys that were read. */
+  /** The current revision. On a sharded store, it covers only the keys that were read. */
   async revision(): Promise<number> {
     const range = this.capabilities.sharded === true ? this.range : { key: this.prefix }
     return (await this.store.range({ ...range, countOnly: true })).revision
   }
 
-  /** Without the prefix of the case, and with its value as text: for comparisons and messages. */
+  /** Drops the case's prefix and decodes the value, for comparisons and messages. */
   plain(kv: KeyValue): PlainKeyValue {
     return plainKeyValue(kv, this.prefix)
   }
 
-  /** A lease that ends with the case at the latest. */
+  /** Grants a lease that is revoked when the case ends. */
   async grant(ttlMs = longTtlMs): Promise<LeaseGrant> {
     const grant = await this.store.grantLease({ ttlMs })
     this.#leases.push(grant.lease)
     return grant
   }
 
-  /** A watch of the case's keys whose batches are gathered from now on. */
+  /** Watches the case's keys, and collects the batches from now on. */
   watch(request: Partial<WatchRequest> = {}, store = this.store): WatchedBatches {
     const watch = new WatchedBatches(this.world, store.watch({ ...this.range, ...request }), this.prefix)
     this.atEnd(() => watch.close())
     return watch
   }
 
-  /** One that is set. */
+  /** Like `watch`, but resolves once the watch is established. */
   async watching(request: Partial<WatchRequest> = {}): Promise<WatchedBatches> {
     const watch = this.watch(request)
     await watch.created()
     return watch
   }
 
-  /** Leases and keys of the case go, so that none ends in the middle of another case. */
+  /** Removes the case's leases and keys, so that no lease expires during another case. */
   protected async tidy(store: Store): Promise<void> {
     for (const lease of this.#leases) {
       await store.revokeLease(lease).catch(ifError('lease-not-found'))

@@ -3,10 +3,10 @@ import type { World } from '../../core/contracts/world.ts'
 import { type BedOf, lacksAbility } from './bed.ts'
 import { waitTimeoutMs } from './watched-batches.ts'
 
-/** A case that takes longer has failed: what it waits for does not come. */
+/** A case that takes longer has failed. */
 const maxCaseMs = 55_000
 
-/** What a case of any contract has of its bed: clients, time, waits and faults. */
+/** The base of what a conformance case works with: its fixture's clients, clock and faults, and ways to wait. */
 export abstract class Stage<Client extends { close(): Promise<void> }> {
   readonly bed: BedOf<Client>
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
@@ -44,7 +44,7 @@ export abstract class Stage<Client extends { close(): Promise<void> }> {
     for (const client of this.#clients.splice(0).reverse()) await client.close()
   }
 
-  /** Ends the server and starts it again. Unless the clients are kept, they are closed before, and one is opened after. */
+  /** Restarts the server. Unless the clients are kept, they are closed before, and one is opened afterwards. */
   async restart(keepsClients = false): Promise<void> {
     if (this.bed.restart === undefined) throw lacksAbility('restart')
     if (!keepsClients) await this.closeAll()
@@ -72,21 +72,21 @@ export abstract class Stage<Client extends { close(): Promise<void> }> {
     })
   }
 
-  /** Until `isSo` says yes, asked again and again. */
-  async eventually(what: string, isSo: () => Promise<boolean>, withinMs = waitTimeoutMs): Promise<void> {
+  /** Polls until the condition holds. */
+  async eventually(what: string, condition: () => Promise<boolean>, withinMs = waitTimeoutMs): Promise<void> {
     const endMs = this.nowMs() + withinMs
-    while (!(await isSo())) {
+    while (!(await condition())) {
       check.ok(this.nowMs() < endMs, `within ${withinMs} ms: ${what}`)
       await this.sleep(10)
     }
   }
 
-  /** Calls `end` when the case is over, however it ends: what goes on in the background stops. */
+  /** Calls `end` when the case is over, however it ends. Use it to stop background work. */
   atEnd(end: () => void): void {
     this.#endings.push(end)
   }
 
-  /** Removes all that the case has made. */
+  /** Removes everything that the case has created. */
   protected abstract tidy(client: Client): Promise<void>
 
   protected clientAt(place: number): Client {

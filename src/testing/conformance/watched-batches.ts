@@ -4,13 +4,13 @@ import type { Watch, WatchBatch, WatchEvent } from '../../core/contracts/store.t
 import type { World } from '../../core/contracts/world.ts'
 import { eventText } from './plain.ts'
 
-/** How long a case waits for what must come. Only a failing case waits so long. */
+/** How long a case waits for something that must happen. Only a failing case waits this long. */
 export const waitTimeoutMs = 20_000
 
-/** What a watch has brought so far, in the order of its coming. */
+/** Collects the batches of a watch in the order of their arrival, for a conformance case to wait for and check. */
 export class WatchedBatches {
   readonly batches: WatchBatch[] = []
-  /** When each came, by the monotonic clock. */
+  /** When each batch arrived, by the monotonic clock. */
   readonly cameAtMs: number[] = []
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #watch: Watch
@@ -39,7 +39,7 @@ export class WatchedBatches {
     return this.batches.flatMap((batch) => (batch.kind === 'events' ? batch.events : []))
   }
 
-  /** Each event in a line. */
+  /** Each event as one line of text. */
   get lines(): readonly string[] {
     return this.events.map((event) => eventText(event, this.#prefix))
   }
@@ -52,12 +52,12 @@ export class WatchedBatches {
     return this.until('the watch is created', () => this.batches.some(({ kind }) => kind === 'created'))
   }
 
-  /** Until so many events have come. */
+  /** Waits until this many events have arrived. */
   count(events: number): Promise<void> {
     return this.until(`${events} events have come`, () => this.events.length >= events)
   }
 
-  /** Until everything up to `revision` has been told, by events, progress or a resync. */
+  /** Waits until everything up to `revision` has been delivered, by events, progress or a resync. */
   told(revision: number): Promise<void> {
     return this.until(`everything up to revision ${revision} has been delivered`, () =>
       this.batches.some((batch) => batch.kind !== 'created' && batch.revision >= revision),

@@ -9,7 +9,7 @@ export interface PlacedValue {
 
 export interface DataReaderOptions {
   readonly notation: 'EDN' | 'JSON'
-  /** Levels of collections in one value. */
+  /** The maximum nesting depth of a value. */
   readonly depthMax: number
   /** The number of the text's first line. Default 1. */
   readonly line?: number
@@ -25,18 +25,18 @@ const integer = /^[+-]?\d+N?$/
 const decimal = /^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?M?$/
 
 /**
- * Reads EDN (github.com/edn-format/edn) or JSON as JSON values, and knows the line of each.
+ * Reads EDN (github.com/edn-format/edn) or JSON as JSON values, with the line number of each.
  *
- * Keywords, symbols and characters become texts. Lists and sets become arrays. A tag is dropped and its value stays.
- * An integer beyond 2^53 becomes the text of its digits, so that two of them never turn equal.
- * Separators are optional in both notations.
+ * Keywords, symbols and characters become strings. Lists and sets become arrays. A tag is dropped and its value
+ * stays. An integer beyond 2^53 becomes a string of its digits, so that two never become equal. Separators are
+ * optional.
  */
 export class DataReader {
   readonly #text: string
   readonly #options: DataReaderOptions
   #at = 0
   #line: number
-  /** The first line end that `#line` does not count yet; -1 if there is none. */
+  /** The position of the first newline that `#line` does not count yet, or -1. */
   #lineEnd: number
 
   constructor(text: string, options: DataReaderOptions) {
@@ -46,7 +46,7 @@ export class DataReader {
     this.#lineEnd = text.indexOf('\n')
   }
 
-  /** The values of the text. A list at the top counts as its members. Throws `invalid-argument` with the line. */
+  /** Yields the top-level values, and the members of top-level lists. Throws `invalid-argument` with the line. */
   *members(): Generator<PlacedValue> {
     for (let token = this.#next(0); token !== undefined; token = this.#next(0)) {
       const line = this.#lineNow()
@@ -66,7 +66,7 @@ export class DataReader {
     const closing = closings[opening]
     for (let token = this.#next(depth); token !== closing; token = this.#next(depth)) {
       if (token === undefined || /^[\])}]/.test(token)) {
-        throw this.#wrong(token, `${closing} must first close the ${opening} of line ${openedAt}`)
+        throw this.#unexpected(token, `${closing} must first close the ${opening} of line ${openedAt}`)
       }
       const line = this.#lineNow()
       yield { value: this.#value(token, depth), line }
@@ -74,7 +74,7 @@ export class DataReader {
   }
 
   #value(token: string | undefined, depth: number): JsonValue {
-    if (token === undefined || /^[\])}]/.test(token)) throw this.#wrong(token, 'a value is expected')
+    if (token === undefined || /^[\])}]/.test(token)) throw this.#unexpected(token, 'a value is expected')
     if (token === '"') return this.#string()
     if (Object.hasOwn(closings, token)) return this.#collection(token, depth + 1)
     if (this.#options.notation === 'EDN' && /^#[a-z]/i.test(token)) {
@@ -88,7 +88,7 @@ export class DataReader {
     for (const { value } of this.#inside(opening, depth)) items.push(value)
     if (opening === '#{') return sortedByText(items)
     if (opening !== '{') return items
-    if (items.length % 2 === 1) throw this.#wrong('}', 'the last key of the map must have a value')
+    if (items.length % 2 === 1) throw this.#unexpected('}', 'the last key of the map must have a value')
     const entries: [string, JsonValue][] = []
     for (let i = 0; i < items.length; i += 2) {
       const key = items[i]
@@ -105,7 +105,7 @@ export class DataReader {
       const isExact = integer.test(token) ? Number.isSafeInteger(number) : Number.isFinite(number)
       return isExact ? number : digits
     }
-    if (this.#options.notation === 'JSON') throw this.#wrong(token, 'a value is expected')
+    if (this.#options.notation === 'JSON') throw this.#unexpected(token, 'a value is expected')
     return /^[:\\]./.test(token) ? token.slice(1) : token
   }
 
@@ -113,15 +113,15 @@ export class DataReader {
     const start = this.#at
     let end = start
     while (end < this.#text.length && this.#text[end] !== '"') end += this.#text[end] === '\\' ? 2 : 1
-    if (end >= this.#text.length) throw this.#wrong('"', 'the string has no closing quote')
-    // EDN allows line ends and tabs in a text, and JSON does not.
+    if (end >= this.#text.length) throw this.#unexpected('"', 'the string has no closing quote')
+    // EDN allows raw newlines and tabs in a string, and JSON does not.
     const content = this.#text.slice(start, end).replace(/[\0-\x1f]/g, (c) => JSON.stringify(c).slice(1, -1))
     try {
       const text = JSON.parse(`"${content}"`) as string
       this.#at = end + 1
       return text
     } catch {
-      throw this.#wrong(
+      throw this.#unexpected(
         content,
         'the only valid escapes in a string are \\" \\\\ \\n \\r \\t \\b \\f and \\u0000',
       )
@@ -136,7 +136,7 @@ export class DataReader {
       while (this.#take(patterns[notation].space) !== undefined);
       if (this.#at === this.#text.length) return undefined
       const token = this.#take(patterns[notation].token)
-      if (token === undefined) throw this.#wrong(this.#text[this.#at], 'a value is expected')
+      if (token === undefined) throw this.#unexpected(this.#text[this.#at], 'a value is expected')
       if (token !== '#_' || notation === 'JSON') return token
       this.#value(this.#next(depth + 1), depth + 1)
     }
@@ -158,7 +158,7 @@ export class DataReader {
     return this.#line
   }
 
-  #wrong(token: string | undefined, rule: string): AlthingError {
+  #unexpected(token: string | undefined, rule: string): AlthingError {
     const found = token === undefined ? 'it ends here' : `it has ${token.slice(0, 40)}`
     return this.#error(`the input is not ${this.#options.notation}: ${found}, but ${rule}`)
   }
@@ -169,7 +169,7 @@ export class DataReader {
   }
 }
 
-/** Equal sets become equal arrays. */
+/** Sorts a set's members, so that equal sets become equal arrays. */
 function sortedByText(items: readonly JsonValue[]): JsonValue[] {
   return items
     .map((item) => ({ item, text: JSON.stringify(item) }))

@@ -1,6 +1,6 @@
 import { AlthingError } from '../../core/contracts/errors.ts'
 
-/** The members of one event as a file has them. The functions here check one each, and name the line if it is wrong. */
+/** The unchecked fields of one event in a history file. Each function here checks one, and names the line in errors. */
 export type Fields = Readonly<Record<string, unknown>>
 
 export function oneOf<const T extends string>(

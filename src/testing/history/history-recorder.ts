@@ -96,7 +96,7 @@ export class HistoryRecorder {
   }
 
   #end(call: CallEvent, outcome: EventOutcome, more: { value?: JsonValue; error?: string }): void {
-    // The id of a process whose outcome is unknown stays in the set: it may never act again.
+    // A process whose call has an unknown outcome stays open, so that it can never call again.
     if (outcome !== 'unknown') this.#open.delete(call.process)
     const { process, op, key } = call
     const time = this.#clock.monotonicMs()

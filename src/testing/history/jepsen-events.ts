@@ -16,10 +16,10 @@ import {
 import type { PlacedEvents } from './parse-history.ts'
 
 const outcomes = { ok: 'ok', fail: 'fail', info: 'unknown' } as const
-/** The value of their call is a placeholder. */
-const questions = new Set(['read', 'get', 'dequeue', 'generate'])
-/** The value of their completion repeats the argument, and is no result. */
-const changes = new Set(['write', 'put', 'append', 'add', 'remove', 'enqueue', 'release'])
+/** In Jepsen's format, the value in a call of these operations is only a placeholder. */
+const readOperations = new Set(['read', 'get', 'dequeue', 'generate'])
+/** The value in a completion of these operations repeats the argument, and is not a result. */
+const writeOperations = new Set(['write', 'put', 'append', 'add', 'remove', 'enqueue', 'release'])
 const stepVerbs: Readonly<Record<string, string>> = {
   r: 'get',
   read: 'get',
@@ -29,8 +29,9 @@ const stepVerbs: Readonly<Record<string, string>> = {
 }
 
 /**
- * Jepsen's operations as our events. Their order in the file is their time: Jepsen's `:time` is taken
- * before an operation joins the history, and may disagree with that order. The nemesis is left out.
+ * Converts Jepsen's operations to our events, without those of the nemesis. Their position in the file serves as
+ * their time, since Jepsen's `:time` is taken before an operation joins the history, and may disagree with that
+ * order.
  */
 export function jepsenEvents(
   records: Iterable<PlacedValue>,
@@ -67,15 +68,15 @@ function eventOf(fields: Fields, time: number, line: number): HistoryEvent {
 }
 
 function argumentOf(op: string, value: JsonValue | undefined, line: number): JsonValue | undefined {
-  if (op !== 'txn') return questions.has(op) ? undefined : value
+  if (op !== 'txn') return readOperations.has(op) ? undefined : value
   return stepsOf(value, line).map(([verb, key, given]) => (verb === 'get' ? [verb, key] : [verb, key, given]))
 }
 
 function resultOf(op: string, value: JsonValue | undefined, line: number): JsonValue | undefined {
   if (op === 'txn') return stepsOf(value, line).map(([verb, , seen]) => (verb === 'get' ? seen : null))
   if (op === 'cas') return value !== false
-  if (questions.has(op)) return value ?? null
-  return changes.has(op) ? undefined : value
+  if (readOperations.has(op)) return value ?? null
+  return writeOperations.has(op) ? undefined : value
 }
 
 function stepsOf(value: JsonValue | undefined, line: number): (readonly [string, string, JsonValue])[] {
@@ -90,7 +91,7 @@ function stepsOf(value: JsonValue | undefined, line: number): (readonly [string,
   })
 }
 
-/** A completion that is not `ok` may hold an error in the place of the pair. Its call names the key. */
+/** A completion that is not `ok` may hold an error instead of the pair. Its call has named the key already. */
 function withKeyFromPair(fields: Fields, line: number): Fields {
   const { value: pair, type } = fields
   if (type === 'fail' || type === 'info') return fields

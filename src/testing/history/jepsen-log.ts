@@ -9,13 +9,13 @@ export function isJepsenLog(text: string): boolean {
   return new RegExp(operationLine, 'm').test(text)
 }
 
-/** The clients' operations in a log of Jepsen, such as `INFO jepsen.util - 3 :ok :cas [1 2]`. Other lines are passed over. */
+/** Yields the clients' operations in a Jepsen log, such as `INFO jepsen.util - 3 :ok :cas [1 2]`. Skips other lines. */
 export function* jepsenLogRecords(text: string, maxDepth: number): Generator<PlacedValue> {
   for (const [line, content] of linesOf(text)) {
     const match = operationLine.exec(content)
     if (match === null) continue
     const [head, process = '', type = '', f = null] = match
-    // After a failure, the rest of the line is an error in any words.
+    // After a failure, the rest of the line is a free-form error.
     const rest = type === 'invoke' || type === 'ok' ? content.slice(match.index + head.length) : ''
     const value = new DataReader(rest, { notation: 'EDN', depthMax: maxDepth, line }).first()
     yield { value: { process, type, f, value }, line }

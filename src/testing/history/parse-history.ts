@@ -128,7 +128,7 @@ function time(fields: Fields, line: number): number {
   throw wrong(line, 'time', mustBe(value, 'a finite number'))
 }
 
-/** Without recursion: the text may be hostile. */
+/** It uses no recursion, since a hostile value could overflow the stack. */
 function depthOver(value: unknown, maxDepth: number): boolean {
   let level = [value]
   for (let depth = 0; level.length > 0; depth++) {

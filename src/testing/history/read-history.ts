@@ -67,7 +67,7 @@ function formatOf(text: string): HistoryFormat {
   )
 }
 
-/** The value of our first event may have a member `type` of its own. */
+/** Recognizes our format even if the first event's value has a `type` of its own. */
 function isOurEvent(head: string): boolean {
   const [first = ''] = head.split('\n', 1)
   return /"type"\s*:\s*"call"/.test(first) && /"op"\s*:/.test(first)
@@ -90,7 +90,7 @@ function eventsOf(text: string, format: HistoryFormat, options: ReadHistoryOptio
   return jepsenEvents(records, isIndependent, eventsMax)
 }
 
-/** Porcupine's store holds only texts, and answers `""` for a key that nobody wrote. */
+/** Porcupine's store holds only strings, and returns `""` for a key that nobody wrote. */
 function isPorcupineKv({ op, key, input, output, outcome }: Operation): boolean {
   if (key === undefined) return false
   if (op === 'get') return outcome !== 'ok' || typeof output === 'string'

@@ -12,19 +12,19 @@ import type { HistoryRecorder, RecordedClient } from './history-recorder.ts'
 
 export interface RecordedCallsOptions {
   readonly store: Pick<Store, 'range' | 'txn'>
-  /** Of single keys with their revisions, and of transactions over several keys. */
+  /** One history for single keys with their revisions, and one for transactions over several keys. */
   readonly histories: { readonly keys: HistoryRecorder; readonly txns: HistoryRecorder }
-  /** Of the client in the histories. */
+  /** The client's name in the histories. */
   readonly name: string
-  /** All keys begin with it; the histories leave it out. */
+  /** A prefix for all keys, which the histories leave out. */
   readonly prefix?: ByteString
-  /** Of each call. */
+  /** The timeout and signal of each call. */
   readonly bound?: CallOptions
-  /** A value that is never put again: so each read tells which put it saw. Dots at its end are left out of the histories. */
+  /** Returns a unique value, so that each read shows which put it saw. The histories drop its trailing dots. */
   nextValue(): string
 }
 
-/** The calls of one client of a store, one after the other, each written down with its result. */
+/** Makes one client's calls to a store, one at a time, and records each with its result for the checkers. */
 export class RecordedCalls {
   readonly #options: RecordedCallsOptions
   readonly #keys: RecordedClient
@@ -69,7 +69,7 @@ export class RecordedCalls {
     )
   }
 
-  /** Puts if the newest change of the key has this revision; 0: if it does not exist. */
+  /** Puts if the key's last change has this revision. 0 requires that the key does not exist. */
   compareAndPut(key: string, expected: number): Promise<TxnReply> {
     const value = this.#options.nextValue()
     const compare: Compare = { target: 'modRevision', key: this.#name(key), op: '=', value: expected }
@@ -81,10 +81,10 @@ export class RecordedCalls {
     )
   }
 
-  /** Reads some keys and then puts some, at one moment. */
+  /** Reads some keys and then puts some, in one transaction. */
   txn(reads: readonly string[], puts: readonly string[]): Promise<TxnReply> {
     const values = puts.map((key) => [key, this.#options.nextValue()] as const)
-    const asked: JsonValue = [
+    const steps: JsonValue = [
       ...reads.map((key) => ['get', key]),
       ...values.map(([key, value]) => ['put', key, short(value)]),
     ]
@@ -94,7 +94,7 @@ export class RecordedCalls {
     ]
     return this.#txns.perform(
       'txn',
-      { value: asked },
+      { value: steps },
       () => this.#txn(then),
       ({ replies }) => replies.map((reply) => (reply.op === 'range' ? valueOf(reply.kvs[0]) : null)),
     )
@@ -117,7 +117,7 @@ function valueOf(kv: KeyValue | undefined): string | null {
   return kv === undefined ? null : short(textFromBytes(kv.value))
 }
 
-/** The part of a value that makes it unique: histories stay readable. */
+/** Drops a value's padding, so that histories stay readable. */
 function short(value: string): string {
   return value.replace(/\.{2,}$/, '')
 }

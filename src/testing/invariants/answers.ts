@@ -29,9 +29,7 @@ export interface ReadAnswer extends AnswerHead {
   readonly kvs: readonly KeyValue[]
 }
 
-/**
- * The result of another acknowledged call that reports a revision, such as a delete or a lease revocation.
- */
+/** The result of another acknowledged call that reports a revision, such as a delete or a lease revocation. */
 export interface RevisionAnswer extends AnswerHead {
   readonly kind: 'revision'
   readonly revision: number

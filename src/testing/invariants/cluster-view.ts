@@ -72,9 +72,7 @@ export interface RaftInvariant {
   checkRestart?(step: MemberStep): string | undefined
 }
 
-/**
- * A global view of a Raft group. It records every step of every member, and checks the invariants after each.
- */
+/** A global view of a Raft group. It records every step of every member, and checks the invariants after each. */
 export class ClusterView {
   readonly #members: Map<NodeId, Member>
   readonly #invariants: readonly RaftInvariant[]
@@ -154,10 +152,7 @@ export class ClusterView {
     member.isReadFromDisk = true
   }
 
-  /**
-   * Records that a member discarded its replica. It may restart with an empty log, but keeps its term and
-   * vote.
-   */
+  /** Records that a member discarded its replica. It may restart with an empty log, but keeps its term and vote. */
   givenUp(id: NodeId): void {
     this.#member(id).hasGivenUp = true
   }

@@ -6,10 +6,7 @@ import { InvariantViolation } from './violation.ts'
 
 const name = 'lock-exclusive'
 
-/**
- * Checks that at most one process believes it holds a lock at any instant, and that fencing tokens only
- * increase.
- */
+/** Checks that at most one process believes it holds a lock at any instant, and that fencing tokens only increase. */
 export function checkLockExclusive(tenures: readonly LockTenure[]): InvariantViolation | undefined {
   return violationOf(name, checkLockHolders(tenures))
 }

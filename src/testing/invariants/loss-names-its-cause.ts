@@ -22,9 +22,7 @@ export interface Stall {
 export interface LossCircumstances {
   readonly stalls: readonly Stall[]
   readonly ttlMs: number
-  /**
-   * The longest event-loop stall that the renewal thread covers, or `undefined` if there is no such thread.
-   */
+  /** The longest event-loop stall that the renewal thread covers, or `undefined` if there is no such thread. */
   readonly maxStallMs: number | undefined
 }
 
@@ -40,10 +38,7 @@ const causes: ReadonlySet<unknown> = new Set([
 const memoryTtls = 2
 const slackMs = 1_000
 
-/**
- * Checks that each lost lease reports a cause, and blames a pause or a blocked event loop only if one
- * occurred.
- */
+/** Checks that each lost lease reports a cause, and blames a pause or a blocked event loop only if one occurred. */
 export function checkLossNamesItsCause(
   losses: readonly Loss[],
   circumstances: LossCircumstances,

@@ -3,7 +3,7 @@ import type { VirtualTime } from '../world/virtual-time.ts'
 import type { LabNetwork } from './lab-network.ts'
 import type { ClientOperation, Finding, NodeView, Stall } from './lab-run.ts'
 
-/** What the lab gives a protocol. */
+/** What the lab, which runs protocols interactively in the browser, gives to each protocol's fixture. */
 export interface Bench {
   readonly ids: readonly number[]
   readonly random: SeededRandom
@@ -15,32 +15,32 @@ export interface Bench {
 /** A client's call. */
 export interface Call {
   readonly node: number
-  /** `undefined`: a read. */
+  /** The value to write, or `undefined` for a read. */
   readonly value: number | undefined
   readonly copies: number | undefined
   /** Only the first answer counts. `read` is the result of a read. */
   end(outcome: ClientOperation['outcome'], read?: number | null): void
 }
 
-/** The machines of one protocol, as the lab handles them. A broken invariant may throw out of any method, and out of the events of `time`. */
+/** One protocol's fixture in the lab. A violated invariant may throw from any method, and from the events of `time`. */
 export interface Bed {
   readonly time: VirtualTime
-  /** Starts all nodes. No message leaves before. */
+  /** Starts all nodes. No message is sent before this. */
   begin(): void
-  /** Only for a node that runs. */
+  /** The node must be running. */
   kill(id: number): void
-  /** Only for a node that is down. */
+  /** The node must be down. */
   revive(id: number): void
   lie?(id: number): void
-  /** Only at a node that runs. */
+  /** The call's node must be running. */
   call?(call: Call): void
-  /** Only of a node that runs. */
+  /** The node must be running. */
   view(id: number): NodeView
-  /** After each event. Returns the nodes whose view may have changed. */
+  /** Called after each event. Returns the nodes whose view may have changed. */
   settle(): Iterable<number>
   /** The running nodes, the leader first. Default: those that lead, then the others. */
   lineUp?(): readonly number[]
-  /** Why the group does not work now. */
+  /** Why the group cannot make progress now, if it cannot. */
   stall(): Stall | undefined
 }
 

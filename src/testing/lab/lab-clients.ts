@@ -5,10 +5,10 @@ import type { VirtualTime } from '../world/virtual-time.ts'
 import type { Call } from './bed.ts'
 import type { Action, ClientOperation, LabVerdict } from './lab-run.ts'
 
-/** Bounds one search to a fraction of a second. */
+/** Limits one linearizability search to a fraction of a second. */
 const maxSlices = 40
 
-/** The clients' operations on the one register. Each has a client of its own. */
+/** Records the operations on the lab's one register, and checks them. Each operation has a client of its own. */
 export class LabClients {
   readonly operations: ClientOperation[] = []
   readonly #time: VirtualTime
@@ -37,7 +37,9 @@ export class LabClients {
     for (const call of this.#calls) if (call.node === node) call.end('unknown')
   }
 
-  /** The first read that no order of the operations explains. `unchecked` if the search gave up. */
+  /**
+   * Finds the first read that no order of the operations explains. The verdict is `unchecked` if the search gave up.
+   */
   judge(): LabVerdict | undefined {
     const whole = this.#checkUntil(Infinity)
     if (whole.verdict === 'ok') return undefined
@@ -55,7 +57,7 @@ export class LabClients {
     return { kind: 'violation', code: 'not-linearizable', parameters: { node, value }, atMs }
   }
 
-  /** Leaves out the reads that end later. */
+  /** Checks the history without the reads that end after `untilMs`. */
   #checkUntil(untilMs: number): LinearizabilityResult {
     const history = this.operations
       .filter(({ type, endMs = Infinity }) => type === 'write' || endMs <= untilMs)

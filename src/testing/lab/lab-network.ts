@@ -4,11 +4,13 @@ import type { Fields, LabMessage } from './lab-run.ts'
 
 export type Description = Pick<LabMessage, 'kind' | 'details' | 'isHeartbeat'>
 
-/** One way. Long enough to show as a slope in a diagram of a few seconds. */
+/** The one-way delay. It is long enough to show as a slope in a diagram of a few seconds. */
 export const minDelayMs = 15
 export const maxDelayMs = 35
 
-/** The one network of all protocols. It records each message. A link keeps the order of its messages, but those sent after a heal may overtake slow ones. */
+/**
+ * The lab's network, which records each message. Links keep order, but after a heal a message may overtake slow ones.
+ */
 export class LabNetwork {
   readonly messages: LabMessage[] = []
   readonly down = new Set<number>()
@@ -40,7 +42,7 @@ export class LabNetwork {
     return this.#ids.filter((peer) => this.#link(id, peer).slowMs > 0)
   }
 
-  /** Changes both directions of each link for which `isMeant` holds in one. */
+  /** Changes both directions of each link for which `isMeant` holds in either. */
   change(
     isMeant: (from: number, to: number) => boolean,
     change: { readonly isCut?: boolean; readonly slowMs?: number },

@@ -1,4 +1,6 @@
-/** What goes into the lab and what comes out. Both are plain JSON. Nodes have the numbers 1 to `nodes`, and all times are virtual. */
+/**
+ * The lab's input (a scenario) and output (a run), as plain JSON. Nodes are numbered from 1, and times are simulated.
+ */
 
 export const labProtocols = [
   'raft',
@@ -17,15 +19,16 @@ export const labProtocols = [
 export type LabProtocol = (typeof labProtocols)[number]
 
 /**
- * A role is looked up among the running nodes when its action is due. `leader` is the leader, primary, coordinator, head or owner of the key; where there is none,
- * it is the first node. `follower` is the first of the other nodes, and `last` the last of them (in a chain: the tail).
+ * A role is resolved among the running nodes when its action is due. `leader` is the leader, primary, coordinator,
+ * head or owner of the key, or else the first node. `follower` is the first of the others, and `last` the last (a
+ * chain's tail).
  */
 export const targetRoles = ['leader', 'follower', 'last'] as const
 export type Target = number | (typeof targetRoles)[number]
 
 export type Action = { readonly atMs: number } & (
   | { readonly type: 'kill' | 'lie'; readonly node: Target }
-  /** Without `node`: all that are down. */
+  /** Without `node`, it restarts all nodes that are down. */
   | { readonly type: 'revive'; readonly node?: Target }
   /** Both directions of the link to `peer`, or of all the node's links. */
   | { readonly type: 'cut'; readonly node: Target; readonly peer?: Target }
@@ -37,7 +40,7 @@ export type Action = { readonly atMs: number } & (
   | { readonly type: 'slow'; readonly node: Target; readonly peer?: Target; readonly delayMs: number }
   /** A client sets the one register through this node. In 2PC and 3PC it begins a transaction. */
   | { readonly type: 'write'; readonly node: Target; readonly value: number; readonly copies?: number }
-  /** `copies` counts only in the protocol `quorum`: it is R, or W of a write. Default: a majority. */
+  /** `copies` applies only to the protocol `quorum`: it is R for a read, and W for a write. Default: a majority. */
   | { readonly type: 'read'; readonly node: Target; readonly copies?: number }
 )
 
@@ -46,11 +49,11 @@ export interface Scenario {
   readonly nodes: number
   readonly seed: number
   readonly durationMs: number
-  /** In any order. Those of one moment happen in the order of the list. */
+  /** They need not be sorted. Actions with the same time happen in the order of the list. */
   readonly actions: readonly Action[]
 }
 
-/** All numbers of a scenario are whole. */
+/** All numbers in a scenario are integers. */
 export const labLimits = {
   nodesMin: 3,
   maxNodes: 9,
@@ -64,7 +67,7 @@ export const labLimits = {
 
 export interface ProtocolTraits {
   readonly nodesMin: number
-  /** Without these, `lie`, or `write` and `read`, are skipped. So any two protocols can run the same actions. */
+  /** If false, `lie`, or `write` and `read`, are skipped. So any two protocols can run the same actions. */
   readonly hasLiars: boolean
   readonly hasClients: boolean
 }
@@ -81,18 +84,18 @@ export function traitsOf(protocol: LabProtocol): ProtocolTraits {
 export type Fields = Readonly<Record<string, string | number | boolean>>
 
 export interface LabMessage {
-  /** Here and in `to`, 0 is the master that keeps a chain's configuration. It is no node, and never fails. */
+  /** Here and in `to`, 0 is the master that keeps a chain's configuration. It is not a node, and never fails. */
   readonly from: number
   readonly to: number
   readonly sentMs: number
-  /** When it arrived, or would have. It may lie after the end of the run. */
+  /** When it arrived, or would have. That may be after the end of the run. */
   readonly dueMs: number
   /** `cut`: the link was cut. `down`: the receiver was. `under-way`: the run ended first. */
   readonly fate: 'arrived' | 'cut' | 'down' | 'under-way'
-  /** In the words of the paper. */
+  /** The message's name in the protocol's paper. */
   readonly kind: string
   readonly details: Fields
-  /** It is sent even when nothing happens. */
+  /** True if it is sent even when nothing happens. */
   readonly isHeartbeat: boolean
 }
 
@@ -108,13 +111,13 @@ export interface LogEntry {
 export interface NodeView {
   /** In the words of the protocol. */
   readonly role: string
-  /** For a colour: it leads, it tries to or is in doubt, or neither. */
+  /** Chooses the colour. `unsettled`: the node is a candidate, or in doubt. */
   readonly rank: 'leads' | 'unsettled' | 'follows'
   readonly fields: Fields
   readonly log: readonly LogEntry[]
 }
 
-/** It holds from `atMs` until the node's next state. A node that is down shows its last view. */
+/** A node's state from `atMs` until its next one. A node that is down shows its last view. */
 export interface NodeState extends NodeView {
   readonly atMs: number
   /** `cut`: it runs, and all its links are cut. */
@@ -125,7 +128,7 @@ export interface NodeState extends NodeView {
 }
 
 export interface ClientOperation {
-  /** Its place in `scenario.actions`. */
+  /** Its index in `scenario.actions`. */
   readonly action: number
   readonly type: 'write' | 'read'
   readonly node: number
@@ -153,13 +156,13 @@ export interface VerdictReasons {
     /** The invariants hold, but too many operations overlap to check their order. */
     readonly unchecked: Record<string, never>
   }
-  /** Nothing wrong has happened, but at the end the group cannot go on, or has not yet. */
+  /** Nothing is violated, but at the end the group cannot make progress, or has not done so yet. */
   readonly stalled: {
     readonly 'no-quorum': { readonly reachable: number; readonly needed: number }
     readonly 'no-leader': Record<string, never>
     /** Participants hold their locks and cannot learn the decision. */
     readonly blocked: { readonly nodes: string }
-    /** These nodes have a wrong picture of the group. */
+    /** These nodes have a wrong view of the group. */
     readonly 'not-converged': { readonly nodes: string }
   }
   readonly violation: {
@@ -190,7 +193,7 @@ export type Finding = Reasons<'ok'> | Stall | Reasons<'violation'>
 export type LabVerdict = Finding & {
   /** When a violation showed; otherwise the end of the run. */
   readonly atMs: number
-  /** Of an invariant that has ended the run: its own words, in English. */
+  /** The message of the invariant that has ended the run, in English. */
   readonly detail?: string
 }
 
@@ -198,11 +201,11 @@ export interface LabRun {
   readonly scenario: Scenario
   /** A broken invariant of a log ends a run before its duration. */
   readonly endMs: number
-  /** By `sentMs`. */
+  /** Sorted by `sentMs`. */
   readonly messages: readonly LabMessage[]
-  /** `states[node - 1]`, by `atMs`. The first is at 0. */
+  /** `states[node - 1]` is sorted by `atMs`, and begins at 0. */
   readonly states: readonly (readonly NodeState[])[]
-  /** By `startMs`. */
+  /** Sorted by `startMs`. */
   readonly operations: readonly ClientOperation[]
   /** One for each of `scenario.actions`. */
   readonly actions: readonly ActionResult[]

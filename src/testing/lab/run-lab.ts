@@ -10,8 +10,8 @@ import { parseScenario } from './scenario.ts'
 import { StateRecorder } from './state-recorder.ts'
 
 /**
- * Runs a scenario to its end, at once. The same scenario gives the same run. Nothing looks at an action before it is due, so adding one never changes what came
- * before it. Throws `invalid-argument` only.
+ * Runs a scenario to its end, synchronously. The same scenario gives the same run. An action is not read before it is
+ * due, so adding one never changes what came before it. It throws only `invalid-argument`.
  */
 export function runLab(scenario: Scenario): LabRun {
   return new Lab(parseScenario(scenario)).run()
@@ -126,7 +126,7 @@ class Lab {
     this.#clients.disconnect(node)
   }
 
-  /** 0 for a role that nobody has. */
+  /** Returns 0 for a role that no node has. */
   #resolve(target: Target): number {
     if (typeof target === 'number') return target
     const follows = (id: number): number => Number(this.#bed.view(id).rank !== 'leads')

@@ -1,4 +1,4 @@
-/** Checks scenarios, and writes them as short texts for links. Nothing that comes in is trusted. */
+/** Checks the lab's scenarios, and encodes them as short texts for links. All input is untrusted. */
 import { oneOf } from '../../core/contracts/one-of.ts'
 import { isWholeNumber } from '../../core/contracts/whole-number.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -29,8 +29,8 @@ const head = ['protocol', 'nodes', 'seed', 'durationMs'] as const
 const maxTextLength = 100 * labLimits.maxActions
 
 /**
- * Returns a checked copy, or throws `invalid-argument`. An action may name a node or a time beyond this scenario's size or duration: the run skips it. So a reader can
- * change the size and keep the actions.
+ * Returns a checked copy, or throws `invalid-argument`. An action may name a node or time beyond the scenario's size
+ * or duration, and is then skipped. So a reader can change the size and keep the actions.
  */
 export function parseScenario(given: unknown): Scenario {
   const fields = objectOf('scenario', given)

@@ -1,14 +1,15 @@
 import type { LabRun, Scenario } from './lab-run.ts'
 import { runLab } from './run-lab.ts'
 
-/** The run goes on for so long after a violation, so that a reader sees it happen. */
+/** The run goes on this long after a violation, so that a reader sees it happen. */
 const afterMs = 300
-/** When so few actions are left, all their subsets are tried. */
+/** Once this few actions are left, all their subsets are tried. */
 const maxExhaustive = 6
 
 /**
- * A scenario with the same verdict, from which no single action can be left out. If up to six actions remain, no subset of them fails either. A violation also
- * ends it early. `undefined` if the verdict is `ok`. It takes a few runs for each action, and up to 57 for the subsets.
+ * Shrinks a scenario to one with the same verdict, from which no single action can be removed (no subset, if up to
+ * six remain). It ends soon after a violation. Returns `undefined` if the verdict is `ok`. It takes a few runs for
+ * each action, and up to 57 for the subsets.
  */
 export function shrink(scenario: Scenario): Scenario | undefined {
   const first = runLab(scenario)
@@ -40,7 +41,7 @@ export function shrink(scenario: Scenario): Scenario | undefined {
   return kept.scenario
 }
 
-/** Those that lack two items or more, the smallest first. */
+/** The subsets that lack at least two items, smallest first. */
 function subsetsOf<Item>(items: readonly Item[]): Item[][] {
   return Array.from({ length: 2 ** items.length }, (_, bits) => items.filter((_item, i) => (bits >> i) & 1))
     .filter(({ length }) => length < items.length - 1)

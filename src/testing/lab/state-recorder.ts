@@ -2,7 +2,7 @@ import type { Bed } from './bed.ts'
 import type { LabNetwork } from './lab-network.ts'
 import type { NodeState, NodeView } from './lab-run.ts'
 
-/** Keeps each node's states: a new one whenever something about it has changed. */
+/** Records each node's states for the lab's diagram: a new one whenever something has changed. */
 export class StateRecorder {
   readonly states: NodeState[][]
   readonly liars = new Set<number>()
@@ -15,7 +15,7 @@ export class StateRecorder {
     this.#network = network
   }
 
-  /** After an event, which can change only the view. */
+  /** Call it after an event, which can change only the node's view. */
   noteView(id: number): void {
     const last = this.states[id - 1]?.at(-1)
     if (last === undefined || this.#network.down.has(id)) return
@@ -23,7 +23,7 @@ export class StateRecorder {
     if (!isSameView(last, view)) this.#add(id, { ...last, ...view, atMs: this.#bed.time.nowMs })
   }
 
-  /** After an action. */
+  /** Call it after an action. */
   noteAll(): void {
     const network = this.#network
     for (const [i, states] of this.states.entries()) {

@@ -1,15 +1,15 @@
-/** Ten classic situations. Each mark is found in the run itself, so it stays true when a protocol's timing changes. */
+/** The lab's guided tour: ten classic situations (stops). Their marked moments are found in the run, not hard-coded. */
 import type { LabMessage, LabRun, NodeState, Scenario } from './lab-run.ts'
 import { runLab } from './run-lab.ts'
 import { decodeScenario } from './scenario.ts'
 
 interface Moment {
   readonly atMs: number
-  /** Where to look. */
+  /** The node to highlight. */
   readonly node: number
 }
 
-/** Looks from `fromMs` on, which is the time of the mark before. */
+/** Searches from `fromMs`, which is the time of the previous mark. */
 type Finder = (run: LabRun, fromMs: number) => Moment | undefined
 
 const action =
@@ -27,7 +27,7 @@ const answer =
     return endMs === undefined ? undefined : { atMs: endMs, node }
   }
 
-/** The first node that comes into such a state. */
+/** Finds the first node that enters such a state. */
 const becomes =
   (holds: (state: NodeState, node: number) => boolean): Finder =>
   ({ states }, fromMs) =>
@@ -54,7 +54,7 @@ const holds = ({ log }: NodeState, text: string): boolean => log.some((entry) =>
 const suspects = ({ fields }: NodeState, node: number): boolean =>
   String(fields['suspects']).includes(`${node}`)
 
-/** The marks of a stop stand in the order of their times. */
+/** Each stop lists its marks in the order of time. */
 const stops = {
   'split-vote': {
     link: 'raft_5_789_3600_kill.1500.leader',

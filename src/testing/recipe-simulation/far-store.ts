@@ -5,7 +5,7 @@ import { StoreModel } from '../../core/model/store-model.ts'
 import type { User } from './user.ts'
 import type { WorkloadStage } from './workload.ts'
 
-/** Another store, outside all processes, behind a bad link: requests are lost or arrive seconds late, and replies are lost. */
+/** Simulates a second, remote store behind a bad link. Requests are lost or seconds late, and replies are lost. */
 export class FarStore {
   readonly model = new StoreModel()
   readonly #stage: WorkloadStage

@@ -8,10 +8,10 @@ import { InvariantViolation } from '../invariants/violation.ts'
 import { type ExclusiveRight, LockWatcher } from '../store-simulation/lock-watcher.ts'
 import type { LoggedEvent } from '../world/event-log.ts'
 
-/** A right that a user was given: what it would be told about it at any moment. */
+/** A lock, lease or leadership (a "right") that a simulated user has acquired. */
 export interface WatchedRight extends ExclusiveRight {
   readonly lost: AbortSignal
-  /** By which the store knows it. */
+  /** The key and token under which the store has it. */
   readonly fence?: Fence
 }
 
@@ -20,7 +20,7 @@ interface Given {
   readonly right: WatchedRight
 }
 
-/** What the users of a recipe were told, by true time, and what happened to their processes. */
+/** Records what a workload's users believe that they hold, and when their processes stall, in true simulated time. */
 export class RecipeObservations {
   readonly rights = new LockWatcher()
   readonly losses: Loss[] = []
@@ -42,7 +42,7 @@ export class RecipeObservations {
     this.#violated = violated
   }
 
-  /** How many rights were given. */
+  /** How many rights were acquired. */
   get given(): number {
     return this.#givenCount
   }
@@ -57,13 +57,13 @@ export class RecipeObservations {
     return counts
   }
 
-  /** A user was given a right that no other may have at the same time. */
+  /** Records that a user has acquired an exclusive right. */
   acquired(user: { readonly name: string; readonly process: string }, right: WatchedRight): void {
     this.rights.acquired(this.#nowMs(), user.name, right)
     this.shared(user, right)
   }
 
-  /** A user was given a right that others may have beside it. */
+  /** Records that a user has acquired a right that others may hold too. */
   shared(user: { readonly name: string; readonly process: string }, right: WatchedRight): void {
     const { name, process } = user
     this.#givenCount++
@@ -80,7 +80,7 @@ export class RecipeObservations {
     this.look()
   }
 
-  /** Runs one attempt of `work`. */
+  /** Runs one attempt of `work`, and checks that no other attempt of it is still live. */
   async running<T>(
     { name, process }: { readonly name: string; readonly process: string },
     work: string,
@@ -88,29 +88,29 @@ export class RecipeObservations {
     attempt: () => Promise<T>,
   ): Promise<T> {
     const runner = { work, user: name, process, signal }
-    this.#judge(checkOneRunner(runner, this.#runners, this.stalls, this.#nowMs()))
+    this.#reportIfAny(checkOneRunner(runner, this.#runners, this.stalls, this.#nowMs()))
     this.#runners.add(runner)
     return await attempt().finally(() => this.#runners.delete(runner))
   }
 
-  /** Asks all who were given a right; to be called often. */
+  /** Samples what each user believes that it holds, and compares that with the store. Call it often. */
   look(): void {
     this.rights.look(this.#nowMs())
     for (const each of this.#given) {
       if (!each.right.isHeld) this.#given.delete(each)
       else if (each.right.fence !== undefined)
-        this.#judge(checkHeldIsInStore(each.user, each.right.fence, this.#log().model))
+        this.#reportIfAny(checkHeldIsInStore(each.user, each.right.fence, this.#log().model))
     }
   }
 
-  /** The process of this user was killed: what it was told does not matter any more. */
+  /** Forgets what a user held, because its process was killed. */
   died(user: string): void {
     this.rights.died(this.#nowMs(), user)
     for (const set of [this.#given, this.#runners] as Set<{ readonly user: string }>[])
       for (const each of set) if (each.user.startsWith(`${user}.`)) set.delete(each)
   }
 
-  /** Takes note of what holds a process up. */
+  /** Records the pauses and blocked event loops among the simulation's events. */
   saw({ kind, subject, detail, timeMs }: LoggedEvent): void {
     if (kind !== 'process') return
     const text = String(detail)
@@ -126,12 +126,12 @@ export class RecipeObservations {
     else if (text === 'resume') this.#resumed(subject, timeMs)
   }
 
-  /** Ends the run: something was seen that must never be. */
+  /** Fails the run with a violation of this invariant. */
   violated(invariant: string, message: string): void {
     this.#violated(new InvariantViolation(invariant, message))
   }
 
-  /** Ends the run. */
+  /** Fails the run. */
   report(violation: InvariantViolation): void {
     this.#violated(violation)
   }
@@ -143,7 +143,7 @@ export class RecipeObservations {
     }
   }
 
-  #judge(violation: InvariantViolation | undefined): void {
+  #reportIfAny(violation: InvariantViolation | undefined): void {
     if (violation !== undefined) this.#violated(violation)
   }
 }

@@ -1,9 +1,9 @@
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
 
-/** What must be in a sum, and what may be, as far as those know who added to it. */
+/** Tracks the bounds of a sum that clients add to: what was acknowledged, and what has an unknown outcome. */
 export class Tally {
-  #sure = 0n
+  #acknowledged = 0n
   #unknown = 0n
   #sureCount = 0
   #unknownCount = 0
@@ -16,15 +16,15 @@ export class Tally {
     return this.#unknownCount
   }
 
-  /** `call` adds `delta`; nothing when it returns false, or rejects with outcome none. */
+  /** `call` adds `delta`, unless it returns false or rejects with the outcome `none`. */
   async add(delta: bigint, call: () => Promise<unknown>): Promise<void> {
-    // Until it is known; and for ever when the process dies meanwhile.
+    // The addition is unknown until the call ends, and for ever if the process dies meanwhile.
     this.#unknown += delta
     try {
       const isMade = (await call()) !== false
       this.#unknown -= delta
       if (!isMade) return
-      this.#sure += delta
+      this.#acknowledged += delta
       this.#sureCount++
     } catch (error) {
       if (isAlthingError(error) && error.outcome === 'none') this.#unknown -= delta
@@ -33,10 +33,10 @@ export class Tally {
     }
   }
 
-  /** What was acknowledged is in the sum, what failed for sure is not. */
+  /** Checks that the sum has every acknowledged addition, and none that certainly failed. */
   judge(name: string, sum: bigint): InvariantViolation | undefined {
-    if (sum >= this.#sure && sum <= this.#sure + this.#unknown) return undefined
-    const what = `${this.#sure} additions were acknowledged and ${this.#unknown} had an unknown outcome, but the ${name} reads ${sum}`
+    if (sum >= this.#acknowledged && sum <= this.#acknowledged + this.#unknown) return undefined
+    const what = `${this.#acknowledged} additions were acknowledged and ${this.#unknown} had an unknown outcome, but the ${name} reads ${sum}`
     return new InvariantViolation('counted-once', what)
   }
 }

@@ -8,35 +8,35 @@ import type { RecipeObservations } from './recipe-observations.ts'
 import { attempt, think } from '../store-simulation/client-calls.ts'
 import type { WorkloadConfiguration } from './workload-configuration.ts'
 
-/** What a service needs of a user. */
+/** The parts of a user that a block's service needs. */
 export function partsOf({ store, world, keeper }: User): Pick<User, 'store' | 'world' | 'keeper'> {
   return { store, world, keeper }
 }
 
-/** What a user's program gets. */
+/** A simulated client of a block, as the workload's program sees it. */
 export interface User {
   readonly world: World
   readonly store: Store
-  /** Its own, or one that it shares with the others of its process. */
+  /** Its own lease keeper, or one that it shares with the other users of its process. */
   readonly keeper: LeaseKeeper
-  /** Of this life of the process: never the same twice. */
+  /** Unique to this start of the process. */
   readonly name: string
   readonly process: string
   readonly random: SeededRandom
   readonly configuration: WorkloadConfiguration
   readonly observations: RecipeObservations
-  /** True time. */
+  /** The true simulated time, which clock faults do not affect. */
   nowMs(): number
-  /** Users are asked to come to an end. */
+  /** True once the users are asked to finish. */
   isStopping(): boolean
-  /** Observers are: after the users, when nothing changes any more. */
+  /** True once the observers are asked to finish. That is after the users, when nothing changes any more. */
   isClosing(): boolean
 }
 
-/** Ends when it is asked to. */
+/** It must return once `isStopping()` or, in an observer, `isClosing()` holds. */
 export type UserProgram = (user: User) => Promise<void>
 
-/** Runs `call`; `undefined` when it failed in a way that a user must be ready for, or with one of `codes`. */
+/** Resolves with `undefined` if the call fails in a way that faults explain, or with one of `codes`. */
 export function tried<T>(
   user: User,
   call: () => Promise<T>,
@@ -45,7 +45,7 @@ export function tried<T>(
   return attempt(user, call, codes)
 }
 
-/** As {@link tried}, for calls without an answer. */
+/** Like {@link tried}, but resolves with whether the call succeeded. */
 export async function succeeded(
   user: User,
   call: () => Promise<unknown>,
@@ -54,7 +54,7 @@ export async function succeeded(
   return (await tried(user, () => call().then(() => true), codes)) === true
 }
 
-/** Does it again until it is done: for what comes after the end of all faults. */
+/** Retries until the call succeeds. It is meant for the time after all faults have ended. */
 export async function insisted<T>(user: Pick<User, 'world'>, call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -70,7 +70,7 @@ export function rest(user: User): Promise<void> {
   return think(user, user.configuration.thinkMsMean)
 }
 
-/** Does `once` again and again until the user is asked to stop, and closes the service then. */
+/** Repeats `once` until the user is asked to stop, and then closes the service. */
 export async function repeatedly<Service extends { close(): Promise<unknown> }>(
   user: User,
   service: Service,
@@ -83,7 +83,7 @@ export async function repeatedly<Service extends { close(): Promise<unknown> }>(
   await service.close()
 }
 
-/** Uses a right for a while, in steps, as long as `isHeld` says so. */
+/** Holds a lock or lease for a random time, and calls `step` now and then, for as long as `isHeld()`. */
 export async function useWhile(
   user: User,
   isHeld: () => boolean,

@@ -46,7 +46,7 @@ export interface WorkloadConfiguration {
   readonly store: StoreConfiguration
 }
 
-/** No clients of the store but those that use the recipe, and no changes of the members. */
+/** Turns off the store simulation's own clients and its membership changes, so that only the workload runs. */
 export const bareStore = {
   keyClients: 0,
   watchClients: 0,

@@ -6,81 +6,81 @@ import type { RecipeObservations } from './recipe-observations.ts'
 import type { User } from './user.ts'
 import { type WorkloadConfiguration, workTtlMs } from './workload-configuration.ts'
 
-/** What a workload may look at, without being a user. */
+/** What a workload can see and do from outside its simulated processes. */
 export interface WorkloadStage {
   readonly configuration: WorkloadConfiguration
   readonly observations: RecipeObservations
-  /** The truth: all that the store committed. */
+  /** Everything that the store has committed. */
   readonly log: CommittedLog
   nowMs(): number
-  /** For what is outside of all processes, and dies with none of them: the browsers of clients. */
+  /** A timer outside all processes, which no crash ends. It suits actors such as a client's browser. */
   after(delayMs: number, action: () => void): () => void
   random(name: string): SeededRandom
-  /** Stops a user's process for so long, or else kills and restarts it: for moments too short to be hit by chance. False when faults are over. */
+  /** Pauses a user's process, or else restarts it, at a moment that chance would miss. False once faults are over. */
   strike(user: User, pauseMs?: number): boolean
-  /** Cuts a user's machine off from all others for so long. False when faults are over, or there is no other. */
+  /** Isolates a user's machine for this long. Returns false once faults are over, or on an embedded store. */
   cutOff(user: User, durationMs: number): boolean
-  /** See `RecipeBed`. */
+  /** Moves the leadership of each topic partition to another replica. */
   handOverPartitions(): void
 }
 
-/** One recipe at work: what its users do, what they record, and what must hold. */
+/** The simulation of one block: what its users do, what they record, and what must hold. */
 export abstract class Workload<Present = unknown> {
-  /** The beginnings of keys of which none may be left once all users have gone. */
+  /** No key with one of these prefixes may remain once all users have finished. */
   abstract readonly leavesNothingUnder: readonly string[]
-  /** The ttl of leases that the recipe never renews, and leaves to end by themselves. */
+  /** The TTL of leases that the block never renews, and lets expire. */
   readonly unrenewedMs: number = 0
-  /** It has workers of queues or workflows, whose leases outlast `maxOutage`. */
+  /** True if it has workers of queues or workflows, whose leases outlast `maxOutage`. */
   readonly hasWorkers: boolean = false
-  /** How often users have got through the whole of what they do. */
+  /** How many full rounds of their work the users have completed. */
   rounds = 0
   protected readonly stage: WorkloadStage
-  /** How often things happened that should happen in some runs. */
+  /** Counts rare events that some runs should reach. */
   protected abstract readonly counts: Readonly<Record<string, number>>
-  /** What users have now, each with the name of its user: forgotten when their process dies. */
+  /** What the users hold now, each with its user's name. An entry is removed when that user's process dies. */
   protected readonly present = new Map<Present, string>()
 
   constructor(stage: WorkloadStage) {
     this.stage = stage
   }
 
-  /** Goes on until it is asked to stop. All faults may hit it at any moment. */
+  /** A user's program. It runs until it is asked to stop, and any fault may hit it at any moment. */
   abstract use(user: User): Promise<void>
 
-  /** Watches from outside; goes on until nothing changes any more. */
+  /** An observer's program. It runs until nothing changes any more. */
   observe?(user: User): Promise<void>
 
-  /** Resolves when the user has what another can have only after its death. It is then killed. */
+  /** For the takeover test: resolves once the user holds what another can get only after its death. */
   abstract take(user: User): Promise<void>
 
-  /** Resolves when the death of the first has been made good. On engine `cluster` it is at it before the first dies. */
+  /** Resolves once this user has taken over. On a cluster, it is called before the first user is killed. */
   takeOver(user: User): Promise<void> {
     return this.take(user)
   }
 
-  /** Time that this may take. */
+  /** How long the takeover may take. */
   get takeOverMs(): number {
     return this.stage.configuration.ttlMs
   }
 
-  /** Called often, at any moment of true time. Must change nothing. */
+  /** Called often, to check invariants. It must change nothing. */
   look(): void {}
 
   died(process: string): void {
     for (const [each, user] of this.present) if (user.startsWith(`${process}.`)) this.present.delete(each)
   }
 
-  /** All observers know the last state. */
+  /** Whether all observers know the final state. */
   hasConverged(): boolean {
     return true
   }
 
-  /** Of the whole run, once it has ended. */
+  /** Checks the whole run, once it has ended. */
   judge(): InvariantViolation | undefined {
     return undefined
   }
 
-  /** Runs one attempt of a job, step or method. A few lose the store, and go on until they are told to stop. */
+  /** Runs one attempt of a job, step or method. A few are cut off from the store, and run until their signal fires. */
   protected attempt<T>(user: User, work: string, signal: AbortSignal, body: () => Promise<T>): Promise<T> {
     const { configuration, observations } = this.stage
     const ttlMs = this.hasWorkers ? workTtlMs(configuration) : configuration.ttlMs

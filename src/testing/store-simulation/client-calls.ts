@@ -4,7 +4,7 @@ import type { World } from '../../core/contracts/world.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
 import type { Observations } from './observations.ts'
 
-/** Waits a while that is drawn around the mean, and is at most four times as long: the end of a run waits for it. */
+/** Waits for a random time with this mean. It is capped at four times that, since the end of a run waits for it. */
 export function think(
   { world, random }: { world: World; random: SeededRandom },
   meanMs: number,
@@ -12,7 +12,7 @@ export function think(
   return pause(world, Math.min(random.exponential(meanMs), 4 * meanMs))
 }
 
-/** Failures that a client must be ready for. All others are defects. */
+/** The failures that faults explain. Any other is a bug. */
 const expected: ReadonlySet<string> = new Set([
   'timeout',
   'unavailable',
@@ -24,7 +24,7 @@ const expected: ReadonlySet<string> = new Set([
   'no-space',
 ])
 
-/** Runs `call`; `undefined` when it failed in a way that a client must be ready for, or with one of `codes`. */
+/** Resolves with `undefined` if the call fails. A failure that neither faults nor `codes` explain fails the run. */
 export async function attempt<T>(
   { observations, name }: { readonly name: string; readonly observations: Pick<Observations, 'violated'> },
   call: () => Promise<T>,

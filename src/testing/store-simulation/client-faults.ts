@@ -10,15 +10,15 @@ export interface ClientFaultsOptions {
   readonly processes: readonly SimulatedProcess[]
   readonly kinds: readonly ClientFault[]
   readonly intervalMsMean: number
-  /** By how much of its true rate a clock may run fast or slow. Default one percent. */
+  /** The most by which a clock may run fast or slow, as a fraction. Default: 0.01. */
   readonly driftMax?: number
-  /** By how much a wall clock may jump, forwards or back. Default a minute. */
+  /** The most by which a wall clock may jump, forwards or back. Default: one minute. */
   readonly stepMsMax?: number
   /** Called right after a process was killed. */
   crashed?(process: SimulatedProcess): void
 }
 
-/** Stops, kills and holds up the clients' own processes: what they hold must be safe without their help. */
+/** Pauses, kills and isolates the clients' processes. Their locks and leases must stay safe without their help. */
 export class ClientFaults {
   readonly #options: ClientFaultsOptions
   readonly #random: SeededRandom
@@ -42,7 +42,7 @@ export class ClientFaults {
     this.#scheduleNext()
   }
 
-  /** All processes run, and their clocks run true. */
+  /** Resumes or restarts all processes, and corrects the speed of their clocks. */
   heal(): void {
     this.#isActive = false
     for (const undo of this.#undos) undo()
@@ -69,10 +69,10 @@ export class ClientFaults {
     const kind = this.#random.pick(this.#options.kinds)
     this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1)
     this.#options.simulation.record('fault', process.name, `client ${kind}`)
-    this.#harm(process, kind)
+    this.#apply(process, kind)
   }
 
-  #harm(process: SimulatedProcess, kind: ClientFault): void {
+  #apply(process: SimulatedProcess, kind: ClientFault): void {
     const durationMs = Math.ceil(this.#random.exponential(this.#random.pick([200, 1_500, 4_000]))) + 1
     const { simulation, crashed, driftMax = 0.01, stepMsMax = 60_000 } = this.#options
     if (kind === 'pause') {

@@ -129,7 +129,7 @@ export interface SyncShape {
   readonly moveMsMean: number
 }
 
-/** Two clocks, each of which may be one percent fast or slow, and as much again. */
+/** Twice the drift between two clocks that may each be 1 % fast or slow. */
 const maxLeaseDrift = 0.04
 
 /** Chooses random sizes, timings and faults for a run (swarm testing: Groce et al., ISSTA 2012). */
@@ -184,7 +184,7 @@ export function drawConfiguration(random: SeededRandom, options: StoreSimulation
   return withDefaults(protocol === undefined ? able : withSync(able, protocol, random.fork('sync')), shape)
 }
 
-/** Many calls on few keys, short timeouts for many changes of leader, and nothing that only an inner check could judge. */
+/** For black-box checks: many calls on few keys, frequent elections, and nothing that only an inner check could see. */
 function forClients(drawn: StoreConfiguration, random: SeededRandom): StoreConfiguration {
   return {
     ...drawn,
@@ -210,7 +210,7 @@ export function clusterSizes(protocol: ConsensusProtocol = 'raft'): readonly [Cl
   return protocolCapabilities[protocol].toleratesLiars ? [4, 7] : [3, 5]
 }
 
-/** Nobody asks for what the protocol does not offer. */
+/** Turns off the operations that the protocol does not support. */
 function withinCapabilities(drawn: StoreConfiguration, protocol: ConsensusProtocol): StoreConfiguration {
   const { reconfiguration, learners, leaseReads, transfer } = protocolCapabilities[protocol]
   return {
@@ -222,7 +222,7 @@ function withinCapabilities(drawn: StoreConfiguration, protocol: ConsensusProtoc
   }
 }
 
-/** Most of the work is on the named group. */
+/** Puts most of the work on the named group. */
 function withSync(
   drawn: StoreConfiguration,
   protocol: SyncProtocol,
@@ -238,7 +238,7 @@ function drawPartitionOptions(random: SeededRandom): PartitionOptions {
   return { segmentBytes: random.pick([300, 1_500, 20_000]), upkeepMs: random.pick([200, 1_000]) }
 }
 
-/** Bursts, or a steady trickle: about as many calls in either case. */
+/** Draws either bursts or a steady trickle, with about as many calls in both cases. */
 function drawPace(
   random: SeededRandom,
 ): Pick<StoreConfiguration, 'thinkMsMean' | 'burstCalls' | 'restMsMean' | 'concurrency'> {
@@ -254,13 +254,13 @@ function drawPace(
   return { thinkMsMean: random.pick([100, 250, 500]), burstCalls: 10, restMsMean: 200, concurrency }
 }
 
-/** The same faults, so many times rarer: a cluster that never comes to itself commits little that could be lost. */
+/** Makes the faults `factor` times rarer, since a cluster that never recovers commits little that could be lost. */
 export function calm(plan: FaultPlan, factor: number): FaultPlan {
   const rarer = new Map<FaultClass, FaultRate>()
   for (const [name, rate] of plan) {
-    // A node with a damaged disk stays out: one in a run is enough.
-    const more = name === 'bit-flip' ? 4 : 1
-    rarer.set(name, { ...rate, intervalMsMean: rate.intervalMsMean * factor * more })
+    // A node with a damaged disk stays out for good, so one in a run is enough.
+    const extraFactor = name === 'bit-flip' ? 4 : 1
+    rarer.set(name, { ...rate, intervalMsMean: rate.intervalMsMean * factor * extraFactor })
   }
   return rarer
 }

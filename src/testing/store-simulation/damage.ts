@@ -11,17 +11,14 @@ import { InvariantViolation } from '../invariants/violation.ts'
 import type { Damage } from '../world/simulated-disk.ts'
 import type { GroupUnderTest } from './group-under-test.ts'
 
-/**
- * What came of a flipped bit: `refused`, the node saw it and stopped with file and offset; `harmless`, the bit was in no data, and nothing is
- * missing.
- */
+/** `refused`: the node noticed the damage, and stopped. `harmless`: the damage hit no data, and nothing is missing. */
 export type DamageVerdict = 'refused' | 'harmless' | InvariantViolation
 
 const name = 'damage-is-found'
 
 /**
- * Starts from a damaged disk, without taking part in anything: either the node refuses, naming the file and an offset, or
- * everything that it had called durable is still there, of every group. DESIGN.md section 7: corruption is never skipped.
+ * Opens a damaged disk without joining the cluster. Corruption must never be skipped: either the node refuses the
+ * disk, and names the file and an offset, or every group still has everything that it had called durable.
  */
 export async function judgeDamage(
   world: World,
@@ -46,7 +43,9 @@ export async function judgeDamage(
   }
 }
 
-/** The records of topics, the blocks of blobs and the keys on disk are too many to be checked at a start: damage to them shows when they are read, or never. */
+/**
+ * Topic records, blob blocks and keys on disk are too many to check at a start. Damage shows only when they are read.
+ */
 export function isReadOnDemand({ path }: Damage): boolean {
   return path.endsWith('.segment') || path.endsWith('.block') || path.endsWith('.engine')
 }
@@ -60,9 +59,9 @@ async function readSnapshots(node: NodeStorage): Promise<void> {
   }
 }
 
-/** A node that stops for a damaged disk names the file and an offset. */
+/** Checks that a node which stops for a damaged disk names the file and an offset. */
 export function judgeRefusal(error: unknown, { path, byteOffset }: Damage): 'refused' | InvariantViolation {
-  // A fault of the same disk came in between: nothing is known, and the node stays out.
+  // Another fault of the same disk came first. The outcome is unknown, and the node stays out.
   if (isAlthingError(error, 'disk-failed')) return 'refused'
   if (!isAlthingError(error, 'corrupt')) {
     const message = errorText(error)
@@ -70,7 +69,7 @@ export function judgeRefusal(error: unknown, { path, byteOffset }: Damage): 'ref
   }
   const file = error.details?.['file']
   const offset = error.details?.['offset']
-  // An engine does not tell where a record is.
+  // A storage engine does not report the offset of a record.
   if (typeof file === 'string' && (typeof offset === 'number' || path.endsWith('.engine'))) return 'refused'
   return new InvariantViolation(
     name,
@@ -79,15 +78,15 @@ export function judgeRefusal(error: unknown, { path, byteOffset }: Damage): 'ref
 }
 
 function judgeGroup(restored: RestoredState | undefined, flip: Damage, { durable }: Member): DamageVerdict {
-  // A copy that is here no more may have been removed: whether it should be there is asked when it is opened.
+  // A missing replica may have been removed on purpose. That is checked when the node opens it.
   if (restored === undefined) return 'harmless'
-  // A write that was under way may have replaced entries.
+  // A write in flight may have replaced entries.
   for (const possible of durable.possibilities())
     if (judgeLog(restored, flip, possible) === 'harmless') return 'harmless'
   return judgeLog(restored, flip, durable)
 }
 
-/** Compares indexes and terms as the disk holds them, and so needs to know no protocol. */
+/** Compares indexes and terms as the disk holds them, so it works for every protocol. */
 function judgeLog(restored: RestoredState, flip: Damage, durable: DurableState): DamageVerdict {
   const { hardState, snapshot, entries } = restored
   const where = `damage to ${flip.path} at ${flip.byteOffset} was not detected`

@@ -9,13 +9,13 @@ import { StoreCluster, type StoreClusterOptions } from './store-cluster.ts'
 import { Survival } from './survival.ts'
 
 interface Hooks extends Pick<StoreClusterOptions, 'openNode' | 'stepped'> {
-  /** Whether a violation ends the run. Default: each does. */
+  /** Whether a violation fails the run. Default: every one does. */
   isJudged?(violation: InvariantViolation): boolean
   /** Narrows what {@link Survival} allows. */
   mayDamage(process: SimulatedProcess): boolean
 }
 
-/** A cluster, with the faults of its nodes and clients. The simulations of the store, of shards and of recipes all run on it. */
+/** A simulated cluster with faults in its nodes and clients. The store, shards and blocks are all simulated on it. */
 export class FaultyCluster {
   readonly simulation: Simulation
   readonly cluster: StoreCluster
@@ -61,7 +61,7 @@ export class FaultyCluster {
     this.#clientFaults?.heal()
   }
 
-  /** How often each class of faults really happened. */
+  /** How often each class of fault has happened. */
   faults(): Record<string, number> {
     return {
       ...countsOf(this.injector.counts),

@@ -23,48 +23,48 @@ import type { GroupObserver } from '../../cluster/replication/group-shell-option
 
 export interface GroupUnderTestOptions {
   readonly id: GroupId
-  /** Its first configuration. */
+  /** The voters of its first configuration. */
   readonly founders: readonly NodeId[]
-  /** Default true. Of another model only the protocol is judged here, and {@link GroupUnderTest.log} stays empty. */
+  /** Default: true. For another model, only the protocol is checked, and {@link GroupUnderTest.log} stays empty. */
   readonly holdsStore?: boolean
-  /** Default raft. Of another one, only the promises that all protocols share are checked. */
+  /** Default: Raft. For another protocol, only the invariants that all share are checked. */
   readonly protocol?: ConsensusProtocol | undefined
-  /** Of a primary-backup group or a chain: what group 1 says of it now. */
+  /** For a primary-backup group or a chain: its current view, as group 1 has it. */
   readonly syncView?: (() => GroupView | undefined) | undefined
   nowMs(): number
   violated(violation: InvariantViolation): void
-  /** Sees every step of every machine. */
+  /** Called for every step of every member's state machine. */
   stepped?(step: MemberStep): void
 }
 
-/** What is to be seen of a node besides its machine. */
+/** What the checks need from a node, besides its state machine. */
 export interface NodeUnderTest {
   model(): StoreModel | undefined
-  /** Its disk is all but full. */
+  /** Whether its disk is nearly full. */
   isFull(): boolean
 }
 
-/** One group: all its copies under the eyes of the invariants, the truth of its log, and what its clients saw. */
+/** Observes one replicated group in a simulation: its replicas' steps, its committed log, and what its clients saw. */
 export class GroupUnderTest {
   readonly id: GroupId
   readonly protocol: ConsensusProtocol
   readonly log = new CommittedLog()
   readonly view: ClusterView
   readonly observations: Observations
-  /** What happened to the members. */
+  /** Counts rare events that some runs should reach. */
   readonly counts = {
     jointChanges: 0,
     learnersAdded: 0,
     votersRemoved: 0,
     snapshotsInstalled: 0,
-    /** Copies made on nodes that had given up one before. */
+    /** Replicas created on nodes that had discarded one before. */
     copiesReturned: 0,
-    /** Leaderships given up by nodes whose disk was all but full, or slow. */
+    /** Leaderships given up because the node's disk was nearly full, or slow. */
     givenUpFull: 0,
     givenUpSlow: 0,
-    /** Reads that a leader answered by its lease, without asking anybody. */
+    /** Reads that a leader answered under its lease, without asking its followers. */
     leaseReads: 0,
-    /** Epochs begun, and copies that their leaders saw leave and enter the set in sync. */
+    /** Epochs begun, and replicas that left and joined the in-sync set. */
     epochs: 0,
     leftSync: 0,
     joinedSync: 0,
@@ -85,7 +85,7 @@ export class GroupUnderTest {
     this.observations = new Observations({ monotonicMs: () => options.nowMs() }, violated)
   }
 
-  /** The newest one that was committed. */
+  /** The newest committed configuration. */
   get configuration(): Configuration {
     const { syncView } = this.#options
     return syncView === undefined ? this.#configuration : { voters: syncView()?.members ?? [] }
@@ -95,7 +95,7 @@ export class GroupUnderTest {
     return this.#options.syncView?.()
   }
 
-  /** A node opens its copy: what it is to tell of it. */
+  /** Call it when a node opens its replica. Returns the observer to which that must report. */
   observe(node: NodeId, { model, isFull }: NodeUnderTest): GroupObserver {
     if (this.view.members.get(node)?.hasGivenUp === true) this.counts.copiesReturned++
     const life = this.view.started(node)
@@ -116,7 +116,7 @@ export class GroupUnderTest {
     }
   }
 
-  /** Compares all of a copy, which must have applied the whole log. */
+  /** Compares a replica's entire state with the reference. It must have applied the whole log. */
   checkWhole(node: NodeId, index: number, model: StoreModel): InvariantViolation | undefined {
     const violation = this.#replicas.checkWhole(node, index, model)
     return violation && this.#named(violation)

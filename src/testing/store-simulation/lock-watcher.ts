@@ -1,6 +1,6 @@
 import type { LockTenure } from '../checkers/lock-holders.ts'
 
-/** A lock, or any right that one at a time may have. */
+/** A lock, a leadership, or anything else that only one client may hold at a time. */
 export interface ExclusiveRight {
   readonly name: string
   readonly token: number
@@ -16,8 +16,8 @@ interface Held {
 }
 
 /**
- * Sees, at any moment of true time, what every process that was given a lock would be told about it, also one that is stopped and could not ask. A tenure
- * is taken to last from the acquiring up to the last moment at which `isHeld` was seen to be true.
+ * Samples what each lock holder believes, even a paused one, in true simulated time. A tenure (a period of ownership)
+ * lasts from the acquisition until the last sample at which `isHeld` was true.
  */
 export class LockWatcher {
   readonly #held = new Set<Held>()
@@ -27,13 +27,12 @@ export class LockWatcher {
     return [...this.#ended, ...[...this.#held].map(tenureOf)]
   }
 
-  /** A process was given the lock at this moment. */
   acquired(nowMs: number, holder: string, lock: ExclusiveRight): void {
     this.look(nowMs)
     this.#held.add({ lock, holder, from: nowMs, seenAt: nowMs })
   }
 
-  /** Asks all of them; to be called often. */
+  /** Takes a sample of all holders. Call it often. */
   look(nowMs: number): void {
     for (const held of this.#held) {
       if (held.lock.isHeld) held.seenAt = nowMs
@@ -41,7 +40,7 @@ export class LockWatcher {
     }
   }
 
-  /** A process died: what it was told does not matter any more. */
+  /** Ends the tenures of a process that has died. */
   died(nowMs: number, process: string): void {
     this.look(nowMs)
     for (const held of this.#held) if (held.holder.startsWith(`${process}.`)) this.#end(held)

@@ -7,20 +7,20 @@ import type { LocalLook } from '../invariants/local-reads-monotone.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
 import { LockWatcher } from './lock-watcher.ts'
 
-/** A watcher, as far as it has come. */
+/** A watch that may still be receiving events. */
 export interface LiveWatch extends WatchObservation {
   readonly batches: WatchObservation['batches'][number][]
-  /** Revision up to which it was told everything. */
+  /** The revision up to which it has received every event. */
   toldUntil: number
   /** False once its client has stopped listening. */
   isLive: boolean
 }
 
-/** What the clients of a run saw, by true time, and what was seen of the copies. */
+/** What the clients of a run saw, in true simulated time, and the samples that were taken of the replicas. */
 export class Observations {
-  /** Of single keys, for a checker that knows revisions. */
+  /** The history of calls on single keys, with their revisions. */
   readonly keys: HistoryRecorder
-  /** Of transactions over several keys. */
+  /** The history of transactions over several keys. */
   readonly txns: HistoryRecorder
   readonly answers: Answer[] = []
   readonly leases: LeaseRecord[] = []
@@ -34,13 +34,13 @@ export class Observations {
     this.#violated = violated
   }
 
-  /** A client process was killed: it holds no locks and listens no more. */
+  /** Ends the locks and watches of a client process that was killed. */
   died(nowMs: number, process: string): void {
     this.locks.died(nowMs, process)
     for (const watch of this.watches) if (watch.name.startsWith(`${process}.`)) watch.isLive = false
   }
 
-  /** Ends the run: something was seen that must never be. */
+  /** Fails the run with a violation of this invariant. */
   violated(invariant: string, message: string): void {
     this.#violated(new InvariantViolation(invariant, message))
   }

@@ -29,11 +29,11 @@ export interface RunReport {
 /** How a run ended. */
 export interface Judgement {
   readonly violation: InvariantViolation | undefined
-  /** Some history could not be judged within its bounds. */
+  /** True if the check of some history reached its limit before deciding. */
   readonly isUnknown?: boolean
 }
 
-/** Plays a run out. Never rejects for what the system under test does. */
+/** Runs `play`, and turns a failure of the system under test into a violation instead of a rejection. */
 export async function judged(play: () => Promise<Judgement>): Promise<Judgement> {
   try {
     return await play()
@@ -61,7 +61,7 @@ export function reportOf(
   }
 }
 
-/** Looks at what nobody in the run can see, again and again, without changing anything. */
+/** Calls `look` periodically, outside all processes. It must change nothing. */
 export function keepLooking(simulation: Simulation, everyMs: number, look: () => void): void {
   simulation.after(everyMs, () => {
     look()
@@ -69,13 +69,13 @@ export function keepLooking(simulation: Simulation, everyMs: number, look: () =>
   })
 }
 
-/** What happened at all, by name. */
+/** The counts that are above zero, by name. */
 export function countsOf(counts: ReadonlyMap<string, number>, prefix = ''): Record<string, number> {
   const happened = [...counts].filter(([, count]) => count > 0)
   return Object.fromEntries(happened.map(([name, count]) => [`${prefix}${name}`, count]))
 }
 
-/** The invariant that was broken, of what ended a run. */
+/** Finds the violated invariant in the error that ended a run. */
 function violationFrom(error: unknown): InvariantViolation {
   if (!(error instanceof SimulationError)) throw error
   for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {

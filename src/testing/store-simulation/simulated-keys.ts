@@ -3,7 +3,7 @@ import { type ConsensusProtocol, protocolCapabilities } from '../../protocols/co
 import { publicKeyOf, secretBytes } from '../../protocols/member-keys.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 
-/** Real keys from secrets that everybody knows, for each of the members 1 to `count`. Empty where the protocol uses none. */
+/** Real key pairs from fixed secrets, for the members 1 to `count`. Empty if the protocol uses none. */
 export function simulatedKeys(protocol: ConsensusProtocol, count: number): ReadonlyMap<NodeId, MemberKeys> {
   if (!protocolCapabilities[protocol].toleratesLiars) return new Map()
   const secrets = Array.from({ length: count }, (_, i) => new Uint8Array(secretBytes).fill(i + 1))

@@ -30,27 +30,27 @@ export interface StoreClusterOptions {
   /** `openClusterNode`, which adds the parts of all blocks. */
   openNode(options: ClusterNodeOptions): Promise<ClusterNode>
   violated(violation: InvariantViolation): void
-  /** The damage of this node's disk hit no data: it takes part again. */
+  /** Called if the damage to a node's disk hit no data, so that the node takes part again. */
   harmless(process: SimulatedProcess): void
-  /** Sees every step of every machine of group 1. */
+  /** Called for every step of every state machine of group 1. */
   stepped?(step: MemberStep): void
 }
 
-/** How a node is started: as a founder, or with what it was invited with. */
+/** A node's process, and what it starts with: the founding members, or its invitation. */
 interface Place extends Member {
   readonly process: SimulatedProcess
   readonly members: readonly Member[]
   readonly join?: { readonly secret: string }
-  /** Its disk was emptied: nobody may take it for the member that it was. */
+  /** True once its disk was erased. Nobody may take it for the member that it was. */
   isWiped: boolean
 }
 
 export const clusterId = 'simulated'
 const ownGroup: GroupId = 1
 
-/** The nodes under test, each on a machine of its own, with every step of theirs under the eyes of the invariants. */
+/** The simulated nodes, each on a machine of its own. The invariants check every step of their state machines. */
 export class StoreCluster {
-  /** Of all nodes that ever were, in the order of their numbers. Grows. */
+  /** These three list all nodes that ever existed, in the order of their ids, and grow as nodes join. */
   readonly endpoints: string[] = []
   readonly processes: SimulatedProcess[] = []
   readonly hosts: string[] = []
@@ -76,7 +76,7 @@ export class StoreCluster {
     for (const member of this.founders) this.#place(member, this.founders)
   }
 
-  /** Group 1. */
+  /** Group 1, the cluster's own. */
   get own(): GroupUnderTest {
     return this.group(ownGroup)
   }
@@ -85,7 +85,7 @@ export class StoreCluster {
     return this.#groups
   }
 
-  /** The group of that number, whose copies are watched from their first step. */
+  /** The observer of the group with this id, which is created on first use. */
   group(id: GroupId): GroupUnderTest {
     let group = this.#groups.get(id)
     if (group === undefined) {
@@ -109,7 +109,7 @@ export class StoreCluster {
     return group
   }
 
-  /** Nodes that run and serve now. */
+  /** The nodes that are running now. */
   get nodes(): ClusterNode[] {
     return [...this.#nodes].filter(([id]) => this.processOf(id)?.isRunning === true).map(([, node]) => node)
   }
@@ -128,19 +128,19 @@ export class StoreCluster {
     return this.#refusals
   }
 
-  /** A new node on a machine of its own, with the invitation that it was given. */
+  /** Starts a new node on a machine of its own, with the secret of its invitation. */
   add(member: Member, members: readonly Member[], secret: string): void {
     if (this.#places.has(member.id)) return
     this.#place(member, [...members, member], { secret })
   }
 
-  /** It was asked to come, and has not been let in yet. */
+  /** Whether it has been invited, and is not yet a full member. */
   isInvited(id: NodeId): boolean {
     const state = this.records.get<MemberRecord>(memberKeys.record(id))?.state
     return state === 'invited' || state === 'joined'
   }
 
-  /** The cluster has written down which release it runs. */
+  /** Whether the cluster has recorded which version this node runs. */
   wasSeen(process: SimulatedProcess): boolean {
     return this.records.get<MemberRecord>(memberKeys.record(this.idOf(process)))?.peerVersion !== undefined
   }
@@ -149,25 +149,25 @@ export class StoreCluster {
     return this.#damaged.has(id) || this.#places.get(id)?.isWiped === true
   }
 
-  /** A bit was flipped on the disk of a node that is down, or the like: starts it, to see whether it notices. */
+  /** Starts a node whose disk was corrupted while it was down, to see whether it notices. */
   damaged(process: SimulatedProcess, damage: Damage): void {
     this.#damaged.set(this.idOf(process), damage)
     process.start()
   }
 
-  /** All other voters have on their disks which folder the member came with: none of them will take another for it, whenever it is started. */
+  /** Whether all other voters have this member's storage id on disk, so that none will mistake an empty disk for it. */
   isKnown(id: NodeId, storageId: string): boolean {
     return this.own.configuration.voters.every((voter) => {
       if (voter === id || this.isOut(voter)) return true
       const names = this.processOf(voter)?.disk.names
       const file = names?.get(`node-${voter}/known-members.json`)
       if (names === undefined || file === undefined || file === 'folder' || names.hasUnsynced) return false
-      // Not as text: it may be damaged.
+      // The file is searched as bytes, since it may be damaged.
       return byteStringFromBytes(file.read(0, file.size)).includes(byteStringFromText(storageId))
     })
   }
 
-  /** The machine gets a new, empty disk, and its node comes back as if nothing had been. */
+  /** Restarts the node with an empty disk and its old id. */
   wipe(id: NodeId): void {
     const place = this.#places.get(id)
     if (place === undefined) return
@@ -178,7 +178,7 @@ export class StoreCluster {
     place.process.start()
   }
 
-  /** A node that has lost its disk must not be taken for the member that it was: it neither leads nor is ready to serve. */
+  /** Checks that a node which has lost its disk neither leads nor is ready to serve. */
   lookAtWiped(): void {
     for (const { id, isWiped } of this.#places.values()) {
       const node = isWiped ? this.#nodes.get(id) : undefined
@@ -190,7 +190,7 @@ export class StoreCluster {
     }
   }
 
-  /** The leader of each partition hands it to the next copy. */
+  /** The leader of each topic partition transfers its leadership to the next running replica. */
   handOverPartitions(): void {
     for (const node of this.nodes)
       for (const [id, { group }] of node.copies) {
@@ -200,7 +200,7 @@ export class StoreCluster {
       }
   }
 
-  /** Compares what every running node has with the end of the logs. */
+  /** Compares the state of every replica that has applied its whole log with the reference. */
   checkReplicas(): InvariantViolation | undefined {
     for (const node of this.nodes) {
       if (this.isOut(node.id)) continue
@@ -258,7 +258,7 @@ export class StoreCluster {
       lingerMs: configuration.lingerMs,
       log: configuration.log,
       replicaCheckMs: configuration.replicaCheckMs,
-      // So that a run is long enough for groups to be handed over.
+      // Shortened, so that groups are handed over within a run.
       ...(configuration.sync && { leaderStableMs: 300 }),
       store: {
         cacheBytes: configuration.cacheBytes,
@@ -271,7 +271,7 @@ export class StoreCluster {
     if (failure !== undefined) throw failure
   }
 
-  /** What an emptied node does is no member's doing: it is only looked at from outside. */
+  /** A wiped node is no member, so the invariants do not see its steps. */
   #observersOf({ id, isWiped }: Place): {
     observer?: GroupObserver
     groupObserver?: (group: GroupId) => GroupObserver
@@ -282,7 +282,7 @@ export class StoreCluster {
         model: () => this.#nodes.get(id)?.groups.get(group)?.model,
         isFull: () => this.#nodes.get(id)?.storage.space.isLow === true,
       })
-    // Convergent copies share no log, so its invariants say nothing of them.
+    // Convergent replicas share no log, so a log's invariants do not apply to them.
     const hasOneLog = (group: GroupId): boolean => {
       const protocol = this.records.firstDescriptorOf(group)?.protocol
       return isConsensusProtocol(protocol ?? 'raft') || isSyncProtocol(protocol)
@@ -291,14 +291,14 @@ export class StoreCluster {
   }
 
   /**
-   * Judges a damaged disk. A node that refuses it stays out for the rest of the run: with an emptied disk it would have forgotten votes and entries
-   * that the others count on, so that it can only come back as another member.
+   * Checks a damaged disk. A node that refuses it stays out for the rest of the run. With an empty disk it would have
+   * forgotten votes and entries that the others count on, so it could only return as another member.
    */
   async #mayTakePart(id: NodeId, world: World): Promise<boolean> {
     const damage = this.#damaged.get(id)
     if (damage === undefined) return true
     const verdict = await judgeDamage(world, `node-${id}`, { clusterId, nodeId: id }, damage, this.#groups)
-    // It serves, and must stop before it gives out anything false. It counts as out all the same.
+    // It serves, and must stop before it returns wrong data. It still counts as out.
     if (verdict === 'harmless' && isReadOnDemand(damage)) return true
     if (verdict === 'harmless') {
       this.#damaged.delete(id)
@@ -314,7 +314,7 @@ export class StoreCluster {
     else this.#options.violated(verdict)
   }
 
-  /** A node may end by itself only because its disk failed it or was damaged, or because it is no member any more, or does not look like the one that it was. */
+  /** A node may exit only for a failed or damaged disk, after its removal, or when it is refused after a wipe. */
   #acceptExit(id: NodeId, { error }: ProcessExit): boolean {
     this.#nodes.delete(id)
     if (isDiskFailure(error)) return true
@@ -325,7 +325,7 @@ export class StoreCluster {
       return true
     }
     if (isAlthingError(error, 'not-member') && this.#hasLeft(id)) return true
-    // One that came by invitation shows its token again, which has been used.
+    // A wiped node that had joined by invitation presents its token again, which is used up.
     const isRefused = isAlthingError(error, 'incompatible-peer') || isAlthingError(error, 'permission-denied')
     if (isRefused && this.#places.get(id)?.isWiped === true) return true
     this.#options.violated(toViolation(id, error))
@@ -334,14 +334,13 @@ export class StoreCluster {
 
   #hasLeft(id: NodeId): boolean {
     const record = this.records.get<MemberRecord>(memberKeys.record(id))
-    const isOnItsWay = record?.state === 'leaving' || record?.state === 'removed'
+    const isLeaving = record?.state === 'leaving' || record?.state === 'removed'
     return (
-      isOnItsWay || this.#places.get(id)?.isWiped === true || !membersOf(this.own.configuration).includes(id)
+      isLeaving || this.#places.get(id)?.isWiped === true || !membersOf(this.own.configuration).includes(id)
     )
   }
 }
 
-/** A node may end by itself for this. */
 export function isDiskFailure(error: unknown): boolean {
   return causeOf(error, 'disk-failed') !== undefined
 }

@@ -7,13 +7,13 @@ import type { SimulatedProcess } from '../world/simulated-process.ts'
 import type { StoreCluster } from './store-cluster.ts'
 
 /**
- * How many disks may be lost: any node may stop, for it comes back with what it had written, but of the voters of each group only as many as its protocol tolerates may be out for good; and none
- * while who votes is being changed, for then nobody can say how many that is.
+ * Decides whether a simulation may destroy a node's disk. Each group may lose only as many voters for good as its
+ * protocol tolerates, and none during a membership change, when that number is unknown. Any node may crash, though.
  */
 export class Survival {
   readonly #cluster: StoreCluster
   readonly #nowMs: () => number
-  /** Ends of the times in which no disk may be lost. */
+  /** The periods in which no disk may be lost. */
   readonly #quiet = new Set<{ readonly untilMs: number }>()
 
   constructor(cluster: StoreCluster, nowMs: () => number) {
@@ -23,7 +23,7 @@ export class Survival {
 
   mayDamage(candidate: SimulatedProcess): boolean {
     const id = this.#cluster.idOf(candidate)
-    // On a disk that was exchanged there is nothing that its node had promised.
+    // A disk that was already replaced holds nothing that its node had promised.
     return !this.#cluster.isOut(id) && this.mayLose(id)
   }
 
@@ -40,7 +40,7 @@ export class Survival {
     return true
   }
 
-  /** Without this voter the others could decide, even if none of those that are out came back. */
+  /** Whether the other voters keep a majority without this one, even if none of the nodes that are out comes back. */
   mayLeave(id: NodeId): boolean {
     const { voters } = this.#cluster.own.configuration
     const left = voters.filter((voter) => voter !== id)
@@ -49,8 +49,8 @@ export class Survival {
   }
 
   /**
-   * A change of members is asked for: as long as nobody knows whether and when it comes no disk may be lost. To be ended by the function returned once it is known; else
-   * it lasts for so long.
+   * Forbids the loss of any disk while the outcome of a membership change is unknown. That lasts `forMs` at most.
+   * Call the returned function once the outcome is known.
    */
   keepQuiet(forMs: number): () => void {
     const quiet = { untilMs: this.#nowMs() + forMs }
@@ -58,7 +58,10 @@ export class Survival {
     return () => this.#quiet.delete(quiet)
   }
 
-  /** The set in sync may shrink to its minimum at any time, and must keep a copy that is not lost; and enough others must be left to reach the minimum again. */
+  /**
+   * The in-sync set may shrink to its minimum at any time. It must keep a live replica, and be able to reach that
+   * size.
+   */
   #outlasts(view: GroupView, id: NodeId): boolean {
     const lost = view.members.filter((member) => member === id || this.#cluster.isOut(member)).length
     const minimum = minimumOf(view)

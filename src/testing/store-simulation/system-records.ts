@@ -5,7 +5,7 @@ import type { GroupView } from '../../protocols/machine.ts'
 import type { GroupId } from '../../cluster/replication/group-id.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 
-/** What the cluster has written down about itself, as its committed log says. */
+/** Reads the cluster's records of its members and groups from the committed log of a simulation. */
 export class SystemRecords {
   readonly #log: () => CommittedLog
 
@@ -26,13 +26,13 @@ export class SystemRecords {
     return this.#list<GroupDescriptor>(groupKeys.prefix)
   }
 
-  /** Its revision says nothing. */
+  /** The view's revision is always 0. */
   viewOf(id: GroupId): GroupView | undefined {
     const group = this.get<GroupDescriptor>(groupKeys.descriptor(id))
     return group && viewOf(group, 0)
   }
 
-  /** How a group began. It may have been removed since: a node that is behind still makes its copy. */
+  /** The group's first descriptor. A node that is behind still creates a replica of a group that has been removed. */
   firstDescriptorOf(id: GroupId): GroupDescriptor | undefined {
     const key = groupKeys.descriptor(id)
     for (const { change } of this.#log().commands)
@@ -42,7 +42,7 @@ export class SystemRecords {
     return undefined
   }
 
-  /** Some change of members or places is not at its end. */
+  /** Whether a member is leaving, or a group is moving between nodes. */
   get isChanging(): boolean {
     return (
       this.members.some(({ state }) => state === 'leaving') || this.groups.some((group) => !isSettled(group))

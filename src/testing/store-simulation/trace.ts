@@ -5,7 +5,10 @@ import type { MemberStep } from '../invariants/cluster-view.ts'
 export interface TraceEvent {
   /** Simulated time in ms since the start of the run. */
   readonly time: number
-  /** `start`, `send`, or the type of the event that was handled: `tick`, `receive`, `propose`, `persisted`, … A `send` leaves once its contents are on disk; its `receive` may come later, twice or never. */
+  /**
+   * `start`, `send`, or the type of the event that was handled: `tick`, `receive`, `propose`, `persisted`, … A `send`
+   * leaves once its contents are on disk. Its `receive` may come later, twice or never.
+   */
   readonly event: string
   readonly node: number
   /** How many times the node has started. */
@@ -30,9 +33,9 @@ export interface TraceEvent {
 
 export interface TracedStep extends Pick<MemberStep, 'timeMs' | 'event' | 'effects' | 'after'> {
   readonly member: Pick<MemberStep['member'], 'id' | 'life'>
-  /** `undefined` in the first step of a life. */
+  /** Absent in the first step after a start. */
   readonly before: MemberStep['before']
-  /** Names the messages of another protocol than raft. */
+  /** Names the messages of protocols other than Raft. */
   kindOf?(message: Message): string
 }
 
@@ -53,7 +56,7 @@ function linesOf(step: TracedStep): TraceEvent[] {
   return lines
 }
 
-/** Of a step in either simulator. */
+/** Formats a step of the store's simulator, or of the simulator of state machines. */
 export function formatStep(step: TracedStep): string {
   return linesOf(step)
     .map((line) => `${JSON.stringify(line)}\n`)

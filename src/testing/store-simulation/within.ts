@@ -7,22 +7,22 @@ export type MustCome = (
   invariant: string,
   what: string,
   limitMs: number,
-  isSo: () => boolean,
+  condition: () => boolean,
 ) => Promise<void>
 
-/** Lets the world run until something is so; the invariant is broken when that takes longer than `limitMs`. */
+/** Returns a function that runs the simulation until a condition holds, and fails it if that exceeds `limitMs`. */
 export function mustComeIn(simulation: Simulation): MustCome {
-  return async (invariant, what, limitMs, isSo) => {
+  return async (invariant, what, limitMs, condition) => {
     const cancel = simulation.after(limitMs, () => {
       const message = `expected within ${limitMs} ms after the last fault, but still not true: ${what}`
       simulation.fail(message, new InvariantViolation(invariant, message))
     })
-    await simulation.runUntil(isSo)
+    await simulation.runUntil(condition)
     cancel()
   }
 }
 
-/** Nobody renews leases any more: they must end, and their keys with them. */
+/** Call it once nobody renews leases any more. They must then expire, and their keys be deleted. */
 export async function mustEndLeases(
   simulation: Simulation,
   { model }: CommittedLog,
@@ -30,11 +30,11 @@ export async function mustEndLeases(
 ): Promise<void> {
   const startedMs = simulation.nowMs
   await simulation.runUntil(() => model.leases().length === 0 || simulation.nowMs >= startedMs + limitMs)
-  const hanging = model.range({ key: '', end: null }).kvs.filter(({ lease }) => lease !== 0)
-  mustHold(simulation, checkLeasesEnded(model.leases(), hanging, simulation.nowMs - startedMs))
+  const leasedKeys = model.range({ key: '', end: null }).kvs.filter(({ lease }) => lease !== 0)
+  mustHold(simulation, checkLeasesEnded(model.leases(), leasedKeys, simulation.nowMs - startedMs))
 }
 
-/** Ends the run when an invariant is broken. */
+/** Fails the run, and throws, if there is a violation. */
 export function mustHold(simulation: Simulation, violation: InvariantViolation | undefined): void {
   if (violation === undefined) return
   simulation.fail(violation.message, violation)

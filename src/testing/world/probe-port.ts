@@ -112,9 +112,7 @@ export class ProbePort implements Probes {
   }
 }
 
-/**
- * Serves simulated HTTP probes on `host:port`. If the handler throws or hangs, the probe gets no response.
- */
+/** Serves simulated HTTP probes on `host:port`. If the handler throws or hangs, the probe gets no response. */
 export function answerHttp(
   world: World,
   address: string,

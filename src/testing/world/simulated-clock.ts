@@ -6,10 +6,7 @@ export const epochMs = 1_893_456_000_000
 /** A program that reads its clock this often without time passing is in a busy loop. */
 const maxReadings = 1_000_000
 
-/**
- * A simulated machine's clock, which can drift and jump. It keeps running while the process is paused or
- * down.
- */
+/** A simulated machine's clock, which can drift and jump. It keeps running while the process is paused or down. */
 export class SimulatedClock implements Clock {
   readonly #nowUs: () => number
   #rate = 1

@@ -123,9 +123,7 @@ export class SimulatedDisk {
     return Number.isFinite(capacityBytes) ? Math.max(0, capacityBytes - this.usedBytes) : undefined
   }
 
-  /**
-   * Runs a disk operation after its simulated latency. Rejects if `effect` throws, or a fault is injected.
-   */
+  /** Runs a disk operation after its simulated latency. Rejects if `effect` throws, or a fault is injected. */
   submit<T>(loop: SimulatedLoop, submission: Submission<T>): Promise<T> {
     if (loop.isEnded) return new Promise(() => {})
     const pending: PendingOperation = { loop, interrupt: submission.interrupt, end: undefined }
@@ -154,9 +152,7 @@ export class SimulatedDisk {
     }
   }
 
-  /**
-   * Decides whether an operation fails, from the error rates and any pending {@link SimulatedDisk.failNext}.
-   */
+  /** Decides whether an operation fails, from the error rates and any pending {@link SimulatedDisk.failNext}. */
   drawFailure(operation: 'read' | 'write' | 'sync'): boolean {
     const ordered = this.#orderedFailure(operation)
     const { writeErrorRate, syncErrorRate } = this.conditions

@@ -85,10 +85,7 @@ export class SimulatedLoop {
     if (this.#costs !== undefined) this.#charge(this.#costs.frameUs + this.#costs.byteUs * byteCount)
   }
 
-  /**
-   * Charges `us` microseconds of CPU time to the current event. Returns the time at which the loop is free
-   * again.
-   */
+  /** Charges `us` microseconds of CPU time to the current event. Returns the time at which the loop is free again. */
   compute(us: number): number {
     this.#charge(us)
     return Math.floor(this.#busyUntilUs)

@@ -111,9 +111,7 @@ export class Simulation {
     return process
   }
 
-  /**
-   * Runs `action` outside any process, after `delayMs` of simulated time. Returns a function that cancels it.
-   */
+  /** Runs `action` outside any process, after `delayMs` of simulated time. Returns a function that cancels it. */
   after(delayMs: number, action: () => void): () => void {
     return this.#time.after(delayMs, action)
   }

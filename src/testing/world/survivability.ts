@@ -11,10 +11,7 @@ export interface SurvivabilityRule {
   mayDamage(candidate: SimulatedProcess, damaged: ReadonlySet<SimulatedProcess>): boolean
 }
 
-/**
- * The rule for majority replication: any number of members may stop, but only a minority may have corrupted
- * data.
- */
+/** The rule for majority replication: any number of members may stop, but only a minority may have corrupted data. */
 export function minorityOf(members: readonly SimulatedProcess[]): SurvivabilityRule {
   const minority = Math.floor((members.length - 1) / 2)
   return {

@@ -22,10 +22,7 @@ export interface StepContext {
 
 /** The context passed to a step's function. */
 export interface RunningStep extends StepContext {
-  /**
-   * The last value that an earlier attempt passed to `heartbeat`. Heartbeats from its final second may be
-   * missing.
-   */
+  /** The last value that an earlier attempt passed to `heartbeat`. Heartbeats from its final second may be missing. */
   readonly progress: unknown
   /** Reports that the step is alive, with optional JSON progress. After a cancellation, `signal` then fires. */
   heartbeat(this: void, progress?: unknown): void
@@ -138,10 +135,7 @@ export interface ChildOptions<Result> extends Renamed {
   readonly key?: string
   /** Up to 10 labels by which `search` finds the child. It does not inherit its parent's. Default: none. */
   readonly tags?: readonly string[]
-  /**
-   * Rolls the child back unless it has ended or passed its point of no return within this time. Default: no
-   * limit.
-   */
+  /** Rolls the child back unless it has ended or passed its point of no return within this time. Default: no limit. */
   readonly timeout?: Duration
   /** Undoes a child that has completed. One that is still running is cancelled, and undoes its own steps. */
   compensate?(result: Result, context: CompensationContext): unknown

@@ -3,9 +3,7 @@ import { unknownOperation } from './decoding.ts'
 
 export interface MutexOp {
   readonly type: 'acquire' | 'release'
-  /**
-   * Whether the call returned `false`, because the mutex was already held (`acquire`) or free (`release`).
-   */
+  /** Whether the call returned `false`, because the mutex was already held (`acquire`) or free (`release`). */
   readonly isRefused: boolean
 }
 

@@ -20,9 +20,7 @@ export type VersionedOp =
       readonly key: string
       /** The value that was read, or `undefined` if the result is unknown. */
       readonly value: CanonicalValue | undefined
-      /**
-       * The revision of the key's last change: 0 if the key does not exist, or `undefined` if not reported.
-       */
+      /** The revision of the key's last change: 0 if the key does not exist, or `undefined` if not reported. */
       readonly modRevision: number | undefined
       /** The store revision at which the key was read, if reported. */
       readonly storeRevision: number | undefined

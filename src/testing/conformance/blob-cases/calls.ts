@@ -9,7 +9,7 @@ import { timeless } from './contents.ts'
 
 const byte = Buffer.from('x')
 
-/** A put whose body gives one chunk, and then never another. Resolves when the engine waits for that. */
+/** Starts a put whose body yields one chunk and then hangs. Resolves once the engine waits for the next. */
 async function stuckPut(
   scene: BlobScene,
   blobs: Blobs,

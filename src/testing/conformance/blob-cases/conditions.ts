@@ -15,7 +15,7 @@ async function oneWins(scene: BlobScene, conditions: BlobConditions, round: stri
   check.equal(await scene.text('a'), texts[failures.indexOf(undefined)])
 }
 
-/** Gives `first`, lets `between` happen, and ends. */
+/** A body that yields `first`, awaits `between`, and ends. */
 async function* interrupted(first: string, between: () => Promise<unknown>): AsyncGenerator<Uint8Array> {
   yield Buffer.from(first)
   await between()

@@ -5,7 +5,7 @@ import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { type BlobCases, checkBytes, joined, patterned, streamOf } from '../blob-scene.ts'
 import { refused } from '../refusals.ts'
 
-/** A server's clock is not the client's, and may count in seconds. */
+/** Drops `modifiedMs` for comparisons, since the server has its own clock, which may count in seconds. */
 export function timeless(info: BlobInfo | undefined): Omit<BlobInfo, 'modifiedMs'> | undefined {
   if (info === undefined) return undefined
   const { modifiedMs: _, ...rest } = info

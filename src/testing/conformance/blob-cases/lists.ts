@@ -2,7 +2,7 @@ import { strict as check } from 'node:assert'
 import { blobLimits } from '../../../core/contracts/blobs.ts'
 import type { BlobCases, BlobScene } from '../blob-scene.ts'
 
-/** Each name is a blob of its own, and they are listed in the order of their UTF-8. */
+/** Checks that each name is a separate blob, and that they are listed in the order of their UTF-8 bytes. */
 async function keepsApart(scene: BlobScene, names: readonly string[]): Promise<void> {
   for (const name of names) await scene.put(name, name)
   for (const name of names) check.equal(await scene.text(name), name)

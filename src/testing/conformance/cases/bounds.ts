@@ -5,7 +5,7 @@ import type { Cases } from '../conformance-case.ts'
 import { refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
-/** A key of the case of exactly so many bytes. */
+/** A key of exactly this many bytes, with the case's prefix. */
 function keyOf(scene: Scene, bytes: number): ByteString {
   return scene.prefix.padEnd(bytes, 'x')
 }
@@ -21,7 +21,7 @@ async function unchanged(scene: Scene, body: () => Promise<void>): Promise<void>
   check.deepEqual([await scene.revision(), JSON.stringify(await scene.list())], before, 'nothing was changed')
 }
 
-/** What is outside its bounds is refused before anything is changed, and what is just inside is not. */
+/** A request beyond a limit is refused before it changes anything, and one just within the limit is accepted. */
 export const boundCases: Cases = {
   async 'keys: the longest is taken, a longer or an empty one is not'(scene) {
     const { keyBytesMax } = scene.limits

@@ -11,7 +11,7 @@ function broadcastOf(store: Store): Broadcast {
   return store.broadcast
 }
 
-/** Listens from now on. Messages of the case begin with its prefix: others may come over the same server. */
+/** Collects the broadcasts that begin with the case's prefix, since other users may share the server. */
 async function listening(scene: Scene, store: Store) {
   const heard: Uint8Array[] = []
   const stop = await broadcastOf(store).listen((message) => {
@@ -28,7 +28,7 @@ function send(scene: Scene, store: Store, content: Uint8Array | string): Promise
   return broadcastOf(store).send(Buffer.concat([bytesOf(scene.prefix), bytes]))
 }
 
-/** Servers of a cluster tell each other of a new listener a moment after it has begun. Resolves once `sender` reaches `store`. */
+/** Resolves once `sender` reaches `store`. The servers of a cluster learn of a new listener only after a moment. */
 async function reached(scene: Scene, sender: Store, store: Store): Promise<void> {
   const probe = `probe of ${scene.prefix}`
   let isHeard = false

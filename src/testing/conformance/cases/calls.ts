@@ -4,7 +4,7 @@ import type { Cases } from '../conformance-case.ts'
 import { failureOf, refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
-/** Every call, with what it takes to make it. */
+/** One invocation of each method of the store. */
 function everyCall(
   scene: Scene,
   store: Store,
@@ -22,7 +22,7 @@ function everyCall(
   ]
 }
 
-/** Puts under way that may be given up: what their outcomes say must be what happened. */
+/** Makes puts that may be aborted or fail, and checks that each reported outcome matches what happened. */
 export class CountedPuts {
   readonly #scene: Scene
   #done = 0
@@ -55,7 +55,7 @@ export class CountedPuts {
       )
   }
 
-  /** Each acknowledged put was done once, each of outcome none not at all, each other at most once. */
+  /** An acknowledged put was applied once, one with the outcome `none` never, and any other at most once. */
   async check(): Promise<void> {
     const version = (await this.#scene.get('n'))?.version ?? 0
     const told = `${this.#done} done, ${this.#unknown} unknown, ${this.#none} not done; the key has version ${version}`
@@ -63,7 +63,7 @@ export class CountedPuts {
   }
 }
 
-/** Signals, time limits, and the end of a client. */
+/** Cases for abort signals, timeouts, and closing a client. */
 export const callCases: Cases = {
   async 'a call whose signal has fired already is not made'(scene) {
     const { lease } = await scene.grant()

@@ -6,7 +6,7 @@ import type { Scene } from '../scene.ts'
 
 const ops: readonly CompareOp[] = ['=', '!=', '<', '>']
 
-/** Which operators hold between the key's side and something below, equal to, and above it. */
+/** The operators that hold when the key's field is compared with a lower, an equal and a higher value. */
 const holding = { below: '!= >', equal: '=', above: '!= <' } as const
 
 async function operatorsThatHold(scene: Scene, compareWith: (op: CompareOp) => Compare): Promise<string> {
@@ -29,7 +29,7 @@ async function checkNumber(scene: Scene, target: NumberTarget, name: string, act
   }
 }
 
-/** All targets, operators and sides. */
+/** Cases for a transaction's comparisons, with every target and operator. */
 export const comparisonCases: Cases = {
   async 'versions and revisions are compared as numbers'(scene) {
     const made = await scene.put('a', '1')

@@ -23,7 +23,7 @@ async function severalClients(scene: Scene): Promise<Store[]> {
   return stores
 }
 
-/** Histories of calls at the same time, judged whole. */
+/** Cases that check whole histories of concurrent calls. */
 export const concurrencyCases: Cases = {
   'calls at the same time are linearizable: single keys, and transactions over several': {
     proves: 'linearizable',

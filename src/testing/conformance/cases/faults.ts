@@ -5,10 +5,10 @@ import type { Scene } from '../scene.ts'
 import { CountedPuts } from './calls.ts'
 import { checkOrder, replay } from './watches.ts'
 
-/** While a server is away, or a connection broken, a put may fail so. */
+/** The codes with which a put may fail while a server is down or a connection is broken. */
 const outage = ['unavailable', 'timeout']
 
-/** Runs `fault` while puts are made one after the other, some before and some after it. */
+/** Runs `fault` amid a stream of puts, some before it and some after. */
 async function putsAround(scene: Scene, fault: () => Promise<void>, writers = 4): Promise<CountedPuts> {
   const puts = new CountedPuts(scene, outage)
   let isOver = false
@@ -36,7 +36,7 @@ async function watchThrough(scene: Scene, fault: () => Promise<void>): Promise<v
   const late = scene.watch({ fromRevision: start + 1 })
   await watch.created()
   await putsAround(scene, fault)
-  // On a sharded store only a write that has seen the others' comes after them.
+  // On a sharded store, a write is ordered after the others only once its client has seen them.
   await scene.revision()
   const last = await scene.put('last', '1')
   for (const each of [watch, late]) {
@@ -62,7 +62,7 @@ async function watchThrough(scene: Scene, fault: () => Promise<void>): Promise<v
   }
 }
 
-/** What survives. */
+/** Cases for what survives restarts, failovers and broken connections. */
 export const faultCases: Cases = {
   'what was acknowledged is there after a restart, with its revisions and leases': {
     proves: 'durable',

@@ -6,13 +6,13 @@ import { refused } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 import type { WatchedBatches } from '../watched-batches.ts'
 
-/** The shortest lease that these cases use; an engine whose leases are longer gets its own minimum. */
+/** The shortest TTL that these cases use. An engine with a higher minimum gets that instead. */
 const shortTtlMs = 1_000
 const probeEveryMs = 20
 
 /**
- * Watches a lease's keys and measures, meanwhile, how late this machine notices things: how late its timers fire and how long a write and its event take. A lease may seem to
- * end so much later than it did.
+ * Watches a lease's keys, and meanwhile measures this machine's lag: how late its timers fire, and how long a write
+ * and its event take. A lease may seem to end that much later than it did.
  */
 class Stopwatch {
   readonly #scene: Scene
@@ -25,7 +25,7 @@ class Stopwatch {
     this.#scene = scene
     this.#watch = watch
     this.#probing = this.#probe()
-    // What goes wrong is told by `stop`.
+    // `stop` reports a failure.
     this.#probing.catch(() => undefined)
   }
 
@@ -74,7 +74,7 @@ function ttlOf(scene: Scene): number {
   return Math.max(shortTtlMs, scene.limits.leaseTtlMsMin)
 }
 
-/** Not before its time, and not later than the engine says. `startMs`: before the call that began the time; `ackMs`: after it. */
+/** Checks that a lease ended neither early nor too late. `startMs` and `ackMs` surround the call that began its TTL. */
 function checkEnd(
   scene: Scene,
   end: { readonly atMs: number; readonly startMs: number; readonly ackMs: number; readonly ttlMs: number },
@@ -91,7 +91,9 @@ function checkEnd(
   )
 }
 
-/** A busy machine may renew a short lease too late. The case then starts again with a longer one; an engine that does not renew fails with each. */
+/**
+ * A busy machine may renew a short lease too late, so this retries with longer ones. A broken engine fails them all.
+ */
 function renewing(play: (scene: Scene, stopwatch: Stopwatch, ttlMs: number) => Promise<void>) {
   return async (scene: Scene): Promise<void> => {
     const stopwatch = await Stopwatch.start(scene)
@@ -105,7 +107,7 @@ function renewing(play: (scene: Scene, stopwatch: Stopwatch, ttlMs: number) => P
   }
 }
 
-/** When leases end. */
+/** Cases for when leases end. */
 export const leaseTimingCases = proving('server-time', {
   async 'a lease that nobody renews ends after its time, not before, and at most as late as the engine says'(
     scene,

@@ -6,7 +6,7 @@ import { withoutPrefix } from '../plain.ts'
 import { refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
-/** An id that no store of this case has given out. */
+/** A lease id that no store has granted. */
 const neverGranted = 2 ** 52 + 12_345
 
 async function statusOf(scene: Scene, lease: number): Promise<LeaseStatus | undefined> {
@@ -18,7 +18,7 @@ async function keysOn(scene: Scene, lease: number): Promise<string> {
   return (status?.keys ?? []).map((key) => withoutPrefix(key, scene.prefix)).join(' ')
 }
 
-/** What hangs on a lease, and what its end takes along. */
+/** Cases for attaching keys to a lease, and for deleting them at its end. */
 export const leaseCases: Cases = {
   async 'a list of chosen leases has each that exists'(scene) {
     const ids = [(await scene.grant()).lease, (await scene.grant()).lease].sort((a, b) => a - b)

@@ -11,7 +11,7 @@ async function putAll(scene: Scene, keys: readonly string[]): Promise<number> {
   return (await scene.txn(...keys.map((key) => scene.putting(key, key.toUpperCase())))).revision
 }
 
-/** What is in a range, and how much of it is shown. */
+/** Cases for range reads: which keys they cover, and what they return of them. */
 export const readCases: Cases = {
   async 'a range is key <= k < end, in the order of bytes'(scene) {
     const keys = ['a', 'a\u0000', 'a\u0001', 'aa', 'b', 'b\u007f', 'b\u0080', 'b\u00ff', 'c']
@@ -158,7 +158,7 @@ async function readInPages(scene: Scene): Promise<void> {
   )
 }
 
-/** Reads of what was. */
+/** Cases for reads at an older revision. */
 export const olderReadCases: Cases = {
   async 'a read at an older revision shows the keys exactly as they were'(scene) {
     const states: [revision: number, state: string][] = []
@@ -182,7 +182,7 @@ export const olderReadCases: Cases = {
     const reply = await scene.store.range({ ...scene.range, revision, limit: 2, order: 'descending' })
     const shown = names(reply.kvs.map((kv) => scene.plain(kv)))
     check.deepEqual([shown, reply.count, reply.more], ['c b', 3, true])
-    // Shards tell the newest revision that all of them have reached.
+    // A sharded store reports the newest revision that all its shards have reached.
     const oldest = scene.capabilities.sharded === true ? revision : newest
     check.ok(reply.revision >= oldest && reply.revision <= newest, `${reply.revision} is the newest revision`)
     const counted = await scene.store.range({ ...scene.range, revision, countOnly: true })

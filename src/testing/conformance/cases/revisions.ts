@@ -1,7 +1,7 @@
 import { strict as check } from 'node:assert'
 import type { Cases } from '../conformance-case.ts'
 
-/** How the store and its keys count. */
+/** Cases for the revisions and versions of the store and its keys. */
 export const revisionCases: Cases = {
   async 'a key counts its versions, and knows when it was made and last changed'(scene) {
     const made = await scene.put('a', '1')

@@ -4,7 +4,7 @@ import type { Cases } from '../conformance-case.ts'
 import { refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
-/** A reply in words: `[a=1 b=2] of 2`, `put after a=1`, `deleted 2 (a=1 b=2)`. */
+/** Formats a reply, such as `[a=1 b=2] of 2`, `put after a=1` or `deleted 2 (a=1 b=2)`. */
 function shown(scene: Scene, reply: OperationReply): string {
   const list = (kvs: readonly Parameters<Scene['plain']>[0][]): string =>
     kvs
@@ -26,7 +26,7 @@ const exists = (scene: Scene, name: string): Compare => ({
   value: 0,
 })
 
-/** Branches, replies, and all or nothing. */
+/** Cases for a transaction's branches, replies and atomicity. */
 export const transactionCases: Cases = {
   async 'takes one branch when all comparisons hold, and the other otherwise'(scene) {
     await scene.put('a', '1')

@@ -5,7 +5,7 @@ import { type PlainKeyValue, withoutPrefix } from '../plain.ts'
 import type { Scene } from '../scene.ts'
 import type { WatchedBatches } from '../watched-batches.ts'
 
-/** The keys as one who followed the watch from the start has them. */
+/** Rebuilds the keys from a watch's batches. */
 export function replay(scene: Scene, batches: readonly WatchBatch[]): PlainKeyValue[] {
   const state = new Map<string, PlainKeyValue>()
   for (const batch of batches) {
@@ -22,7 +22,7 @@ export function replay(scene: Scene, batches: readonly WatchBatch[]): PlainKeyVa
   return [...state.values()].sort((a, b) => (a.key < b.key ? -1 : 1))
 }
 
-/** Revisions only grow, and none is in two batches. */
+/** Checks that revisions only grow, and that none is split over two batches. */
 export function checkOrder(watch: WatchedBatches): void {
   let last = 0
   for (const batch of watch.batches) {
@@ -40,7 +40,7 @@ export function checkOrder(watch: WatchedBatches): void {
   }
 }
 
-/** What comes, in which order and form. */
+/** Cases for which events a watch delivers, in which order and form. */
 export const watchCases: Cases = {
   async 'a watch is first told that it is set, and then every change after that, in order, each once'(scene) {
     await scene.put('before', '1')
@@ -214,7 +214,7 @@ export const watchCases: Cases = {
   },
 }
 
-/** How a watch begins at another moment than now. */
+/** Cases for watches that start at a given revision. */
 export const resumeCases: Cases = {
   async 'a watch from the next revision is what one without is'(scene) {
     const revision = await scene.put('a', '1')
@@ -318,7 +318,7 @@ async function resyncAfterCompaction(scene: Scene): Promise<void> {
   check.equal(watch.batches.filter(({ kind }) => kind === 'resync').length, 1, 'one resync')
 }
 
-/** How a watch ends. */
+/** Cases for how a watch ends. */
 export const watchEndCases: Cases = {
   async 'close ends the iteration, as often as it is called'(scene) {
     const watch = scene.store.watch(scene.range)

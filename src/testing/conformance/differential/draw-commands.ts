@@ -17,11 +17,11 @@ const compareOps: readonly CompareOp[] = ['=', '!=', '<', '>']
 export interface DrawOptions {
   readonly seed: number | string
   readonly commands: number
-  /** Leases left to run out: each takes the time of one. */
+  /** How many leases are left to expire. Each makes the run wait for its TTL. */
   readonly lapses: number
 }
 
-/** Random commands: the same for the same seed and number. */
+/** Draws random commands for a differential test. The same options give the same commands. */
 export function drawCommands({ seed, commands, lapses }: DrawOptions): DrawnCommand[] {
   const random = new SeededRandom(seed).fork('commands')
   const drawn = Array.from({ length: commands }, () => drawCommand(random))
@@ -125,7 +125,7 @@ function drawCompare(random: SeededRandom): DrawnCompare {
     case 4:
       return { target: 'modRevision', key, op, value: random.chance(0.3) ? 0 : drawRevision(random) }
     default: {
-      // Ids are ordered as the engine likes.
+      // Each engine orders lease ids in its own way.
       const value = random.chance(0.5) ? 'none' : drawLease(random)
       return { target: 'lease', key, op: random.chance(0.5) ? '=' : '!=', value }
     }
@@ -137,7 +137,7 @@ function drawRevision(random: SeededRandom): RevisionReference {
 }
 
 function drawLease(random: SeededRandom): LeaseReference {
-  // Mostly the newest: the older ones have ended, or their keys have been put anew without them.
+  // Prefer the newest lease. Older ones have mostly ended, or their keys have been rewritten without them.
   return random.chance(0.03) ? 'unknown' : { ago: random.integer(0, random.integer(0, 4)) }
 }
 

@@ -8,13 +8,13 @@ import type { EngineTerms } from './terms.ts'
 export interface FollowedWatchOptions {
   readonly world: Pick<World, 'clock' | 'timers'>
   readonly watch: Watch
-  /** In the model's terms. */
+  /** With the model's keys and revisions. */
   readonly request: WatchRequest & { readonly fromRevision: number }
-  /** It was set at a revision that was compacted: a resync is due, at this revision of the model or a later one. */
+  /** Set if the watch began at a compacted revision. A resync must then come, at this model revision or a later one. */
   readonly resyncsAt: number | undefined
 }
 
-/** A watch of the engine, with all that it has brought. */
+/** A watch on the engine in a differential test, with the batches that it has received. */
 export class FollowedWatch extends WatchedBatches {
   readonly #options: FollowedWatchOptions
   #completeUntil = 0
@@ -24,7 +24,7 @@ export class FollowedWatch extends WatchedBatches {
     this.#options = options
   }
 
-  /** Until it has brought all of `changes` that it was set for. */
+  /** Waits until it has received all those `changes` that it covers. */
   async settle(terms: EngineTerms, changes: readonly RevisionEvents[]): Promise<void> {
     const { request, resyncsAt } = this.#options
     const last = changes.findLast(

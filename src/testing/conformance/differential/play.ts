@@ -57,7 +57,7 @@ export interface PlayOptions {
 
 const maxWatches = 8
 const lapseTtlMs = 300
-/** Of a lease that runs out: how much later than the engine says is too late, on a busy machine. */
+/** How much later than the engine promises a lease may expire, on a busy machine. */
 const lapseTimeoutMs = 20_000
 const stamp = { session: 0, sequence: 0, acknowledged: 0 } as const
 
@@ -74,7 +74,7 @@ class Differs extends Error {
   }
 }
 
-/** Gives the same commands to an engine and to the model, one after the other, and compares every reply, every watch and the state at the end. Leaves nothing behind. */
+/** Runs each command on an engine and on the model, and compares all replies, watches and the final state. */
 export async function play(
   commands: readonly DrawnCommand[],
   options: PlayOptions,
@@ -106,7 +106,7 @@ class Playing {
   readonly #model: StoreModel
   readonly #terms: EngineTerms
   readonly #leases: number[] = []
-  /** All that the engine has granted, whatever became of them. */
+  /** All leases that the engine has granted, even those that have ended. */
   readonly #granted: LeaseId[] = []
   readonly #changes: RevisionEvents[] = []
   readonly #open: FollowedWatch[] = []
@@ -119,12 +119,12 @@ class Playing {
     this.#terms = terms
   }
 
-  /** Both are compacted up to where they begin, so that an engine with a past is like a new one. */
+  /** Both are compacted up to their start, so that an engine with a history behaves like a new one. */
   static async begin(options: PlayOptions): Promise<Playing> {
     const { world, model } = options
     const prefix = `d${Buffer.from(world.random.bytes(6)).toString('hex')}/`
     const store = options.stores[0] as Store
-    // Nothing has ever happened at the first revision of a store, so that no run begins there.
+    // A store's first revision has no event, so a write keeps the run from beginning there.
     await store.txn({ then: [{ op: 'put', key: prefix, value: new Uint8Array() }] })
     const { revision } = await store.txn({ then: [{ op: 'delete', key: prefix }] })
     await store.compact(revision)
@@ -176,12 +176,12 @@ class Playing {
     }
   }
 
-  /** Takes away what it has put and granted, after a difference whatever the model says of that: a lease that stays would end in the midst of a later run. */
+  /** Removes the run's keys and leases, even after a mismatch. A leftover lease would expire during a later run. */
   async tidy(isAlike: boolean): Promise<void> {
     for (const watch of this.#open) watch.close()
     const [store] = this.#stores as [Store]
     const { prefix, end } = this.#terms
-    // What cannot be tidied up has been found already, or will be by the next run.
+    // A failure here has been reported already, or will be by the next run.
     await store.txn({ then: [{ op: 'delete', key: prefix, end }] }).catch(() => undefined)
     const left = isAlike ? this.#granted.filter((lease) => this.#isInModel(lease)) : this.#granted
     for (const lease of left) await store.revokeLease(lease).catch(() => undefined)
@@ -207,14 +207,14 @@ class Playing {
     const request = resolveTxn(command, moment, this.#terms)
     const call = this.#storeFor(command).txn(request)
     const actual = await answerOf(call.then((reply) => this.#terms.modelTxn(reply)))
-    // What only reads has no outcome.
+    // The error of a read-only transaction has no outcome.
     const withOutcome = !isReadOnly({ type: 'txn', ...asked })
     if (isAlthingError(expected) && isAlthingError(actual) && this.#mayRefuse(asked, actual.code)) {
       if (withOutcome) compare(expected.outcome, actual.outcome)
     } else compareAnswers(isAlthingError(expected) ? expected : expected.reply, actual, withOutcome, shownTxn)
   }
 
-  /** Whether some operation of the branch to be taken fails with the code: where several would, the contract does not say which one is told. */
+  /** Whether any operation of the chosen branch fails with this code. If several fail, the engine may report any. */
   #mayRefuse({ compare, then, else: otherwise }: Required<TxnRequest>, code: ErrorCode): boolean {
     const { succeeded } = this.#model.readTxn({ type: 'txn', compare, then: [], else: [] })
     return (succeeded ? then : otherwise).some((operation) => {
@@ -230,7 +230,7 @@ class Playing {
     return this.#compareRanges(this.#storeFor(command), resolveRange(command, moment, modelTerms), request)
   }
 
-  /** All keys at one revision. */
+  /** Compares all keys at one revision. */
   #compareAll(store: Store, revision: number): Promise<void> {
     const { prefix: key, end } = this.#terms
     const request = { key, end, revision: this.#terms.revision(revision) }
@@ -247,7 +247,7 @@ class Playing {
     compareAnswers(expected, actual, false, show)
   }
 
-  /** The model's id of the lease. */
+  /** Returns the model's id of the lease. */
   async #grant(store: Store, ttlMs: number): Promise<number> {
     const expected = this.#apply({ type: 'grantLease', ttlMs })
     const actual = await store.grantLease({ ttlMs })
@@ -305,7 +305,7 @@ class Playing {
     compare(expected, actual)
   }
 
-  /** Watches that lag behind could rightly be told of the compaction, or not: they come along first. */
+  /** All watches catch up first, since a lagging one may or may not be told of the compaction. */
   async #compact(command: Command<'compact'>): Promise<void> {
     await this.#settle()
     const revision = resolveRevision(command.at, this.#moment)
@@ -365,7 +365,7 @@ class Playing {
     const bound = await answerOf(
       store.txn({ then: command.keys.map((key) => putting(this.#terms.key(key), ofEngine)) }),
     )
-    // On a machine that was held up the lease may be gone before its keys were bound.
+    // On a stalled machine, the lease may have expired before its keys were attached.
     const isGone = isAlthingError(bound) && bound.code === 'lease-not-found'
     if (isAlthingError(bound) && !isGone) throw bound
     if (!isGone) {
@@ -417,7 +417,7 @@ function codeOf(read: () => unknown): ErrorCode | undefined {
   }
 }
 
-/** The answer, or the refusal. What is not an answer (an outage, a foreign error) is thrown on. */
+/** Resolves with the answer or the refusal. An outage or a foreign error is rethrown. */
 async function answerOf<T>(call: Promise<T>): Promise<T | AlthingError> {
   try {
     return await call
@@ -432,7 +432,7 @@ function compare(expected: unknown, actual: unknown): void {
   if (textOf(expected) !== textOf(actual)) throw new Differs(expected, actual)
 }
 
-/** Both refuse alike, or both answer the same, in the model's terms. */
+/** Checks that both refuse alike, or give the same answer in the model's terms. */
 function compareAnswers<T>(
   expected: T | AlthingError,
   actual: T | AlthingError,

@@ -1,7 +1,4 @@
-/**
- * A short list, found by leaving out halves, quarters and so on down to single ones, for which `fails` still says yes. `maxAttempts` bounds the calls; what has been reached
- * by then is returned.
- */
+/** Drops halves, quarters and so on of the list while `fails` still holds, for at most `maxAttempts` calls. */
 export async function shrinkCommands<T>(
   commands: readonly T[],
   fails: (shorter: readonly T[]) => Promise<boolean>,

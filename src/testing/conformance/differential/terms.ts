@@ -22,22 +22,25 @@ import type {
   RevisionReference,
 } from './command.ts'
 
-/** Far from what any store has given out. */
+/** Far from any id that a store has granted. */
 const unknownLease = 2 ** 52 + 4_321
 
-/** The same thing as one side calls it: the model, whose keys are bare names and whose first revision is 1, or the engine. */
+/**
+ * Translates keys, revisions and leases for the engine or the model. The model has no prefix, and starts at revision
+ * 1.
+ */
 export interface Terms {
   key(name: ByteString): ByteString
-  /** Of the end of all the run's keys. */
+  /** The end of the range of all the run's keys. */
   readonly end: ByteString | null
   revision(ofModel: number): number
   lease(ofModel: number): number
 }
 
-/** What references mean at one moment, in the model's terms. */
+/** The model's current revision and leases, against which a command's relative references are resolved. */
 export interface Moment {
   readonly revision: number
-  /** By the order of their grants. */
+  /** In the order of their grants. */
   readonly leases: readonly number[]
 }
 
@@ -48,7 +51,7 @@ export const modelTerms: Terms = {
   lease: (lease) => lease,
 }
 
-/** How the engine calls things, and back. */
+/** Translates between the model's keys, revisions and lease ids and those of the engine. */
 export class EngineTerms implements Terms {
   readonly prefix: ByteString
   readonly end: ByteString | null
@@ -56,7 +59,7 @@ export class EngineTerms implements Terms {
   readonly #leases = new Map<number, number>()
   readonly #modelLeases = new Map<number, number>()
 
-  /** `revision` of the engine is the model's first one. */
+  /** The engine's `revision` corresponds to the model's first. */
   constructor(prefix: ByteString, revision: number) {
     this.prefix = prefix
     this.end = prefixEnd(prefix) ?? null
@@ -84,7 +87,7 @@ export class EngineTerms implements Terms {
     return ofEngine - this.#offset
   }
 
-  /** `undefined` for one that was not granted in this run. */
+  /** Returns `undefined` for a lease that was not granted in this run. */
   modelLease(ofEngine: number): number | undefined {
     return ofEngine === 0 ? 0 : this.#modelLeases.get(ofEngine)
   }
@@ -163,12 +166,12 @@ export function resolveRange(range: DrawnRange, moment: Moment, terms: Terms): R
   }
 }
 
-/** In the model's terms. */
+/** Returns a revision of the model. */
 export function resolveRevision({ back }: RevisionReference, { revision }: Moment): number {
   return Math.max(1, revision - back)
 }
 
-/** In the model's terms. */
+/** Returns a lease id of the model. */
 export function resolveLease(lease: LeaseReference, { leases }: Moment): number {
   return lease === 'unknown' ? unknownLease : (leases.at(-1 - lease.ago) ?? unknownLease)
 }

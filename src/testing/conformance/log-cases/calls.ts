@@ -22,7 +22,7 @@ function everyCall(log: Log, at: Partition): readonly Call[] {
   ]
 }
 
-/** Appends that may be given up: what their outcomes say must be what happened. */
+/** Makes appends that may be aborted or fail, and checks that each reported outcome matches what happened. */
 export class CountedAppends {
   readonly #scene: LogScene
   readonly #to: Partition

@@ -9,7 +9,7 @@ import { MarkingProducer } from './transactions.ts'
 
 const patient = { timeoutMs: 50_000 }
 
-/** Three producers append while `fault` happens, and a reader follows. Each append succeeds, and is stored once, where it was told. */
+/** Three producers append during `fault` while a reader follows. Each record must be stored once, at its offset. */
 export async function storedOnceThrough(scene: LogScene, fault: () => Promise<void>): Promise<void> {
   const to = await scene.topic()
   const expected: string[] = []

@@ -4,7 +4,7 @@ import { type LogCases, type LogScene, textOf } from '../log-scene.ts'
 import { bytesOf } from '../plain.ts'
 import { refused, refusedChange } from '../refusals.ts'
 
-/** How far the server's clock may be from that of the bed. */
+/** How far the server's clock may differ from the test's. */
 const maxSkewMs = 600_000
 
 async function compactedAt(scene: LogScene, of: Partition, offset: number, start: number): Promise<void> {

@@ -7,7 +7,7 @@ import { refused, refusedChange } from '../refusals.ts'
 const everyByte = Uint8Array.from({ length: 256 }, (_, n) => n)
 const empty = new Uint8Array(0)
 
-/** No headers and an empty set of them are the same. */
+/** For comparisons, in which absent headers equal empty ones. */
 function plain({ key, value, headers = {} }: NewRecord): unknown {
   return [textOf(key), textOf(value), Object.entries(headers).toSorted(([a], [b]) => (a < b ? -1 : 1))]
 }
@@ -112,7 +112,7 @@ export const recordCases: LogCases = {
   },
 }
 
-/** A wait may end early and empty. */
+/** Reads again until there are records, since a wait may end early and empty. */
 async function firstRecords(scene: LogScene, of: Partition, offset: number): Promise<ReadReply> {
   for (;;) {
     const reply = await scene.log.read(of, { offset, waitMs: 600_000 })

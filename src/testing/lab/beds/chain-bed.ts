@@ -12,10 +12,10 @@ import { judged, raftDescriber } from './majority-kinds.ts'
 const minInSync = 2
 const master = 0
 
-/** Chain replication. In a cluster, group 1 keeps the chain's view. Here a variable does, behind links that can be cut. */
+/** Chain replication in the lab. A real cluster keeps the chain's view in group 1; here a simulated master does. */
 export class ChainBed extends LogBed {
   readonly #master: { view: GroupView }
-  /** The revision that each running node has got. */
+  /** The revision of the view that each running node has received. */
   readonly #shown = new Map<number, number>()
 
   constructor(bench: Bench) {
@@ -61,7 +61,7 @@ export class ChainBed extends LogBed {
     return chain.length > 0 ? chain : super.lineUp()
   }
 
-  /** Compare-and-set. */
+  /** Asks the master to change the view, by compare-and-set. */
   #claim(from: number, { revision, sync }: Extract<MachineEffect, { type: 'changeView' }>): void {
     this.bench.network.send(from, master, described('changeView', { revision, sync }), () => {
       const { view } = this.#master

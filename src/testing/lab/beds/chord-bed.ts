@@ -18,7 +18,7 @@ const options = {
 const rejoinMs = 500
 const upkeep = new Set(['getNeighbours', 'neighbours', 'notify', 'ping', 'pong'])
 
-/** The nodes stand on the ring in the order of their numbers, and the key just before node 1. A node has no disk. */
+/** Chord in the lab. The nodes have no disks, and are on the ring in order. The one key is just before node 1. */
 export class ChordBed implements Bed {
   readonly time: VirtualTime
   readonly #bench: Bench
@@ -52,7 +52,7 @@ export class ChordBed implements Bed {
     this.#ring.crash(this.#placeOf(id))
   }
 
-  /** It joins through a member that it reaches. Where no other node is in a ring, it begins one. */
+  /** The node joins through a member that it can reach. If no other node is in a ring, it starts one. */
   revive(id: number): void {
     const ring = this.#ring
     const place = this.#placeOf(id)
@@ -97,7 +97,7 @@ export class ChordBed implements Bed {
       else call.end('ok', answer.value === undefined ? null : Number(textFromBytes(answer.value)))
     }
     const name = ringViolation(this.#ring)?.split(':')[0]
-    // A node that has lost all its successors joins anew.
+    // A node that has lost all its successors joins again.
     if (name !== undefined && name !== 'OneLiveSuccessor')
       this.#bench.violated({ kind: 'violation', code: 'invariant', parameters: { name } })
     return this.#bench.ids
@@ -116,7 +116,7 @@ export class ChordBed implements Bed {
     return noQuorum(network, 1) ?? notConverged(running.filter(isWrong))
   }
 
-  /** Its join has failed, or it is alone and could join others. */
+  /** Whether its join has failed, or it is alone although it could join others. */
   #isLost(id: number): boolean {
     const node = this.#ring.node(this.#placeOf(id))
     if (node === undefined) return true

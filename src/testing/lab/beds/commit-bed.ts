@@ -1,6 +1,7 @@
 /**
- * 2PC and 3PC. Every decision comes from the production rules: `ballotStep`, `branchStep` and `termination`. The rest of this file is the lab's own: messages, timers,
- * retries and the lock. Production does that with promises over a store, in `transactions/commit`. This file takes the same steps in the same order.
+ * Two- and three-phase commit in the lab. Every decision comes from the production rules: `ballotStep`, `branchStep`
+ * and `termination`. Messages, timers, retries and the lock are the lab's own. They take the same steps, in the same
+ * order, as `transactions/commit` does with promises over a store.
  */
 import { type BranchState, branchStep } from '../../../protocols/commit/branch-rules.ts'
 import { type Ballot, ballotStep, type Decision, termination } from '../../../protocols/commit/decision.ts'
@@ -16,11 +17,11 @@ interface Reply {
   readonly state: BranchState
 }
 
-/** All of it is on the disks of the nodes, and survives their crashes. */
+/** All of this is on the nodes' disks, and survives their crashes. */
 interface Transaction {
   readonly number: number
   readonly write: Call
-  /** The coordinator's. */
+  /** The coordinator's phase. */
   phase: 'prepare' | 'precommit' | Decision
   /** The parties that have not answered the coordinator in this phase. */
   waiting: readonly number[]
@@ -29,8 +30,8 @@ interface Transaction {
 
 const coordinator = 1
 const timeoutMs = 400
-/** A party of 3PC waits so long before it asks the others. */
-const patienceMs = 1_000
+/** How long a participant of 3PC waits before it asks the others. */
+const terminationTimeoutMs = 1_000
 
 const isInDoubt = (state: BranchState): boolean => state === 'prepared' || state === 'precommitted'
 const coordinatorStates = {
@@ -41,7 +42,7 @@ const coordinatorStates = {
 } as const
 const replyKinds = { prepare: 'vote', precommit: 'ack', commit: 'ack', abort: 'ack', state: 'stateReply' }
 
-/** Node 1 coordinates, and the others are the parties. A node in doubt holds the register's lock: reads wait, and other transactions get a no. */
+/** Node 1 coordinates the others. A node in doubt locks the register: reads wait, and other transactions get a no. */
 export class CommitBed implements Bed {
   readonly time = new VirtualTime()
   readonly #bench: Bench
@@ -49,7 +50,7 @@ export class CommitBed implements Bed {
   readonly #parties: readonly number[]
   readonly #transactions: Transaction[] = []
   readonly #values = new Map<number, number | undefined>()
-  /** Of each node: how often it has crashed. Its timers and open requests end with it. */
+  /** How often each node has crashed. A crash ends its timers and open requests. */
   readonly #crashes = new Map<number, number>()
   #reads: Call[] = []
 
@@ -174,10 +175,10 @@ export class CommitBed implements Bed {
     const ask = (): void => {
       if (isInDoubt(stateOf(transaction, party))) this.#gather(transaction, party, others, 'state', decide)
     }
-    this.time.after(patienceMs, this.#inThisLife(party, ask))
+    this.time.after(terminationTimeoutMs, this.#inThisLife(party, ask))
   }
 
-  /** Asks all of `asked`, and goes on when they have answered or the time is up. */
+  /** Sends the request to each of `asked`, and continues once all have answered or the time is up. */
   #gather(
     transaction: Transaction,
     from: number,

@@ -7,7 +7,7 @@ import type { NodeView, Stall } from '../lab-run.ts'
 
 const ranks = { leader: 'leads', candidate: 'unsettled', follower: 'follows' } as const
 
-/** The bully and the ring election. */
+/** The bully and ring elections in the lab. */
 export class ElectionBed implements Bed {
   readonly time: VirtualTime
   readonly #bench: Bench

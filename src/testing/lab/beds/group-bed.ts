@@ -9,7 +9,7 @@ import { type Description, maxDelayMs, minDelayMs } from '../lab-network.ts'
 
 /** What the lab needs to know of a protocol whose machine is a `GroupMachine`. */
 export interface GroupKind extends Pick<Subject, 'setUp'> {
-  /** Whose rules the log on the disk follows. */
+  /** The protocol whose rules the log on disk follows. */
   readonly disk: ConsensusProtocol
   describe(message: Message): Description
 }
@@ -46,7 +46,7 @@ class LabGroup extends ConsensusGroup {
   }
 }
 
-/** What the beds of consensus, chain and quorum share. */
+/** The base of the lab's fixtures for consensus, chain and quorum protocols. */
 export class GroupBed {
   readonly time: VirtualTime
   protected readonly bench: Bench
@@ -65,7 +65,7 @@ export class GroupBed {
     for (const id of this.bench.ids) this.revive(id)
   }
 
-  /** The others notice it only by its silence. */
+  /** The others notice only that it is silent. */
   kill(id: number): void {
     this.group.crash(this.member(id), false)
   }

@@ -15,9 +15,9 @@ export interface LogKind extends GroupKind {
   roleOf?(status: RaftStatus): string
   /** The command in an entry on the disk. Default: its data. */
   commandOf?(entry: Entry): Uint8Array | undefined
-  /** The last entry on the disk is no part of the log. */
+  /** True if the last entry on disk is not part of the log. */
   readonly hasTrailer?: boolean
-  /** A member that does not lead takes writes too. */
+  /** True if a member that is not the leader accepts writes too. */
   readonly takesRequests?: boolean
 }
 
@@ -30,15 +30,15 @@ class Replica {
   /** Writes that it has put into its log as the leader. */
   proposed: Call[] = []
   reads: { readonly call: Call; readonly index: number }[] = []
-  /** As it was last shown; absent when it may have changed. */
+  /** The log as it was last shown. Absent when it may have changed. */
   log: readonly LogEntry[] | undefined
 }
 
-/** One register on a replicated log. */
+/** The lab's fixture for a replicated log, on which clients read and write one register. */
 export class LogBed extends GroupBed implements Bed {
   readonly #kind: LogKind
   readonly #replicas = new Map<number, Replica>()
-  /** By their command. */
+  /** The clients' writes, by their command. */
   readonly #writes = new Map<string, Call>()
 
   constructor(bench: Bench, kind: LogKind, liars: readonly number[] = []) {
@@ -78,7 +78,7 @@ export class LogBed extends GroupBed implements Bed {
     }
   }
 
-  /** Of two that believe they lead, the one with the later term does. */
+  /** If two nodes believe that they lead, the one with the later term comes first. */
   lineUp(): readonly number[] {
     const weightOf = (id: number): number => {
       const { role, term } = this.life(id).machine.status()
@@ -124,7 +124,10 @@ export class LogBed extends GroupBed implements Bed {
     return command === undefined ? '' : 'forged'
   }
 
-  /** Clients believe no liar. Its read is never answered, and its write only when an honest node applies it. */
+  /**
+   * Clients do not trust a Byzantine node. Its reads are never answered, and its writes once an honest node applies
+   * them.
+   */
   #stepped({ id, event, effects }: MachineStep): void {
     const replica = this.#replica(id)
     if (event.type === 'persisted') replica.log = undefined

@@ -60,7 +60,7 @@ export function zabKind(): LogKind {
   }
 }
 
-/** Each step of these machines is judged by the invariants of the simulator of the whole store. */
+/** Runs these machines with the invariants of the store's simulator checking each step. */
 export function judged(make: MakeMachine, ids: readonly number[], invariants: RaftInvariant[]): SubjectRun {
   const cluster = new ClusterView(ids, invariants, (violation) => {
     throw violation

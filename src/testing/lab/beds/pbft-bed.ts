@@ -25,7 +25,7 @@ class RecordedPbft extends Pbft {
   }
 }
 
-/** A replica that is honest until it joins a plot. */
+/** A replica that is honest until the scenario makes it Byzantine. */
 class Turncoat implements GroupMachine {
   readonly #make: () => RecordedPbft
   readonly #honest: RecordedPbft
@@ -77,7 +77,7 @@ class Turncoat implements GroupMachine {
   }
 }
 
-/** The liars of a run. They tell different replicas different things. When they are a third of the group, they work together to split it. */
+/** The Byzantine replicas (liars) of a run. Once they are a third of the group, they work together to split it. */
 class Conspiracy {
   readonly liars: number[] = []
   readonly #replicas = new Map<number, Turncoat>()
@@ -114,7 +114,7 @@ class Conspiracy {
   }
 }
 
-/** PBFT with the simulator's liars, and with its cheap stand-in for signatures. */
+/** PBFT in the lab, with the simulator's Byzantine replicas and its cheap stand-in for signatures. */
 export class PbftBed extends LogBed {
   readonly #conspiracy: Conspiracy
 

@@ -17,7 +17,7 @@ const key = 'x'
 const wallMsAtStart = 1_800_000_000_000
 const style: MakeStyle = (...parts) => new QuorumStyle(...parts)
 
-/** Dynamo's strict quorums. Every node is a home of the one key, and each call comes from a new session. */
+/** Dynamo's strict quorums in the lab. Every node replicates the one key, and each call has a new session. */
 export class QuorumBed extends GroupBed implements Bed {
   readonly #states: Map<number, CopyState>
   readonly #calls = new Map<number, Call>()

@@ -10,7 +10,7 @@ const swim = { probeIntervalMs: 400, probeTimeoutMs: 160, suspicionAlpha: 3, sus
 const nameOf = (id: number): string => `m${id}`
 const numberOf = (name: string): number => Number(name.slice(1))
 
-/** SWIM promises no safety. The verdict says whether all members know who runs. */
+/** SWIM in the lab. It promises no safety, so the verdict only says whether all members know who is running. */
 export class SwimBed implements Bed {
   readonly time: SwimGroup
   readonly #bench: Bench

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
 
-/** What Vite and Rolldown both take as a plugin. */
+/** A plugin that both Vite and Rolldown accept. */
 export interface BuildPlugin {
   readonly name: string
   readonly enforce: 'pre'
@@ -12,7 +12,7 @@ export interface BuildPlugin {
 const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url)).replaceAll('\\', '/')
 const nothing = '\0lab-nothing'
 
-/** Lets a browser build import the lab. It sets no global: each source file that uses `Buffer` gets an import of the stand-in. */
+/** Lets a browser build import the lab. Each file that uses `Buffer` gets an import of a stand-in, not a global. */
 export function labAliases(): BuildPlugin {
   const sources = pathOf('../../../')
   const own = pathOf('./')

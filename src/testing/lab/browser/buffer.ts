@@ -2,7 +2,7 @@ import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 
 type Encoding = 'utf8' | 'latin1' | 'hex'
 
-/** The part of Node's `Buffer` that the lab's machines use. The package `buffer` has all of it, and is many times as large. */
+/** The part of Node.js's `Buffer` that the lab needs in a browser. The package `buffer` is many times as large. */
 class Bytes extends Uint8Array {
   write(text: string, offset: number, encoding: Encoding): number {
     const bytes = encode(text, encoding)
