@@ -17,6 +17,7 @@ import { continuedBy, messageOf, OpenApprovals } from './ui-message.ts'
 
 type Request = ChatRequest<UIMessage, unknown>
 
+/** Names the step that calls the application's `onEnd`, and the workflow hook that starts `NAME.end`. */
 const endStep = 'onEnd'
 /** The user's next message waits this long for the previous answer to be saved. */
 const saveTimeoutMs = 10_000
@@ -91,22 +92,24 @@ export class ChatTurns {
     const status = await this.runs.status(id).catch(ifError('not-found'))
     if (status === undefined || status.state === 'completed') return
     // A failed turn is kept longer than its `NAME.end` run. Starting that run again would save the message twice.
-    if (this.#althing.world.clock.wallMs() - (status.endMs ?? Infinity) > this.keepMs / 2) return
+    const sinceEndMs = status.endMs === undefined ? 0 : this.#althing.world.clock.wallMs() - status.endMs
+    if (sinceEndMs > this.keepMs / 2) return
     if (status.endMs === undefined) {
       // Let a first attempt to save finish, but not one that fails or hangs: the page is waiting.
       const isSaving = status.steps.some(({ name, error }) => name === endStep && error === undefined)
       if (isSaving) await this.#awaitSave((signal) => this.runs.result(id, { signal }))
       const hasStopped = await this.runs.terminate(id, { reason }).catch(ifError('not-found'))
+      // The turn has completed meanwhile, so its own step has saved the message.
       if (isSaving && hasStopped !== true) return
     }
     await this.#awaitSave(async (signal) => await this.#endRuns?.run(undefined, { id, signal }))
   }
 
-  async eraseAll(key: string, chatId: string | undefined): Promise<void> {
+  async eraseAll(user: string, chatId: string | undefined): Promise<void> {
     const ids: string[] = []
     let cursor: string | undefined
     do {
-      const page = await this.#althing.workflows.search({ name: this.#name, key, cursor, limit: 1_000 })
+      const page = await this.#althing.workflows.search({ name: this.#name, key: user, cursor, limit: 1_000 })
       ids.push(...page.runs.map(({ id }) => id))
       cursor = page.cursor
     } while (cursor !== undefined)
@@ -136,11 +139,11 @@ export class ChatTurns {
     const history = await this.runs.history(id).catch(ifError('not-found'))
     if (history?.endMs === undefined) return
     await this.stop(id, 'it was erased')
-    // The terminated run stays, and holds no message. Its id is taken, so a late hook cannot start it again.
+    // The terminated `NAME.end` run stays, and holds no message. Its id is taken, so a late hook cannot start it again.
     await this.#endRuns?.terminate(id, { reason: 'its turn was erased' }).catch(ifError('not-found'))
     const { messages } = history.input as TurnInput
-    for (let index = 0; typeof messages === 'number' && index < messages; index++)
-      await this.#messageStreams(id)(index).erase()
+    const streamCount = typeof messages === 'number' ? messages : 0
+    for (let index = 0; index < streamCount; index++) await this.#messageStreams(id)(index).erase()
   }
 
   /** The streams for a large request. They are written before the turn starts, and must outlast it. */
@@ -153,6 +156,7 @@ export class ChatTurns {
   async #runTurn(workflow: WorkflowContext, input: TurnInput): Promise<void> {
     const { answer, onError, onEnd } = this.#options
     const { id } = workflow
+    // The spans of every replay join the trace of the request.
     const pass = passOf(workflow)
     if (pass !== undefined) pass.trace ??= input.trace
     const request = await requestOf(input, this.#messageStreams(id))

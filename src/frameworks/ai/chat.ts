@@ -2,14 +2,11 @@
 // id derives from its request, so a resent request joins its turn (docs/decisions/0205-a-request-names-its-turn.md).
 import type { UIMessage } from 'ai'
 import type { Althing } from '../../blocks/althing.ts'
-import { chatsPrefix } from '../../blocks/bus/bus-keys.ts'
 import { ownEncoder } from '../../blocks/bus/live/live-extensions.ts'
 import type { LiveResponseOptions } from '../../blocks/bus/live/live-types.ts'
 import type { Workflow } from '../../blocks/workflows/api/workflow.ts'
 import type { WorkflowStatus } from '../../blocks/workflows/model/workflow-status.ts'
-import { digestOf } from '../../core/block/digest.ts'
-import { putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
-import { checkedName, keySegment } from '../../core/block/names.ts'
+import { checkedName } from '../../core/block/names.ts'
 import { ifError, invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { activeTrace } from '../agents/active-trace.ts'
@@ -24,46 +21,15 @@ import {
   type Sent,
   sentIn,
 } from './chat-request.ts'
+import { ChatState, type Post, shortDigest } from './chat-state.ts'
 import { ChatTurns } from './chat-turns.ts'
 import { checkBudget } from './durable-options.ts'
 import type { CallLimits } from './stream-options.ts'
-import { continuedBy } from './ui-message.ts'
-
-/** The stored pointer to a chat's latest turn. */
-interface LatestTurn {
-  readonly id: string
-  /** The digest of the turn's request. */
-  readonly request: string
-  /** True if the turn adds to the assistant's last message, as after an approval. */
-  readonly continues: boolean
-  /** The id of the request's last message. */
-  readonly message: string | undefined
-}
-
-/** A stored note of a Stop, which may have arrived before the POST that it is meant for. */
-interface EarlyStop {
-  /** The id of the latest turn at the time. The Stop applies to the turn that follows it. */
-  readonly after: string | undefined
-  readonly atMs: number
-  /** The page's last message, if it has named that. */
-  readonly message: string | undefined
-}
-
-/** A POST, with its chat's store `key` and `latest` turn. The `digest` covers its body and idempotency key. */
-interface Post {
-  readonly key: string
-  readonly sent: Sent
-  readonly latest: LatestTurn | undefined
-  readonly arrivedMs: number
-  readonly digest: string
-}
 
 type NewTurn = ReturnType<typeof turnFor>
 
 /** A page that reconnects gets the rest of an answer that ended less than this long ago. */
 const resumeAfterEndMs = 60_000
-/** How long a Stop waits for the POST that it names. An approval is fast, and a user may give it after a Stop. */
-const earlyStopMs = { question: 30_000, continuation: 2_000 }
 const optionNames = [
   'answer',
   'onEnd',
@@ -76,7 +42,6 @@ const optionNames = [
   'worker',
 ]
 
-const shortDigest = (value: unknown): string => digestOf(value).slice(0, 32)
 const refused = (status: number, text: string, headers = {}): Response =>
   new Response(text, { status, headers })
 
@@ -105,7 +70,7 @@ export function openChat<Message extends UIMessage = UIMessage, Context = undefi
   if (typeof althing?.workflows?.open !== 'function')
     throw invalidArgument('althing', typeof althing, 'the result of open()')
   assertKnownOptions(options, optionNames)
-  const { answer, onEnd = answer, onError = answer, worker = true } = options ?? {}
+  const { answer, onEnd = () => {}, onError = () => {}, worker = true } = options ?? {}
   for (const [field, value] of Object.entries({ answer, onEnd, onError }))
     if (typeof value !== 'function') throw invalidArgument(field, typeof value, 'a function')
   if (typeof worker !== 'boolean') throw invalidArgument('worker', worker, 'true or false')
@@ -120,12 +85,14 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
   /** The workflow whose runs are the turns. A run's `key` is its user. */
   readonly turns: Workflow<never, void>
   readonly #althing: Althing
-  readonly #turns: ChatTurns
+  readonly #runner: ChatTurns
+  readonly #state: ChatState
 
   constructor(althing: Althing, turns: ChatTurns) {
     this.turns = turns.runs
     this.#althing = althing
-    this.#turns = turns
+    this.#runner = turns
+    this.#state = new ChatState(althing, turns.runs.name, turns.keepMs)
   }
 
   /**
@@ -155,7 +122,7 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     if (typeof sentOrChatId !== 'string') return await this.#send(request, sentOrChatId, options, arrivedMs)
     if (request.method === 'GET') return await this.#resume(request, user, sentOrChatId)
     await this.#noteStop(
-      this.#storeKeyOf(user, sentOrChatId),
+      this.#state.keyOf(user, sentOrChatId),
       new URL(request.url).searchParams.get('message'),
     )
     await this.stop(user, sentOrChatId)
@@ -164,8 +131,10 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
 
   /** Stops the running turn of a chat, and waits up to 10 s for its `onEnd`. */
   async stop(user: string, chatId: string): Promise<void> {
-    const latest = await this.#latest(this.#storeKeyOf(checkedName('user', user), checkedChatId(chatId)))
-    if (latest !== undefined) await this.#turns.stop(latest.id, 'the user stopped it')
+    const latest = await this.#state.latest(
+      this.#state.keyOf(checkedName('user', user), checkedChatId(chatId)),
+    )
+    if (latest !== undefined) await this.#runner.stop(latest.id, 'the user stopped it')
   }
 
   /**
@@ -173,7 +142,7 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
    * 10 s to finish. So delete your own rows after this call.
    */
   async erase(user: string, chatId?: string): Promise<void> {
-    await this.#turns.eraseAll(
+    await this.#runner.eraseAll(
       checkedName('user', user),
       chatId === undefined ? chatId : checkedChatId(chatId),
     )
@@ -181,7 +150,7 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
 
   /** Lets this process's running calls finish. Other processes go on with their turns. */
   close(): Promise<void> {
-    return this.#turns.close()
+    return this.#runner.close()
   }
 
   /** Answers a POST. It joins the turn that already answers this request, or else starts one. */
@@ -191,49 +160,46 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     options: ChatRequestOptions<Context, Message>,
     arrivedMs: number,
   ): Promise<Response> {
-    const key = this.#storeKeyOf(options.user, sent.chatId)
+    const key = this.#state.keyOf(options.user, sent.chatId)
     const retryKey = request.headers.get('idempotency-key')
-    const latest = await this.#latest(key)
+    const latest = await this.#state.latest(key)
     const post = { key, sent, latest, arrivedMs, digest: shortDigest([sent, retryKey]) }
     const newTurn = turnFor(post)
     let existing = await this.#turnToJoin(post, newTurn, retryKey !== null)
     const id = existing?.id ?? newTurn.id
     if (existing === undefined) {
       if (latest !== undefined && latest.id !== id)
-        await this.#turns.stop(latest.id, 'the user sent another message')
+        await this.#runner.stop(latest.id, 'the user sent another message')
       const { user, context, messages: load } = options
       const messages = load ? await load(sent as Sent<Message>) : sent.messages
       const problem = load && problemOfLoaded(messages)
       if (problem !== undefined) return refused(413, problem)
-      // A turn that is already stopped still starts, so that `onEnd` gets its question. The delay keeps it idle.
-      const delay = (await this.#wasStoppedEarly(post)) ? '1m' : undefined
-      const start = { trace: activeTrace(), tags: newTurn.answerTags, delay } as const
-      const isNew = await this.#turns.start(id, { ...sent, messages, user, context }, start)
+      // A stopped turn still starts, so that `onEnd` gets its question. The delay keeps it idle until the stop below.
+      const delay = (await this.#state.wasStoppedEarly(post)) ? '1m' : undefined
+      const start = { trace: activeTrace(), tags: newTurn.decisionTags, delay } as const
+      const isNew = await this.#runner.start(id, { ...sent, messages, user, context }, start)
       if (!isNew) existing = await this.turns.status(id)
     }
-    if (existing !== undefined && existing.tags?.[0] !== newTurn.answerTags[0])
+    // A turn that follows an approval has the user's decision as its tag, so another decision shows here.
+    if (existing !== undefined && existing.tags?.[0] !== newTurn.decisionTags[0])
       return refused(409, 'This approval already has another answer')
     const isRunning = existing === undefined || existing.state === 'running'
-    if (isRunning && latest?.id !== id) await this.#makeLatest(id, post)
+    if (isRunning && latest?.id !== id) {
+      await this.#state.setLatest(id, post)
+      if (await this.#state.wasStoppedEarly(post)) await this.#runner.stop(id, 'the user stopped it')
+    }
     return this.#response(request, id, new ChatEncoder(id, sent.messages))
-  }
-
-  async #makeLatest(id: string, post: Post): Promise<void> {
-    const { messages } = post.sent
-    const continues = continuedBy(messages) !== undefined
-    await this.#put(post.key, { id, request: post.digest, continues, message: messages.at(-1)?.id })
-    // Stop writes its note before it reads the latest turn, so one of the two requests sees the other.
-    if (await this.#wasStoppedEarly(post)) await this.#turns.stop(id, 'the user stopped it')
   }
 
   /** The turn that an earlier copy of this POST has started, unless the user wants a new answer. */
   async #turnToJoin(post: Post, newTurn: NewTurn, hasRetryKey: boolean): Promise<WorkflowStatus | undefined> {
-    if (newTurn.answerTags.length > 0) return await this.#statusOf(newTurn.id)
+    const decidesApprovals = newTurn.decisionTags.length > 0
+    if (decidesApprovals) return await this.#statusOf(newTurn.id)
     const status = post.latest?.request === post.digest ? await this.#statusOf(post.latest.id) : undefined
     if (status === undefined) return undefined
     // Regenerate and Retry repeat their request too. Only an idempotency key proves that it was resent.
     if (status.state !== 'running') return status.state === 'completed' && hasRetryKey ? status : undefined
-    const lastChunk = (await this.#turns.output(status.id).read())?.chunks.at(-1)
+    const lastChunk = (await this.#runner.output(status.id).read())?.chunks.at(-1)
     return lastChunk?.type === 'error' ? undefined : status
   }
 
@@ -242,67 +208,39 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
   }
 
   async #noteStop(key: string, messageId: string | null): Promise<void> {
-    const latest = await this.#latest(key)
+    const latest = await this.#state.latest(key)
     const status = latest && (await this.#statusOf(latest.id))
     const message = messageId?.slice(0, maxIdChars) ?? undefined
     // This Stop is for the running turn. A note would also stop a message that the user sends right after it.
     if (status?.state === 'running' && message === undefined) return
-    await this.#put(`${key}/stop`, { after: latest?.id, atMs: this.#althing.world.clock.wallMs(), message })
-  }
-
-  /** Whether a Stop for this POST has already arrived. */
-  async #wasStoppedEarly({ key, latest, sent, arrivedMs }: Post): Promise<boolean> {
-    const stop = await this.#read<EarlyStop>(`${key}/stop`)
-    const last = sent.messages.at(-1) as UIMessage
-    if (stop === undefined || stop.after !== latest?.id || (stop.message ?? last.id) !== last.id) return false
-    // A Stop that names the latest turn's message waits for nothing, since Regenerate sends that message again.
-    const awaitsPost = stop.message !== undefined && stop.message !== latest?.message
-    const earlyMs = awaitsPost ? earlyStopMs[last.role === 'assistant' ? 'continuation' : 'question'] : 0
-    return arrivedMs < stop.atMs + earlyMs
+    await this.#state.noteStop(key, latest, message)
   }
 
   async #resume(request: Request, user: string, chatId: string): Promise<Response> {
-    const latest = await this.#latest(this.#storeKeyOf(user, chatId))
+    const latest = await this.#state.latest(this.#state.keyOf(user, chatId))
     const status = latest && (await this.#statusOf(latest.id))
-    const isRecent = this.#althing.world.clock.wallMs() - (status?.endMs ?? Infinity) < resumeAfterEndMs
-    if (latest === undefined || status === undefined || !isRecent) return new Response(null, { status: 204 })
-    const messages = latest.continues ? (await this.#turns.request(latest.id)).messages : []
-    const { chunks = [] } = (await this.#turns.output(latest.id).read()) ?? {}
+    const isStale =
+      status?.endMs !== undefined && this.#althing.world.clock.wallMs() - status.endMs >= resumeAfterEndMs
+    if (latest === undefined || status === undefined || isStale) return new Response(null, { status: 204 })
+    const messages = latest.continues ? (await this.#runner.request(latest.id)).messages : []
+    const { chunks = [] } = (await this.#runner.output(latest.id).read()) ?? {}
     // Skip the transient parts so far, except a last `data-retry`: the page must learn that a retry is pending.
-    const skipped = chunks.filter(isTransient).length - Number(chunks.at(-1)?.type === 'data-retry')
+    const isRetrying = chunks.at(-1)?.type === 'data-retry'
+    const skipped = chunks.filter(isTransient).length - (isRetrying ? 1 : 0)
     return this.#response(request, latest.id, new ChatEncoder(latest.id, messages, { skipped }))
   }
 
   #response(request: Request, id: string, encoder: ChatEncoder): Response {
-    return this.#turns.output(id).response(request, { [ownEncoder]: encoder } as LiveResponseOptions)
-  }
-
-  #storeKeyOf(user: string, chatId: string): string {
-    return `${chatsPrefix}${keySegment('name', this.turns.name)}/${shortDigest([user, chatId])}`
-  }
-
-  #latest(key: string): Promise<LatestTurn | undefined> {
-    return this.#read(key)
-  }
-
-  async #read<Value>(key: string): Promise<Value | undefined> {
-    const [stored] = await readKeys(this.#althing.raw, [key])
-    return stored && recordIn<Value>(stored)
-  }
-
-  async #put(key: string, value: LatestTurn | EarlyStop): Promise<void> {
-    const { raw } = this.#althing
-    const { lease } = await raw.grantLease({ ttlMs: Math.max(2 * this.#turns.keepMs, 86_400_000) })
-    await raw.txn({ then: [putJson(key, value, lease)] })
+    return this.#runner.output(id).response(request, { [ownEncoder]: encoder } as LiveResponseOptions)
   }
 }
 
-/** An answer to approvals is named by their ids, so two tabs cannot run a tool twice. Its tag holds the answer. */
-function turnFor({ key, sent, latest, digest }: Post): { id: string; answerTags: string[] } {
+/** Names a POST's turn. One that decides approvals is named by their ids, so two tabs cannot run a tool twice. */
+function turnFor({ key, sent, latest, digest }: Post): { id: string; decisionTags: string[] } {
   const answers = answeredIn(sent)
-  if (answers.length === 0) return { id: shortDigest([key, [digest, latest?.id]]), answerTags: [] }
+  if (answers.length === 0) return { id: shortDigest([key, [digest, latest?.id]]), decisionTags: [] }
   const approvalIds = answers.map(({ id }) => id).sort()
-  return { id: shortDigest([key, approvalIds]), answerTags: [`answers:${shortDigest(answers)}`] }
+  return { id: shortDigest([key, approvalIds]), decisionTags: [`answers:${shortDigest(answers)}`] }
 }
 
 function chatIdIn({ url }: Request): string {

@@ -1,4 +1,5 @@
 // Sends the application's own UI stream to the page (docs/decisions/0203-the-applications-stream-is-the-pages.md).
+// A "pass" is one call of the workflow's function. A crash or a retry starts another, which makes the stream again.
 import type { UIMessage, UIMessageChunk } from 'ai'
 import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
@@ -52,7 +53,9 @@ export async function streamToPage(
 ): Promise<UIMessageChunk[]> {
   const pass = checkedPass(workflow, options, answer)
   const page = new PageStream(pass, options.live, options.onError)
+  // The engine then tells the page of retries and failures, and waits for its writes.
   pass.watchers.set(options.live.name, page)
+  // The error of a model step that has failed for good. The SDK turns it into a chunk or an error of its own.
   let modelFailure: unknown
   const events = {
     onAttempt: () => page.onAttempt(),
@@ -72,17 +75,17 @@ export async function streamToPage(
     for await (const chunk of stream) page.take(chunk, messageId)
   } catch (error) {
     pass.noteFailure(error)
-    // Fail the turn instead of parking it: a page is waiting, and expects what the SDK does without Althing.
-    pass.verdicts.add((thrown) => thrown === error)
+    // A step's error fails the run anyway. Any other would pause it for an operator, while the page is waiting.
+    pass.failRunOn((thrown) => thrown === error)
     throw modelFailure ?? error
   }
   const { chunks } = page
-  if (page.hasError)
-    throw modelFailure ?? reject(chunks.find((chunk) => chunk.type === 'error')?.errorText ?? '')
-  return chunks
+  if (!page.hasError) return chunks
+  // `reject` makes an error that fails the run without a retry.
+  throw modelFailure ?? reject(chunks.find((chunk) => chunk.type === 'error')?.errorText ?? '')
 }
 
-/** Makes the `durable` function that `answer` gets. */
+/** Makes the `durable` function that `answer` gets. Through `pipe`, its model steps report to the page's stream. */
 function durableIn(
   workflow: WorkflowContext,
   pipe: Omit<Pipe, 'prefix'>,
@@ -93,17 +96,17 @@ function durableIn(
     const settings = (given ?? {}) as unknown as SdkSettings & { readonly maxRetries?: number }
     assertKnownOptions(limits, ['budget', 'modelStep', 'toolSteps'])
     checkOptions(limits, settings.tools)
-    const count = pass.nextCount('durableStream')
+    // From the second SDK call on, step names get a prefix, so that parallel calls cannot clash.
+    const callNumber = pass.nextCount('durableStream')
+    const prefix = callNumber === 1 ? '' : `call ${callNumber} `
     const modelStep = modelStepOf(limits, settings)
     const { budget = defaultBudget } = limits
     const turn = { ...limits, budget, modelStep, workflow, pass, telemetry: telemetryOf(pass, settings) }
-    return new PipedSettings(turn, { ...pipe, prefix: count === 1 ? '' : `call ${count} ` }).of(
-      settings,
-    ) as never
+    return new PipedSettings(turn, { ...pipe, prefix }).of(settings) as never
   }
 }
 
-/** Checks the arguments, and returns the current pass: this call of the workflow's function. */
+/** Checks the arguments, and returns the workflow's current pass. */
 function checkedPass(
   workflow: WorkflowContext,
   options: DurableStreamOptions,

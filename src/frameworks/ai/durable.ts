@@ -45,7 +45,7 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
   const given = (settings ?? {}) as SdkSettings
   checkOptions(options, given.tools)
   const pass = passOf(workflow)
-  pass?.verdicts.add(isSdkError)
+  pass?.failRunOn(isSdkError)
   const callbacks = pass && new OnceCallbacks(pass, `durable ${pass.nextCount('durable')} `)
   const lateTools = pass && callbacks && new LateTools(pass, callbacks)
   const modelStep = modelStepOf(options, given)

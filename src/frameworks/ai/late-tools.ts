@@ -35,7 +35,7 @@ export class LateTools {
   }
 
   /** Throws `invalid-argument` if the call has a late tool. Call it before each model step. */
-  refuse(): void {
+  assertNone(): void {
     if (this.#lateToolName === undefined || !this.#pass.findsLateTools) return
     // A history that already has model calls with such a tool would not match code that makes it a step.
     if (this.#pass.isBehind) this.#pass.nextCount(replayedWithLateTool)

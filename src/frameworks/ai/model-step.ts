@@ -1,7 +1,8 @@
-// Runs one call of a model as a workflow step. `durable` and `durableStream` both use it. Only the latter sets
-// `turn.pipe`, and then passes text on to the application while the step is still running.
+// Runs one call of a model as a workflow step, with its budget, retries and telemetry. `turn.pass` is the current
+// call of the workflow's function, and is absent with a test double. `turn.pipe` is set only within `durableStream`,
+// which passes text on to the application while the step is still running.
 import { Budget, type ModelRequest } from '../../blocks/resilience/budgets/budget.ts'
-import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
+import type { RunningStep, WorkflowStepOptions } from '../../blocks/workflows/engine/workflow-context.ts'
 import { isError } from '../../core/base/any-realm.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { leafStep, withEffect } from '../../core/block/step-origin.ts'
@@ -24,11 +25,11 @@ export async function modelStep(
   attempt: ModelAttempt,
 ): Promise<StoredReply> {
   const { workflow, pass, pipe, budget } = turn
-  turn.lateTools?.refuse()
+  turn.lateTools?.assertNone()
   const reportAttempt = turn.telemetry?.nextModelCall()
-  let failure: { readonly error: unknown } | undefined
+  let lastFailure: { readonly error: unknown } | undefined
   const run = async (step: RunningStep): Promise<StoredReply> => {
-    if (turn.callbacks) turn.callbacks.isReplaying = false
+    turn.callbacks?.endReplay()
     const linked = new LinkedSignal([step.signal, request.abortSignal])
     const headers = { 'idempotency-key': step.key, ...request.headers }
     const call = () => attempt(step, { ...request, headers, abortSignal: linked.signal })
@@ -37,40 +38,41 @@ export async function modelStep(
       const reply = await (budget ? Budget.callModel(budget, costOf(step, request), reported) : reported())
       return (pass?.storable(reply) ?? reply) as StoredReply
     } catch (error) {
-      // The application's stream has received this attempt's text. Only a replay can take that back.
-      if (pipe !== undefined && failure === undefined) pipe.pass.spoiled += 1
-      failure = { error }
+      // The application's stream may have received this attempt's text. So the retry needs a new stream, from a replay.
+      pipe?.pass.requestReplay(run)
+      lastFailure = { error }
+      // A call that the application has aborted is not retried: `reject` makes an error final.
+      // With a pipe, that holds only for an `Error`, so another abort reason keeps its value for the application.
       const isAborted = request.abortSignal?.aborted === true && (pipe === undefined || isError(error))
       throw isAborted ? reject(error as Error) : finalIfRefused(error)
     } finally {
       linked.abort()
     }
   }
-  // Limit the attempts only if a page is waiting. Otherwise the step outlasts an outage.
-  const defaultAttempts = (pipe ?? turn.live) && pass?.attempts
-  const { silenceTimeout: _, attempts = defaultAttempts, timeout, ...limits } = turn.modelStep ?? {}
-  // A streaming call is limited by `silenceTimeout`, instead of the definition's `stepTimeout`.
-  const options = {
-    ...limits,
-    attempts,
-    timeout: timeout ?? (isStreaming ? '1d' : undefined),
-    [leafStep]: true,
-  }
-  // A model changes nothing, unless its provider runs tools.
-  const hasEffects = request.tools?.some(({ type }) => type === 'provider') === true
   try {
-    return await workflow.step(
-      `${pipe?.prefix ?? ''}model`,
-      run,
-      hasEffects ? options : withEffect('none', options),
-    )
+    return await workflow.step(`${pipe?.prefix ?? ''}model`, run, stepOptions(turn, request, isStreaming))
   } catch (error) {
     if (pipe === undefined) throw error
-    if (failure !== undefined) pipe.pass.spoiled -= 1
+    // The step has failed for good, so there is no retry to replay for.
+    pipe.pass.withdrawReplay(run)
     pipe.onFailure(error)
     // The application gets the provider's own error, as it does without Althing.
-    throw failure === undefined ? thrownBy(error) : failure.error
+    throw lastFailure === undefined ? thrownBy(error) : lastFailure.error
   }
+}
+
+function stepOptions(turn: Turn, request: Request, isStreaming: boolean): WorkflowStepOptions<StoredReply> {
+  // Without a waiting page, the attempts are not limited, so the step outlasts an outage.
+  const isPageWaiting = turn.pipe !== undefined || turn.live !== undefined
+  const defaultAttempts = isPageWaiting ? turn.pass?.attempts : undefined
+  // `ModelStream` enforces `silenceTimeout`. The timeout of a day only overrides the definition's `stepTimeout`.
+  const defaultTimeout = isStreaming ? '1d' : undefined
+  const { silenceTimeout: _, attempts = defaultAttempts, timeout, ...limits } = turn.modelStep ?? {}
+  // `leafStep` tells the engine that this code never calls the workflow, which saves it a check.
+  const options = { ...limits, attempts, timeout: timeout ?? defaultTimeout, [leafStep]: true }
+  // A model changes nothing that a rollback must report, unless its provider runs tools.
+  const hasEffects = request.tools?.some(({ type }) => type === 'provider') === true
+  return hasEffects ? options : withEffect('none', options)
 }
 
 function costOf(

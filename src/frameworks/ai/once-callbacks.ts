@@ -10,8 +10,7 @@ const chunkCallbacks = ['onChunk', 'onInputStart', 'onInputDelta']
 
 /** Wraps the callbacks of one call of the SDK. `pass.once` records each call in the run, and skips it on a replay. */
 export class OnceCallbacks {
-  /** False once a streaming model has really been called. */
-  isReplaying: boolean
+  #isReplaying: boolean
   readonly #pass: FunctionPass
   readonly #prefix: string
   readonly #wrappers = new WeakSet<object>()
@@ -21,7 +20,12 @@ export class OnceCallbacks {
   constructor(pass: FunctionPass, prefix: string) {
     this.#pass = pass
     this.#prefix = prefix
-    this.isReplaying = !pass.isFirst
+    this.#isReplaying = !pass.isFirst
+  }
+
+  /** The model is really being called, so its chunks are new. */
+  endReplay(): void {
+    this.#isReplaying = false
   }
 
   /** Replaces the callbacks among a call's settings, or among the fields of the tool with this name. */
@@ -41,7 +45,7 @@ export class OnceCallbacks {
 
   #once(owner: string, name: string, given: unknown): unknown {
     return this.replaced(given, (callback) => (event: never) => {
-      if (chunkCallbacks.includes(name)) return this.isReplaying ? undefined : callback(event)
+      if (chunkCallbacks.includes(name)) return this.#isReplaying ? undefined : callback(event)
       // Tools end in any order, so each tool call has its own count.
       const { toolCall = event as Call } = (event ?? {}) as { toolCall?: Call }
       const kind = `${this.#prefix}${owner}${name} ${toolCall?.toolCallId ?? ''}`

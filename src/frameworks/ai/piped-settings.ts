@@ -17,7 +17,10 @@ export class PipedSettings {
 
   constructor(turn: Turn, pipe: Pipe) {
     const callbacks = (this.#callbacks = new OnceCallbacks(pipe.pass, pipe.prefix))
-    const onAttempt = (): void => ((callbacks.isReplaying = false), pipe.onAttempt())
+    const onAttempt = (): void => {
+      callbacks.endReplay()
+      pipe.onAttempt()
+    }
     this.#turn = { ...turn, pipe: { ...pipe, onAttempt } }
   }
 

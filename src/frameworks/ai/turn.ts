@@ -15,7 +15,7 @@ export interface Turn extends DurableOptions {
   readonly telemetry: RealTelemetry | undefined
   /** Set only by `durable`. */
   readonly callbacks?: OnceCallbacks | undefined
-  readonly lateTools?: { refuse(): void } | undefined
+  readonly lateTools?: { assertNone(): void } | undefined
   /** Set only by `durableStream`. */
   readonly pipe?: Pipe
 }

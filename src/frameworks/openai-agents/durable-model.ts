@@ -33,40 +33,46 @@ export function durableModel(model: Model): Model {
   }
 }
 
-/** Streams a call. Text passes at once, but the last event starts the tools, so it waits until the reply is stored. */
+/**
+ * Streams a call. Events pass at once, except that `response_done` starts the tools, so it waits until the reply is
+ * stored. Events cannot be taken back: if an attempt fails after its first one, the retry happens in a replay of the
+ * workflow's function (a new `pass`), with a new stream.
+ */
 async function* streamOf(turn: Turn, model: Model, request: ModelRequest): AsyncGenerator<StreamEvent> {
   let out!: ReadableStreamDefaultController<StreamEvent>
   const stream = new ReadableStream<StreamEvent>({ start: (controller) => void (out = controller) })
-  let passed = 0
-  let isSpoiled = false
+  let sentCount = 0
   const attempt: Attempt<StreamEvent[]> = async (sent, step) => {
     const reply = [] as StreamEvent[]
+    // Each event counts as a heartbeat of the step.
     const life = (step as WithStepLife)[stepLife]?.()
-    let usage: Partial<Usage> | undefined
+    let finalUsage: Partial<Usage> | undefined
     turn.onAttempt()
     try {
       for await (const event of model.getStreamedResponse(sent)) {
         sent.signal?.throwIfAborted()
         life?.touch()
         reply.push(event)
-        if (event.type === 'response_done') usage = event.response.usage as Partial<Usage>
-        if (usage === undefined) out.enqueue(reply[passed++] as StreamEvent)
+        if (event.type === 'response_done') finalUsage = event.response.usage as Partial<Usage>
+        if (finalUsage !== undefined) continue
+        out.enqueue(event)
+        sentCount += 1
       }
-      if (usage === undefined) throw new Error("the model's stream ended before its reply was complete")
-      return { usage, reply }
+      if (finalUsage === undefined) throw new Error("the model's stream ended before its reply was complete")
+      return { usage: finalUsage, reply }
     } catch (error) {
-      // The application has received this attempt's text. Only a replay can take that back.
-      if (passed > 0 && !isSpoiled) turn.pass.spoiled += 1
-      isSpoiled ||= passed > 0
+      if (sentCount > 0) turn.pass.requestReplay(attempt)
       throw error
     }
   }
-  const ended = modelStep(turn, request, { heartbeatTimeout: '5m' }, attempt).finally(() => out.close())
-  ended.catch(() => void (turn.pass.spoiled -= Number(isSpoiled)))
+  const stored = modelStep(turn, request, { heartbeatTimeout: '5m' }, attempt).finally(() => out.close())
+  // A step that has failed for good has no retry to replay for.
+  stored.catch(() => turn.pass.withdrawReplay(attempt))
   yield* stream.values({ preventCancel: true })
-  yield* (await ended).slice(passed)
+  yield* (await stored).slice(sentCount)
 }
 
+/** Runs the attempts as one step. Inside it, `current` has no turn, so nested calls are not steps of their own. */
 async function modelStep<Reply>(
   turn: Turn,
   request: ModelRequest,
@@ -92,9 +98,10 @@ async function modelStep<Reply>(
       const answer = await (budget
         ? Budget.callModel<Awaited<ReturnType<typeof attempt>>>(budget, estimate, call)
         : call()
-      ).catch((error: unknown) =>
-        Promise.reject(request.signal?.aborted === true ? reject(error as Error) : finalIfRefused(error)),
-      )
+      ).catch((error: unknown) => {
+        // `reject` makes the error final: a call that the application has aborted is not retried.
+        throw request.signal?.aborted === true ? reject(error as Error) : finalIfRefused(error)
+      })
       return { tokens: tokensOf(answer), reply: pass.storable(answer.reply) as Reply }
     })
   // A model changes nothing, unless its provider runs tools.

@@ -75,7 +75,7 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
   if (runner?.config === undefined) throw invalidArgument('runner', typeof runner, 'a Runner')
   const page = pageOf(pass, live as LiveStream<unknown> | undefined)
   const { config } = runner
-  pass.verdicts.add(isVerdict)
+  pass.failRunOn(isVerdict)
   // Limit the attempts only if a page is waiting. Otherwise a step outlasts an outage.
   const attempts = live && pass.attempts
 
