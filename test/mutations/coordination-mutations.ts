@@ -457,7 +457,7 @@ export const coordinationMutations: readonly Mutation[] = [
     name: 'wait-for-an-id-asks-at-once-again',
     file: 'blocks/ids/snowflake-generator.ts',
     find: 'if (this.#tenure === tenure) this.#schedule(retryMs)',
-    replace: 'if (this.#tenure === tenure) this.#schedule(retryMs)\n    this.#tellProgress()',
+    replace: 'if (this.#tenure === tenure) this.#schedule(retryMs)\n    this.#wakeWaiters()',
     source: 'a loop that never yields',
     test: 'blocks/ids/snowflake.test.ts',
   },

@@ -16,6 +16,7 @@ import {
   type StoredSchedule,
 } from './declared-schedules.ts'
 
+/** A cache by the store's own key-value objects, which a watch reuses until their keys change. */
 const decoded = new WeakMap<KeyValue, StoredSchedule>()
 
 export function definitionOf(name: string, definition: CronDefinition): Definition {
@@ -23,8 +24,8 @@ export function definitionOf(name: string, definition: CronDefinition): Definiti
 }
 
 /**
- * The definition for an instance to store, given cron's keys. `id` is the instance's own. The last one to register may
- * not have declared the schedule yet, so `state` has its options too.
+ * The definition that the instance `id` should store: its own options, filled in from those of the other instances.
+ * The instance that registered last may not have published its declaration yet, so its options come from `state`.
  */
 export function definitionAmong(
   kvs: ReadonlyMap<string, KeyValue> | undefined,
@@ -46,7 +47,9 @@ function oldestFirst(declarations: readonly Declaration[]): Declaration[] {
   return [...declarations].sort((a, b) => a.sinceMs - b.sinceMs || (a.program < b.program ? -1 : 1))
 }
 
-/** Each definition as its process would store it. They then differ only where two processes state different values. */
+/**
+ * Fills in each definition as its process would store it. Definitions then differ only where stated values conflict.
+ */
 function withOthersOptions(declarations: readonly Declaration[]): readonly Declaration[] {
   const byName = grouped(
     oldestFirst(declarations).flatMap(({ definitions }) => definitions),
@@ -58,22 +61,22 @@ function withOthersOptions(declarations: readonly Declaration[]): readonly Decla
       ? own
       : { ...definitionOf(own.name, cronDefinition(own.stated, others)), ownHash: own.hash }
   }
-  const differ = new Set(
+  const conflicting = new Set(
     [...byName].filter(([, all]) => all.some(({ hash }) => hash !== all[0]?.hash)).map(([name]) => name),
   )
   return declarations.map((each) => ({
     ...each,
-    definitions: each.definitions.map((own) => (differ.has(own.name) ? filled(own) : own)),
+    definitions: each.definitions.map((own) => (conflicting.has(own.name) ? filled(own) : own)),
   }))
 }
 
-/** From cron's keys. An instance with a clock but no declaration may run any schedule. */
+/** Summarizes cron's keys. An instance that has a clock key but no declaration may be running any schedule. */
 export function cronSchedules(kvs: ReadonlyMap<string, KeyValue>, nowMs: number): Schedules {
   const under = (prefix: string) => [...kvs.values()].filter(({ key }) => key.startsWith(prefix))
-  const silent = under(clocksPrefix).filter(
+  const undeclared = under(clocksPrefix).filter(
     ({ key }) => !kvs.has(declaredPrefix + key.slice(clocksPrefix.length)),
   )
-  const declarations = withOthersOptions([...under(declaredPrefix), ...silent].map(declarationIn))
+  const declarations = withOthersOptions([...under(declaredPrefix), ...undeclared].map(declarationIn))
   return {
     stored: under(schedulesPrefix).map(storedIn),
     declarations,

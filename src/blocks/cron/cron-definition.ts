@@ -28,10 +28,10 @@ const runBackoff = { minMs: 1_000, maxMs: 60_000 }
 const minEveryMs = 1_000
 const maxEveryMs = 365 * 86_400_000
 
-/** The options that one instance has set, without defaults. */
+/** The options that one instance has set explicitly, without defaults. */
 export type StatedSchedule = Partial<CronDefinition>
 
-/** Throws `invalid-argument`, naming the option. */
+/** Checks the options of `cron.schedule`. Throws `invalid-argument`, naming the option. */
 export function statedSchedule(options: ScheduleOptions): StatedSchedule {
   assertKnownOptions(options, [
     'name',
@@ -65,12 +65,12 @@ export function statedSchedule(options: ScheduleOptions): StatedSchedule {
   return stated
 }
 
-/** What `own` omits is taken from the statements of other instances, oldest first, and only then from the defaults. */
+/** Builds a full definition. Options that `own` omits come from other instances, oldest first, or else the defaults. */
 export function cronDefinition(own: StatedSchedule, others: readonly StatedSchedule[] = []): CronDefinition {
   const { schedule, everyMs } = own
   const statements = [...others, own].map((each) => ({
     program: '',
-    // A time zone belongs to its expression.
+    // Another instance's time zone applies only if that instance has the same cron expression.
     options: each.schedule === schedule ? each : { ...each, timeZone: undefined },
   }))
   const stated = mergeStated<StatedSchedule>(statements).options

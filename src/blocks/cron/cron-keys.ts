@@ -7,11 +7,12 @@ import type { CronChange, CronState } from './cron-state.ts'
 import type { CronPending, CronRecord } from './cron-types.ts'
 
 /**
+ * Cron's keys:
  * - `/althing/cron/schedules/NAME`: the {@link CronState}.
- * - `/althing/cron/runs/NAME/ID.ATTEMPT`: a run under way, on the lease of its instance; its create revision is the token.
+ * - `/althing/cron/runs/NAME/ID.ATTEMPT`: a run in flight, on a lease. Its create revision is the fencing token.
  * - `/althing/cron/clocks/ID`: an instance and its clock, on a lease.
  * - `/althing/cron/declared/ID`: the schedules in that instance's code, on a lease.
- * - `/althing/cron-history/NAME/NUMBER`: the last records.
+ * - `/althing/cron-history/NAME/NUMBER`: the latest history records.
  */
 export const cronRange = prefixRange('/althing/cron/')
 export const schedulesPrefix: ByteString = '/althing/cron/schedules/'
@@ -34,7 +35,7 @@ export function historyRange(name: string): KeySpan {
   return prefixRange(`/althing/cron-history/${keySegment('name', name)}/`)
 }
 
-/** The state after the change, its records, and the end of those for which there is no room any more. */
+/** The writes that store a change: the new state and history records. Records beyond `historyMax` are deleted. */
 export function changeOperations(name: string, change: CronChange): Operation[] {
   const { state, records } = change
   const { key: prefix } = historyRange(name)
@@ -62,7 +63,7 @@ export function decodeState({ key, value }: KeyValue): CronState {
   throw refusal('corrupt', `${key} does not contain a valid schedule state`, { key })
 }
 
-/** Undefined for what this package did not write. */
+/** Returns `undefined` for a value that is not a history record. */
 export function decodeRecord({ value }: KeyValue): CronRecord | undefined {
   const record = objectFromBytes(value) as Partial<CronRecord> | undefined
   return typeof record?.id === 'string' && typeof record.outcome === 'string'

@@ -22,7 +22,7 @@ import { noSuchName } from '../../core/contracts/no-such-name.ts'
 
 const maxAttempts = 20
 
-/** What an operator sees of the schedules of a store, and can do about them. */
+/** The operator's actions on the schedules of a store. The API, the command and the console all use this class. */
 export class CronOffice {
   readonly #store: Store
   readonly #world: World
@@ -84,21 +84,21 @@ export class CronOffice {
   async runNow(name: string, nowMs = this.#world.clock.wallMs()): Promise<string> {
     const id = `manual-${randomId(this.#world)}`
     await this.#change(name, (change) => {
-      if (!change.runNow(id, nowMs)) throw tooManyWait(name)
+      if (!change.runNow(id, nowMs)) throw tooManyQueued(name)
     })
     return id
   }
 
-  /** Replaces the stored definition, if `isMeant` accepts it. */
+  /** Replaces the stored definition, if `isOutdated` is true for it. */
   async redefine(
     name: string,
     definition: CronDefinition,
-    isMeant: (stored: CronDefinition) => boolean,
+    isOutdated: (stored: CronDefinition) => boolean,
     clock: AgreedClock,
   ): Promise<void> {
     await this.#change(name, (change) => {
       const stored = change.state.definition
-      if (isMeant(stored))
+      if (isOutdated(stored))
         change.redefine(definition, timesOfDefinition(stored), clock.nowMs(), clock.startMs())
     }).catch(ifError('not-found'))
   }
@@ -114,7 +114,7 @@ export class CronOffice {
       if (last.outcome === 'succeeded') throw refusal('conflict', `${what} has succeeded`)
       const { kind, scheduledMs, count, attempt = 0 } = last
       const run = { id, kind, scheduledMs, missed: count - 1, attempt: attempt + 1, uncounted: attempt }
-      if (!isDryRun && !change.request(run)) throw tooManyWait(name)
+      if (!isDryRun && !change.request(run)) throw tooManyQueued(name)
       return run
     })
   }
@@ -150,10 +150,10 @@ export class CronOffice {
       const kv = (await this.#store.range({ key })).kvs[0]
       if (kv === undefined) throw await this.notFound(name)
       const change = new CronChange(decodeState(kv))
-      const made = await make(change)
-      if (change.isEmpty) return made
+      const result = await make(change)
+      if (change.isEmpty) return result
       const reply = await writeChange(this.#store, name, change, kv.modRevision)
-      if (reply.succeeded) return made
+      if (reply.succeeded) return result
     }
     throw retryableConflict(
       `could not update schedule "${name}": all ${maxAttempts} attempts conflicted with other writers; try again`,
@@ -161,7 +161,7 @@ export class CronOffice {
   }
 }
 
-function tooManyWait(name: string): AlthingError {
+function tooManyQueued(name: string): AlthingError {
   return refusal('overloaded', `schedule "${name}" has too many queued runs; wait for one to finish`, {
     name,
   })

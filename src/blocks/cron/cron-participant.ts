@@ -19,18 +19,19 @@ import { reportDroppedRuns, writeChange } from './write-change.ts'
 import { wasLost } from '../../core/block/lost-key.ts'
 import type { Shifts } from '../../core/contracts/shifts.ts'
 
+/** The schedule's state as the watch last showed it. */
 interface Seen {
   readonly state: CronState
   readonly modRevision: number
 }
 
-/** What is to be written, and the run that begins with it. */
+/** A change to write, and the run that this instance claims with it. */
 interface Plan {
   readonly change: CronChange
   readonly starting?: CronActive | undefined
 }
 
-/** What a participant sees of the store, kept up to date by the service. */
+/** Cron's keys as the service last read them. */
 export interface CronView {
   /** Undefined until the store has been read. */
   readonly kvs: ReadonlyMap<string, KeyValue> | undefined
@@ -39,28 +40,28 @@ export interface CronView {
 export interface ParticipantOptions extends RunnerOptions {
   readonly clock: AgreedClock
   readonly view: CronView
-  /** Ends the keys of this instance's clock and declaration. */
+  /** The instance's id, which is the last segment of its clock key and of its declaration key. */
   readonly id: string
   readonly stated: StatedSchedule
 }
 
-/** The wall clock may be stepped meanwhile: nobody sleeps longer without a look at it. */
+/** The wall clock may jump during a sleep, so it is read at least this often. */
 const maxSleepMs = 5_000
-/** In place of a revision: whatever the first view shows is news. */
+/** A placeholder revision. It differs from every real one, so the first view counts as a change. */
 const nothingSeen = -1
-const pauses = { minMs: 200, maxMs: 5_000 }
-/** So much later than the one before it in the order does an instance begin. */
+const retryBackoff = { minMs: 200, maxMs: 5_000 }
+/** Each instance waits this much longer than the one ranked before it. */
 const rankDelayMs = 25
 const maxRank = 10
-/** Interrupted runs that one transaction records, so that it stays small. */
+/** The most interrupted runs that one transaction records, so that it stays small. */
 const maxInterrupts = 20
 const removedWarning =
   'a schedule was removed, and this instance will not run it until it calls cron.schedule() again; ' +
   'to change a schedule, register the new options without removing it'
 
 /**
- * One instance's part in one schedule: looks at the state whenever it changes and whenever an occurrence is due, and writes what follows from it, in
- * one transaction that only the first of all instances gets through.
+ * Runs one schedule on one instance. Whenever the stored state changes or an occurrence is due, it computes the next
+ * change and tries to write it. All instances do the same, and a compare-and-swap lets only one of them succeed.
  */
 export class CronParticipant {
   readonly #options: ParticipantOptions
@@ -70,10 +71,10 @@ export class CronParticipant {
   #changed: Deferred<void> = createDeferred()
   #isInstalled = false
   #isRemovedHere = false
-  /** The state on which this instance has acted: nothing is to be done before it changes. */
+  /** The revision on which this instance has just acted. It does nothing more until the state changes. */
   #actedOn = 0
-  #lookedAt: number | undefined
-  #taking: Promise<void> = Promise.resolve()
+  #seenRevision: number | undefined
+  #running: Promise<void> = Promise.resolve()
   #seen: Seen | undefined
   #turn: { readonly modRevision: number; readonly at: number; readonly atMs: number } | undefined
   #times: { readonly definition: string; readonly times: CronTimes } | undefined
@@ -84,7 +85,7 @@ export class CronParticipant {
     this.#installed.promise.catch(() => {})
   }
 
-  /** Resolves when the schedule stands in the store as this instance has it; rejects with what keeps it from there for good. */
+  /** Resolves once the store has this instance's definition. Rejects if it can never be stored. */
   get installed(): Promise<void> {
     return this.#installed.promise
   }
@@ -99,13 +100,13 @@ export class CronParticipant {
     return name === this.#options.name && !this.#stopping.signal.aborted
   }
 
-  /** Resolves when it has stopped and its runs have ended. */
+  /** Resolves once this participant has stopped and its runs have ended. */
   start(): Promise<void> {
-    this.#taking = this.#takePart().then(() => this.#runner.untilAllEnded())
-    return this.#taking
+    this.#running = this.#loop().then(() => this.#runner.untilAllEnded())
+    return this.#running
   }
 
-  /** For a serverless client, in place of `start`. `read` brings the view up to date. */
+  /** Replaces `start` in a serverless client, which works only during calls of `work()`. `read` refreshes the view. */
   async startInShifts(shifts: Shifts, read: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { signal } = this.#stopping
     const look = async (): Promise<number> => {
@@ -118,7 +119,7 @@ export class CronParticipant {
       return signal.aborted ? Infinity : 0
     }
     const runner = this.#runner
-    this.#taking = untilFired(signal).then(() => runner.untilAllEnded())
+    this.#running = untilFired(signal).then(() => runner.untilAllEnded())
     try {
       await this.#installOnce(read)
       shifts.due(this.#untilNextMs(this.#state()?.state, this.#options.clock.nowMs()))
@@ -126,7 +127,7 @@ export class CronParticipant {
       const isBusy = (): boolean => runner.runningIds.length > 0
       const remove = shifts.add({ look, isBusy, handOver: () => runner.handOver() })
       this.#installed.resolve()
-      await this.#taking.finally(remove)
+      await this.#running.finally(remove)
     } catch (error) {
       this.fail(error)
     }
@@ -139,18 +140,18 @@ export class CronParticipant {
     if (this.#seen === undefined) await read(signal)
   }
 
-  /** The view changed: perhaps in what concerns this schedule. */
+  /** Called at each change of cron's keys. Wakes the loop if the change concerns this schedule. */
   onView(): void {
     const seen = this.#state()
-    const isNew = seen?.modRevision !== this.#lookedAt
+    const isNew = seen?.modRevision !== this.#seenRevision
     if (isNew || (seen !== undefined && this.#interrupted(seen.state).length > 0)) this.#changed.resolve()
   }
 
-  /** Starts no more runs, and waits for those under way. */
+  /** Starts no more runs, and waits for those in flight. */
   async stop(reason = 'the schedule was stopped'): Promise<void> {
     const error = refusal('closed', reason)
     this.fail(error)
-    await this.#taking
+    await this.#running
   }
 
   /** Called by `althing.drain()`. */
@@ -160,13 +161,13 @@ export class CronParticipant {
     ])
   }
 
-  /** Tells runs under way to stop, too. */
+  /** Like `stop`, but also aborts the signals of the runs in flight. */
   async close(): Promise<void> {
     this.#runner.tellToStop(refusal('closed', 'the cron service was closed'))
     await this.stop('the cron service was closed')
   }
 
-  /** This instance is removing the schedule itself, and needs no warning. */
+  /** Suppresses the warning about a removal, because this instance is removing the schedule itself. */
   expectRemoval(removal: Promise<unknown>): void {
     this.#isRemovedHere = true
     removal.catch(() => {
@@ -174,22 +175,22 @@ export class CronParticipant {
     })
   }
 
-  /** Fails a `schedule()` call that still waits. An installed schedule goes on. */
+  /** Fails a `schedule()` call that is still waiting. A schedule that is already stored keeps running. */
   refuse(error: unknown): void {
     this.#installed.reject(error)
   }
 
-  /** Takes part no more, for this reason. */
+  /** Stops this participant with this error. */
   fail(error: unknown): void {
     this.#installed.reject(error)
     this.#stopping.abort(error)
     this.#changed.resolve()
   }
 
-  /** Until it is stopped. Never rejects. */
-  async #takePart(): Promise<void> {
+  /** The main loop, which runs until the participant stops. Never rejects. */
+  async #loop(): Promise<void> {
     const { world, name } = this.#options
-    const backoff = new Backoff(world.random, pauses)
+    const backoff = new Backoff(world.random, retryBackoff)
     while (!this.#stopping.signal.aborted) {
       this.#changed = createDeferred()
       let waitMs = maxSleepMs
@@ -197,7 +198,7 @@ export class CronParticipant {
         waitMs = await this.#step()
         backoff.reset()
       } catch (error) {
-        if (this.#isFinal(error)) break
+        if (this.#stopsAfter(error)) break
         await loopFailed(world, this.#stopping.signal, 'could not run a schedule; retrying', error, { name })
         waitMs = backoff.nextMs()
       }
@@ -205,11 +206,11 @@ export class CronParticipant {
     }
   }
 
-  /** Does what is to be done now, and returns after how long there will be something to do again. */
+  /** Does whatever is due now, and returns the time until the next step. */
   async #step(): Promise<number> {
     const { clock, view } = this.#options
     const seen = this.#state()
-    this.#lookedAt = view.kvs === undefined ? nothingSeen : seen?.modRevision
+    this.#seenRevision = view.kvs === undefined ? nothingSeen : seen?.modRevision
     if (view.kvs === undefined) return Infinity
     const modRevision = seen?.modRevision ?? 0
     if (modRevision !== 0 && modRevision === this.#actedOn) {
@@ -225,7 +226,7 @@ export class CronParticipant {
     if (plan === undefined) return this.#untilNextMs(seen?.state, nowMs)
     const turnMs = this.#untilTurnMs(modRevision, plan.change)
     if (turnMs > 0) return turnMs
-    await this.#carryOut(plan, modRevision)
+    await this.#execute(plan, modRevision)
     return maxSleepMs
   }
 
@@ -237,7 +238,7 @@ export class CronParticipant {
     return this.#seen
   }
 
-  /** Makes the stored schedule what this instance has said. False when the view was behind. */
+  /** Stores this instance's definition, if it differs. Returns false if the view was stale. */
   async #install(seen: Seen | undefined, nowMs: number): Promise<boolean> {
     const { store, view, name, id, stated } = this.#options
     const definition = definitionAmong(view.kvs, this.#options, seen?.state)
@@ -255,7 +256,7 @@ export class CronParticipant {
       if (seen !== undefined)
         change.redefine(definition, this.#timesOf(seen.state.definition), nowMs, startMs)
       if (!(await this.#write(change, seen?.modRevision ?? 0)).succeeded) return false
-      // What has been seen until now may be a former schedule of that name, which is gone.
+      // The state seen so far may belong to a removed schedule of the same name.
       this.#seen = undefined
     }
     this.#isInstalled = true
@@ -263,7 +264,7 @@ export class CronParticipant {
     return true
   }
 
-  /** It goes on from now: the store no longer knows which earlier occurrences have run. */
+  /** Stores the schedule again if a failover lost it. It continues from now, since its earlier runs are unknown. */
   async #restoreIfLost(): Promise<boolean> {
     const { store, world, clock, name } = this.#options
     if (this.#seen === undefined || this.#isRemovedHere) return false
@@ -279,7 +280,7 @@ export class CronParticipant {
     return true
   }
 
-  /** Undefined when there is nothing to be done. */
+  /** Returns `undefined` if there is nothing to do. */
   #plan(state: CronState | undefined, nowMs: number): Plan | undefined {
     if (state === undefined) {
       if (this.#seen === undefined) return undefined
@@ -296,13 +297,15 @@ export class CronParticipant {
     return change.isEmpty ? undefined : { change, starting }
   }
 
-  /** State and right of a run are written, and so seen, at one revision: who lacks the right has lost it. */
+  /** A run's key is written together with the state. So a running run without its key has lost its lease. */
   #interrupted(state: CronState): CronActive[] {
     const { name, view } = this.#options
     return state.running.filter((run) => view.kvs?.has(runKey(name, run)) === false).slice(0, maxInterrupts)
   }
 
-  /** All instances see what is to be done at the same moment. One after the other they go about it. */
+  /**
+   * All instances see a due change at once. They try it in the order of their ranks, so that writes rarely conflict.
+   */
   #untilTurnMs(modRevision: number, change: CronChange): number {
     const { clock, world } = this.#options
     const nowMs = world.clock.monotonicMs()
@@ -321,7 +324,7 @@ export class CronParticipant {
     return Math.max(1, Math.min(next, ...retries) - nowMs)
   }
 
-  async #carryOut({ change, starting }: Plan, modRevision: number): Promise<void> {
+  async #execute({ change, starting }: Plan, modRevision: number): Promise<void> {
     const write: WriteWith = (more) => this.#write(change, modRevision, more)
     if (starting === undefined) await write([])
     else await this.#runner.start(change.state.definition, starting, write, this.#stopping.signal)
@@ -331,7 +334,7 @@ export class CronParticipant {
     const { store, world, name } = this.#options
     const reply = await writeChange(store, name, change, modRevision, more)
     if (reply.succeeded) reportDroppedRuns(world, name, change)
-    // Either way the state is another one now, and the watch will show it.
+    // Whether or not this write won, the state has changed, and the watch will show that.
     this.#actedOn = modRevision
     return reply
   }
@@ -344,8 +347,11 @@ export class CronParticipant {
     return this.#times.times
   }
 
-  /** Trying again will not help. Before it stands in the store, the caller is told; afterwards it goes on trying. */
-  #isFinal(error: unknown): boolean {
+  /**
+   * Whether to stop after this error. Before the schedule is stored, any permanent error stops it; later, only
+   * `closed`.
+   */
+  #stopsAfter(error: unknown): boolean {
     if (this.#stopping.signal.aborted) return true
     const isFinal = isAlthingError(error, 'closed') || (!this.#isInstalled && !isRetryable(error))
     if (isFinal) this.fail(error)

@@ -13,7 +13,7 @@ import { asAttempt } from '../../core/retries/work-attempt.ts'
 import { unlessFailedResponse, retryHintFor } from '../../core/retries/judge-failure.ts'
 import { storedError } from '../../core/retries/stored-error.ts'
 
-/** From the signal to the end of the right. */
+/** How long a run keeps its lease after its signal has fired. */
 export const stopGraceMs = 10_000
 const maxTextChars = 1_000
 
@@ -56,14 +56,16 @@ export interface PerformOptions {
   readonly active: CronActive
   readonly hold: ExclusiveHold
   readonly timeoutMs: number | undefined
-  readonly levelOf: (retryHint: CronEnd['wish']) => FailureLevel
-  /** Returns the wait that this error causes, if it is a refusal. */
-  readonly waitFor: (error: unknown) => CronEnd['wish']
+  readonly levelOf: (retryHint: CronEnd['retryHint']) => FailureLevel
+  /** If the error is a resilience policy's refusal, returns the wait before the retry. */
+  readonly waitFor: (error: unknown) => CronEnd['retryHint']
   readonly closing: AbortSignal
   readonly run: (run: CronRun) => unknown
 }
 
-/** Runs it, and tells how it ended: when it settles, or some time after it was told to stop, or at once when its right is lost. */
+/**
+ * Runs the handler, and returns how the run ended. A handler that ignores its signal is given up after `stopGraceMs`.
+ */
 export async function perform(options: PerformOptions): Promise<CronEnd> {
   const { world, name, active, hold, timeoutMs, closing } = options
   const stopping = new AbortController()
@@ -81,18 +83,18 @@ export async function perform(options: PerformOptions): Promise<CronEnd> {
       ? undefined
       : world.timers.after(timeoutMs, () => stop(timedOut(name, active.id, timeoutMs)))
   const handle = new CronRunHandle(name, active, hold, stopping.signal)
-  const settled = settle(options, handle)
+  const settled = callHandler(options, handle)
   try {
     const end = await Promise.race([settled, givenUp(world, stopping.signal, hold.lost, ended.signal)])
     const durationMs = Math.round(world.clock.monotonicMs() - startMs)
-    return { ...judged(end, stopping.signal), durationMs, token: hold.fence.token }
+    return { ...outcomeAfterStop(end, stopping.signal), durationMs, token: hold.fence.token }
   } finally {
     timer?.cancel()
     ended.abort()
   }
 }
 
-async function settle(
+async function callHandler(
   { world, name, run, levelOf, waitFor }: PerformOptions,
   handle: CronRun,
 ): Promise<CronEnd> {
@@ -109,17 +111,13 @@ async function settle(
         handle.signal.aborted ? 'warn' : levelOf(retryHint),
         'a cron handler threw; this attempt has failed, and the schedule continues',
         error,
-        {
-          name,
-          run: handle.id,
-          outcome: 'failed',
-        },
+        { name, run: handle.id, outcome: 'failed' },
       )
-    return { outcome: 'failed', error: shortText(error), cause: storedError(error), wish: retryHint }
+    return { outcome: 'failed', error: shortText(error), cause: storedError(error), retryHint }
   }
 }
 
-/** Resolves when the run has been told to stop and has had its time to do so. */
+/** Resolves once the run's signal has fired and the grace period is over. A lost lease ends that period at once. */
 async function givenUp(
   world: World,
   stop: AbortSignal,
@@ -134,15 +132,18 @@ async function givenUp(
   return { outcome: 'interrupted', error: `the handler kept running after ${shortText(stop.reason)}` }
 }
 
-/** A run that was out of time is told of as such, however it ended; one that was closed and ended well has ended well. Closing costs no attempt. */
-function judged(end: CronEnd, stop: AbortSignal): CronEnd {
+/**
+ * Corrects the outcome of a stopped run. A timeout always counts as one, a success otherwise stands, and a close uses
+ * no attempt.
+ */
+function outcomeAfterStop(end: CronEnd, stop: AbortSignal): CronEnd {
   if (!stop.aborted) return end
   if (isAlthingError(stop.reason, 'timeout')) {
     const error = end.error ?? shortText(stop.reason)
     return { ...end, outcome: 'timed-out', error }
   }
   if (end.outcome === 'succeeded') return end
-  return { ...end, outcome: 'interrupted', wish: { isUncounted: isAlthingError(stop.reason, 'closed') } }
+  return { ...end, outcome: 'interrupted', retryHint: { isUncounted: isAlthingError(stop.reason, 'closed') } }
 }
 
 function timedOut(name: string, id: string, timeoutMs: number): AlthingError {
@@ -160,7 +161,7 @@ function resultText(result: unknown): string | undefined {
       typeof value === 'bigint' ? String(value) : value,
     )?.slice(0, maxTextChars)
   } catch {
-    // A circle: its kind must do.
+    // The result has a circular reference, so only its type is recorded.
     return Object.prototype.toString.call(result)
   }
 }

@@ -28,16 +28,18 @@ export interface RunnerOptions extends LeaseParts {
   readonly run: (run: CronRun) => unknown
 }
 
-/** Writes the state in which a run begins, and these operations with it, in one transaction. */
+/** Writes the state in which a run starts, together with these operations, in one transaction. */
 export type WriteWith = (more: readonly Operation[]) => Promise<TxnReply>
 
-/** The runs of one schedule on one instance: claimed under a lease, carried out, and their end recorded. */
+/**
+ * Executes one schedule's runs on one instance. It claims each under a lease, calls the handler and records the end.
+ */
 export class CronRunner {
   readonly #options: RunnerOptions
   readonly #closing = new AbortController()
   readonly #runs = new Map<Promise<void>, string>()
-  /** Each cuts off one run, at the end of a shift. */
-  readonly #cuts = new Set<() => void>()
+  /** One function for each run, which interrupts it when a serverless call of `work()` runs out of time. */
+  readonly #interrupters = new Set<() => void>()
   readonly #refusals: RefusalLog
 
   constructor(options: RunnerOptions) {
@@ -45,7 +47,7 @@ export class CronRunner {
     this.#refusals = new RefusalLog(options.world)
   }
 
-  /** Resolves when the run is under way here, or another's, or nobody's. */
+  /** Resolves once the run has started here, or this instance has failed to claim it. */
   async start(
     definition: CronDefinition,
     starting: CronActive,
@@ -54,9 +56,7 @@ export class CronRunner {
   ): Promise<void> {
     const lease = await this.#options.keeper.keep(
       outlastingTtlMs(this.#options.world, definition.ttlMs, this.#options.isTtlGiven),
-      {
-        signal,
-      },
+      { signal },
     )
     let fence: Fence | undefined
     try {
@@ -76,7 +76,7 @@ export class CronRunner {
   }
 
   handOver(): Promise<void> {
-    for (const cut of this.#cuts) cut()
+    for (const interrupt of this.#interrupters) interrupt()
     return this.untilAllEnded()
   }
 
@@ -84,7 +84,7 @@ export class CronRunner {
     while (this.#runs.size > 0) await Promise.allSettled(this.#runs.keys())
   }
 
-  /** Undefined when the run is another's, or nobody's. */
+  /** Returns the run's fence, or `undefined` if this instance did not get the run. */
   async #claim(
     starting: CronActive,
     lease: KeptLease,
@@ -93,26 +93,26 @@ export class CronRunner {
   ): Promise<Fence | undefined> {
     const { world, name, instance } = this.#options
     const key = runKey(name, starting)
-    const settle = () => insist(world, signal, () => this.#settle(starting, lease))
+    const resolveClaim = () => insist(world, signal, () => this.#resolveClaim(starting, lease))
     let reply: TxnReply
     try {
       reply = await write([{ op: 'put', key, value: jsonBytes({ instance }), lease: lease.id }])
     } catch (error) {
-      const found = isAlthingError(error) && error.outcome === 'none' ? undefined : await settle()
+      const found = isAlthingError(error) && error.outcome === 'none' ? undefined : await resolveClaim()
       if (found === undefined) throw error
       return found
     }
     if (!reply.succeeded) return undefined
-    return lease.isValid ? { key, token: reply.revision } : await settle()
+    return lease.isValid ? { key, token: reply.revision } : await resolveClaim()
   }
 
-  /** Settles a claim that may stand in the store: its run begins here, or else waits again. */
-  async #settle(starting: CronActive, lease: KeptLease): Promise<Fence | undefined> {
+  /** Resolves a claim whose outcome is unknown. Either the run starts here, or it is put back in the wait queue. */
+  async #resolveClaim(starting: CronActive, lease: KeptLease): Promise<Fence | undefined> {
     const { store, world, name } = this.#options
     const key = runKey(name, starting)
     const [kv] = (await store.range({ key, keysOnly: true })).kvs
     if (kv?.lease === lease.id && lease.isValid) return { key, token: kv.createRevision }
-    // A claim that arrives after this is refused.
+    // With the lease gone, a claim that arrives late is refused.
     await lease.release()
     if (await returnRun(store, name, starting))
       world.logger.log('info', 'a claimed cron run never began; it waits again', { name, run: starting.id })
@@ -138,28 +138,31 @@ export class CronRunner {
     return wait
   }
 
-  /** At the end of a shift, a run is interrupted. That counts only if it has had a whole call. */
+  /**
+   * A serverless call that runs out of time interrupts the run. That uses an attempt only if the run had the whole
+   * call.
+   */
   async #perform(options: Omit<PerformOptions, 'closing'>): Promise<CronEnd> {
     const { shifts, clock } = options.world
     if (shifts === undefined) return await perform({ ...options, closing: this.#closing.signal })
     const sinceMs = clock.monotonicMs()
     const late = new AbortController()
     const end = createDeferred<CronEnd>()
-    const cut = (): void => {
+    const interrupt = (): void => {
       const { id, attempt, uncounted = 0 } = options.active
       const reason = refusal('closed', 'the call of work() is out of time')
       const isUncounted = !shifts.hasHadWholeCall(sinceMs)
       end.resolve(
         isUncounted || attempt - uncounted < maxOverruns
-          ? { outcome: 'interrupted', error: reason.message, wish: { isUncounted } }
+          ? { outcome: 'interrupted', error: reason.message, retryHint: { isUncounted } }
           : { outcome: 'timed-out', error: neverFits(`the run ${id} of "${options.name}"`, shifts) },
       )
       late.abort(reason)
     }
-    this.#cuts.add(cut)
+    this.#interrupters.add(interrupt)
     return await withAnySignal([this.#closing.signal, late.signal], (closing) =>
       Promise.race([end.promise, perform({ ...options, closing })]),
-    ).finally(() => this.#cuts.delete(cut))
+    ).finally(() => this.#interrupters.delete(interrupt))
   }
 
   async #run(definition: CronDefinition, active: CronActive, hold: ExclusiveHold): Promise<void> {
@@ -175,7 +178,7 @@ export class CronRunner {
         const { outcome, error = '' } = end
         logUserError(
           world,
-          levelOf(end.wish),
+          levelOf(end.retryHint),
           'a cron run exceeded its timeout; it is recorded as timed out, and the schedule continues',
           error,
           { name, run: active.id, outcome },

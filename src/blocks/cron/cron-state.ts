@@ -10,35 +10,35 @@ import type {
   CronRunKind,
 } from './cron-types.ts'
 
-/** A schedule that is further ahead than this was moved there by a wrong clock. */
+/** A schedule whose `decidedUntilMs` is further ahead than this was moved there by a wrong clock. */
 const maxSkewMs = 60_000
-/** Beside its missed occurrences, a catch-up has room for this many recent ones, and as many that fall due during it. */
+/** Besides its missed occurrences, a catch-up may queue this many recent ones, and as many that fall due meanwhile. */
 const catchUpRoom = 100
 
-/** All that the store knows of a schedule but its history: one value under one key, so that each change is one comparison. */
+/** A schedule's whole state, without its history. It is one value, so each change is one compare-and-swap. */
 export interface CronState {
   readonly definition: CronDefinition
-  /** The instance that registered it last, and the options that it has set. */
+  /** The instance that registered the schedule last, and the options that it set. */
   readonly registered?: { readonly id: string; readonly stated: Partial<CronDefinition> }
-  /** Every occurrence up to here has been decided, once and for all. */
+  /** Every occurrence up to this time has been queued, missed or skipped, and is never considered again. */
   readonly decidedUntilMs: number
   readonly paused?: CronPause
   /** `'run-all'` is working off a backlog, so new occurrences queue behind it whatever `overlap` says. */
   readonly isCatchingUp?: true | undefined
-  /** To be run, in this order. */
+  /** The queued runs, in the order in which they start. */
   readonly waiting: readonly CronPending[]
   readonly running: readonly CronActive[]
-  /** How many records have been written: the number of the next one. */
+  /** How many history records have been written, which is also the number of the next one. */
   readonly records: number
 }
 
-/** The end of a run, as its instance tells it. */
+/** The outcome of a run, as its instance reports it. */
 export type CronEnd = Pick<CronRecord, 'outcome' | 'durationMs' | 'result' | 'error' | 'cause' | 'token'> & {
-  readonly wish?: RetryHint | undefined
+  readonly retryHint?: RetryHint | undefined
 }
 
 /**
- * A change of a schedule's state in the making: pure; what comes out is written in one transaction, which is refused when another was faster.
+ * Builds one change of a schedule's state, without I/O. The caller writes the result with a compare-and-swap.
  *
  *     occurrences ── decide ──▶ waiting ── start ──▶ running ── finish ──▶ records
  *                        └──▶ records      ▲             └── interrupt ──▶ records
@@ -61,7 +61,7 @@ export class CronChange {
     return !this.#isChanged
   }
 
-  /** Decides every occurrence up to `nowMs` that is not decided yet. */
+  /** Queues, or records as missed or skipped, every undecided occurrence up to `nowMs`. */
   decide(times: CronTimes, nowMs: number): void {
     const { definition, decidedUntilMs, paused, isCatchingUp, waiting, running } = this.#state
     if (paused !== undefined) return
@@ -73,20 +73,20 @@ export class CronChange {
     if (last === undefined) return
     this.#set({ decidedUntilMs: last })
     const late = due.filter((atMs) => atMs < nowMs - definition.startWithinMs)
-    const prompt = due.slice(late.length)
+    const onTime = due.slice(late.length)
     // Several are due at once only after downtime, even if that was shorter than `startWithin`.
     const isBehind =
       late.length > 0 || due.length > 1 || (isCatchingUp && waiting.length + running.length > 0)
     this.#set({ isCatchingUp: (catchesUp && isBehind) || undefined })
-    this.#decideMissed(late, prompt)
-    const skipped = prompt.filter((atMs, index) => !this.#admit(atMs, index === 0 ? late.length : 0))
-    // The first one would have stood for those that were missed.
-    if (missed === 'run-once' && skipped[0] !== undefined && skipped[0] === prompt[0])
+    this.#decideMissed(late, onTime)
+    const skipped = onTime.filter((atMs, index) => !this.#admit(atMs, index === 0 ? late.length : 0))
+    // The skipped run would have covered the missed occurrences, so those need a record of their own.
+    if (missed === 'run-once' && skipped[0] !== undefined && skipped[0] === onTime[0])
       this.#recordUnrun('missed', late)
     this.#recordUnrun('skipped', skipped)
   }
 
-  /** Takes the first that waits, if it may run now. In a pause only manual runs start. */
+  /** Starts the first queued run, if it may run now. While the schedule is paused, only manual runs start. */
   start(by: string, nowMs: number): CronActive | undefined {
     const { definition, waiting, running, paused } = this.#state
     const first = waiting.find(
@@ -102,15 +102,15 @@ export class CronChange {
     return active
   }
 
-  /** Returns false when the run is not under way any more. */
-  finish(run: CronActive, { wish = {}, ...end }: CronEnd): boolean {
+  /** Records the end of a run, and queues any retry. Returns false if the run is no longer listed as running. */
+  finish(run: CronActive, { retryHint = {}, ...end }: CronEnd): boolean {
     if (!this.#remove(run)) return false
     this.records.push(recordOf(run, end))
-    if (end.outcome !== 'succeeded') this.#repeat(run, end, wish)
+    if (end.outcome !== 'succeeded') this.#queueRetry(run, end, retryHint)
     return true
   }
 
-  /** The run has ended without a word: its right is gone from the store. */
+  /** Ends a run whose lease has expired without a report of its outcome. */
   interrupt(run: CronActive): void {
     this.finish(run, { outcome: 'interrupted' })
   }
@@ -122,7 +122,7 @@ export class CronChange {
     this.#set({ waiting: [pending, ...this.#state.waiting] })
   }
 
-  /** Returns false when as many wait as may. */
+  /** Queues a manual run. Returns false if too many are queued. */
   runNow(id: string, nowMs: number): boolean {
     return this.request({ id, kind: 'manual', scheduledMs: nowMs, attempt: 1, missed: 0 })
   }
@@ -135,12 +135,12 @@ export class CronChange {
     return true
   }
 
-  /** What comes while it is paused is neither run nor missed. Runs under way go on. */
+  /** Occurrences during a pause are neither run nor counted as missed. Runs in flight continue. */
   pause(pause: CronPause): void {
     if (this.#state.paused === undefined) this.#set({ paused: pause })
   }
 
-  /** Goes on with the first occurrence after `nowMs`. Goes back only where a clock had run far ahead. */
+  /** Continues with the first occurrence after `nowMs`. It moves back in time only if a clock had run far ahead. */
   resume(nowMs: number): void {
     const { paused: _, ...state } = this.#state
     const isFarAhead = state.decidedUntilMs - nowMs > maxSkewMs
@@ -148,7 +148,7 @@ export class CronChange {
     this.#isChanged = true
   }
 
-  /** From now on it is this schedule. What came until now by the former times is decided by them. */
+  /** Replaces the definition. Occurrences until now are first decided by `times`, those of the former definition. */
   redefine(definition: CronDefinition, times: CronTimes, nowMs: number, startMs = nowMs): void {
     const former = this.#state.definition
     if (!isSameTimes(former, definition)) {
@@ -158,7 +158,7 @@ export class CronChange {
     this.#set({ definition })
   }
 
-  #decideMissed(late: readonly number[], prompt: readonly number[]): void {
+  #decideMissed(late: readonly number[], onTime: readonly number[]): void {
     const { missed, missedMax } = this.#state.definition
     const last = late.at(-1)
     if (last === undefined) return
@@ -168,9 +168,9 @@ export class CronChange {
       for (const atMs of late.slice(tooMany)) this.#enqueue(pendingAt(atMs, 'missed', 0))
     } else if (missed === 'skip') {
       this.#recordUnrun('missed', late)
-    } else if (prompt.length === 0 && this.#state.waiting.every(({ attempt }) => attempt > 1)) {
+    } else if (onTime.length === 0 && this.#state.waiting.every(({ attempt }) => attempt > 1)) {
       this.#enqueue(pendingAt(last, 'missed', late.length - 1))
-    } else if (prompt.length === 0) {
+    } else if (onTime.length === 0) {
       this.#recordUnrun('missed', late)
     }
   }
@@ -187,18 +187,18 @@ export class CronChange {
     return true
   }
 
-  #repeat(run: CronActive, { outcome, durationMs = 0 }: CronEnd, wish: RetryHint): void {
+  #queueRetry(run: CronActive, { outcome, durationMs = 0 }: CronEnd, retryHint: RetryHint): void {
     const { id, kind, scheduledMs, missed, attempt, startedMs, uncounted = 0 } = run
     const { definition, waiting } = this.#state
     const isLost = outcome === 'interrupted'
     const backoff = isLost ? { minMs: 0, maxMs: 0 } : definition.backoff
     if (backoff === undefined || (isLost && definition.delivery !== 'at-least-once')) return
     const policy = { attempts: definition.attemptsMax, backoff }
-    // A run that was given back uses no attempt, but `attempts: 1` rules out any second one.
-    const asked = isLost ? { isUncounted: wish.isUncounted && policy.attempts > 1 } : wish
-    const { attempts, delayMs } = decideRetry(policy, attempt - 1 - uncounted, asked)
+    // A run that was handed back uses no attempt, but `attempts: 1` rules out any second one.
+    const hint = isLost ? { isUncounted: retryHint.isUncounted && policy.attempts > 1 } : retryHint
+    const { attempts, delayMs } = decideRetry(policy, attempt - 1 - uncounted, hint)
     if (delayMs === undefined) return
-    const { refusedSinceMs = run.refusedSinceMs } = wish
+    const { refusedSinceMs = run.refusedSinceMs } = retryHint
     const retry = {
       ...(refusedSinceMs !== undefined && { refusedSinceMs }),
       ...(delayMs > 0 && { notBeforeMs: startedMs + durationMs + delayMs }),
@@ -232,7 +232,7 @@ export class CronChange {
   }
 }
 
-/** Nothing before `nowMs` has ever been an occurrence of it. */
+/** The state of a new schedule, which has no occurrences before `nowMs`. */
 export function newCronState(definition: CronDefinition, nowMs: number): CronState {
   return { definition, decidedUntilMs: nowMs, waiting: [], running: [], records: 0 }
 }

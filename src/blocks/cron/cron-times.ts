@@ -5,11 +5,11 @@ import { isoSeconds } from '../../core/base/format-time.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { ZoneOffsets } from './zone-offsets.ts'
 
-/** The occurrences of a schedule: a pure function of its definition and, for a time zone, of the rules that this Node.js knows. */
+/** The occurrences of a schedule. They depend only on its definition, and on this Node.js's rules for the time zone. */
 export interface CronTimes {
   /** The first occurrence after `afterMs`. */
   next(afterMs: number): number
-  /** Those after `afterMs` up to `untilMs`, in order; of more than `max` the newest. */
+  /** The occurrences after `afterMs` up to `untilMs`, in order. If there are more than `max`, only the newest. */
   between(afterMs: number, untilMs: number, max: number): readonly number[]
 }
 
@@ -19,7 +19,7 @@ const fullNames =
 const maxChars = 256
 const dayMs = 86_400_000
 
-/** At whole multiples of `everyMs` since 1970. */
+/** Occurrences at whole multiples of `everyMs` since 1970. */
 export function intervalTimes(everyMs: number): CronTimes {
   const next = (afterMs: number): number => (Math.floor(afterMs / everyMs) + 1) * everyMs
   return {
@@ -33,19 +33,21 @@ export function intervalTimes(everyMs: number): CronTimes {
 }
 
 /**
- * Throws `invalid-argument` for an expression or a time zone that cannot be read, and for one that never comes (the 30th of February).
+ * The occurrences of a cron expression. Throws `invalid-argument` for a bad time zone, or an expression that is
+ * malformed or never matches, such as 30 February.
  *
- * The calendar gives the times that clocks show, and the zone the moments at which they do. If seconds, minutes and hours are plain numbers, lists or
- * ranges, an occurrence is the moment at which the clocks first reach its time: after a gap all that lay in it at once, and in a repeated hour only the
- * first coming. With `*` or a step in these fields it is every moment at which the clocks show a time that matches. So does Vixie cron (Debian's crontab(5)).
+ * Clock changes are handled as in Vixie cron (Debian's crontab(5)). If seconds, minutes and hours are plain numbers,
+ * lists or ranges, an occurrence is the moment when local time first reaches it: skipped times fire together after
+ * the gap, and a repeated hour fires once. With `*` or a step in those fields, every moment whose local time matches
+ * is an occurrence.
  */
 export function cronTimes(schedule: string, timeZone: string): CronTimes {
   const zone = zoneOf(timeZone)
   const { calendar, isFixed } = parse(schedule)
-  // Any moment will do: what comes once comes again within the 28 years of the calendar, and the missing leap year.
-  if (showsAfter(calendar, 0) === undefined)
+  // Any start will do, since the calendar repeats every 28 years, apart from a skipped leap year.
+  if (nextLocalMatch(calendar, 0) === undefined)
     throw invalidArgument('schedule', schedule, 'a cron expression that matches a future date')
-  // Each instance asks again at every change of the schedule, and a distant occurrence takes milliseconds to find.
+  // Cached, since each change of the schedule asks again, and a distant occurrence takes milliseconds to find.
   let last = { afterMs: NaN, nextMs: 0 }
   const next = (afterMs: number): number => {
     if (afterMs !== last.afterMs) last = { afterMs, nextMs: nextIn(zone, calendar, isFixed, afterMs) }
@@ -58,36 +60,39 @@ export function cronTimes(schedule: string, timeZone: string): CronTimes {
   }
 }
 
-/** `wall` is the time that the clocks show, as milliseconds as if it were UTC; times up to it are over. */
+/**
+ * The next occurrence in a time zone. Local times are milliseconds as if they were UTC; those up to `localMs` are
+ * past.
+ */
 function nextIn(zone: ZoneOffsets, calendar: Cron, isFixed: boolean, afterMs: number): number {
   let fromMs = afterMs
   let offsetMs = zone.at(fromMs)
-  let wall = fromMs + offsetMs
-  if (isFixed) wall = Math.max(wall, latestShown(zone, fromMs))
+  let localMs = fromMs + offsetMs
+  if (isFixed) localMs = Math.max(localMs, localTimeBeforeChange(zone, fromMs))
   for (;;) {
-    const shown = showsAfter(calendar, wall)
-    if (shown === undefined) return Number.POSITIVE_INFINITY
-    const changeMs = zone.changeBetween(fromMs, shown - offsetMs)
-    if (changeMs === undefined) return shown - offsetMs
+    const matchLocalMs = nextLocalMatch(calendar, localMs)
+    if (matchLocalMs === undefined) return Number.POSITIVE_INFINITY
+    const changeMs = zone.changeBetween(fromMs, matchLocalMs - offsetMs)
+    if (changeMs === undefined) return matchLocalMs - offsetMs
     const formerMs = offsetMs
     offsetMs = zone.at(changeMs)
-    if (isFixed && shown < changeMs + offsetMs) return changeMs
-    wall = changeMs + (isFixed ? Math.max(formerMs, offsetMs) : offsetMs) - 1
+    if (isFixed && matchLocalMs < changeMs + offsetMs) return changeMs
+    localMs = changeMs + (isFixed ? Math.max(formerMs, offsetMs) : offsetMs) - 1
     fromMs = changeMs
   }
 }
 
-/** What the clocks showed before they were last set back; no clock was ever set back by more than a day. */
-function latestShown(zone: ZoneOffsets, ms: number): number {
+/** The local time just before the clocks last changed, if that was within a day. No clock was ever set back by more. */
+function localTimeBeforeChange(zone: ZoneOffsets, ms: number): number {
   const changeMs = zone.changeBetween(ms - dayMs, ms)
   return changeMs === undefined ? Number.NEGATIVE_INFINITY : changeMs - 1 + zone.at(changeMs - 1)
 }
 
-function showsAfter(calendar: Cron, wall: number): number | undefined {
-  return calendar.nextRun(timeText(wall))?.getTime()
+function nextLocalMatch(calendar: Cron, localMs: number): number | undefined {
+  return calendar.nextRun(timeText(localMs))?.getTime()
 }
 
-/** Undefined when there are more than `max`. */
+/** Lists the occurrences up to `untilMs`. Returns `undefined` if there are more than `max`. */
 function upTo(
   next: (afterMs: number) => number,
   afterMs: number,
@@ -102,7 +107,10 @@ function upTo(
   return times
 }
 
-/** The calendar, read backwards, tells about where to begin. Of times in a gap many are one occurrence: then from further back. */
+/**
+ * The newest `max` occurrences. The calendar, read backwards, gives a rough start. Times in a gap merge into one, so
+ * it may have to go further back.
+ */
 function newest(
   next: (afterMs: number) => number,
   calendar: Cron,
@@ -120,7 +128,7 @@ function newest(
   }
 }
 
-/** `calendar` knows no time zone. */
+/** `calendar` works in local times, and knows no time zone. `isFixed` is true if the time of day has no `*` or step. */
 function parse(schedule: string): { readonly calendar: Cron; readonly isFixed: boolean } {
   const allowed =
     "a cron expression of five fields ('0 3 * * *': minute, hour, day, month, weekday), six with seconds in front, or '@daily'"
@@ -146,7 +154,7 @@ function zoneOf(timeZone: string): ZoneOffsets {
   try {
     if (typeof timeZone === 'string') return new ZoneOffsets(timeZone)
   } catch {
-    // It says no more than the error below.
+    // Its message adds nothing to the error below.
   }
   throw invalidArgument('timeZone', timeZone, "a time zone that this Node.js knows, such as 'Europe/Berlin'")
 }

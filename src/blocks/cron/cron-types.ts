@@ -53,9 +53,7 @@ export interface ScheduleOptions {
   readonly missed?: MissedPolicy
   /** The maximum number of missed occurrences that `'run-all'` catches up on, from 1 to 500. Default 100. */
   readonly maxMissed?: number
-  /**
-   * An occurrence counts as missed if it has not started this long after its scheduled time. Default `'1m'`.
-   */
+  /** An occurrence counts as missed if it has not started this long after its scheduled time. Default `'1m'`. */
   readonly startWithin?: Duration
   /** How to handle an occurrence while an earlier run is unfinished. Default `'skip'`. */
   readonly overlap?: OverlapPolicy
@@ -219,10 +217,7 @@ export interface CronRecord {
   /** The scheduled time, in Unix milliseconds. */
   readonly scheduledMs: number
   readonly outcome: CronOutcome
-  /**
-   * The number of occurrences in this record. Only missed or skipped ones are grouped, under the time of the
-   * last.
-   */
+  /** The number of occurrences in this record. Only missed or skipped ones are grouped, under the time of the last. */
   readonly count: number
   readonly attempt?: number
   /** The instance that took the run. */

@@ -58,7 +58,7 @@ export class CronService extends Service {
   readonly #clock: AgreedClock
   readonly #participants = new Set<CronParticipant>()
   readonly #view: { kvs: ReadonlyMap<string, KeyValue> | undefined } = { kvs: undefined }
-  /** Ends the pause after a refusal, so that a new schedule gets its answer at once. */
+  /** Ends the pause after the store has refused the watch, so that a new schedule gets its answer at once. */
   #recheck = new AbortController()
   #following: Promise<unknown> | undefined
   #declarer: Declarer | undefined
@@ -91,12 +91,12 @@ export class CronService extends Service {
     const run = inHandlerContext(this.world, options.run)
     if (signal?.aborted === true) throw abortedError(signal)
     for (let old; replaces(options) && (old = this.#participantIn(name)) !== undefined; ) {
-      // Stopping it sooner would fail the call that is still registering it.
+      // Stopping the old participant sooner would fail the call that is still registering it.
       await untilAborted(Promise.allSettled([old.installed]), signal)
       void old.stop()
     }
     this.assertOpen()
-    if (this.#participantIn(name) !== undefined) throw takesPartAlready(name)
+    if (this.#participantIn(name) !== undefined) throw alreadyRegistered(name)
     const { shifts } = this.world
     if (shifts === undefined) detached(() => this.#start())
     const { view, read } = shifts === undefined ? { view: this.#view, read: undefined } : readView(this.store)
@@ -123,9 +123,9 @@ export class CronService extends Service {
         this.#clock,
       ),
     )
-    const taking =
+    const running =
       shifts && read ? participant.startInShifts(shifts, read) : detached(() => participant.start())
-    void taking.then(() => {
+    void running.then(() => {
       if (this.#participantIn(name) === undefined) this.#declarer?.withdraw(name)
       this.held.delete(participant)
       this.#participants.delete(participant)
@@ -203,7 +203,7 @@ export class CronService extends Service {
     return isRemoved
   }
 
-  /** Starts no more runs, and waits for those under way on this instance. */
+  /** Starts no more runs, and waits for those in flight on this instance. */
   async drain(): Promise<void> {
     await Promise.all([...this.#participants].map((each) => each.stop()))
   }
@@ -221,7 +221,7 @@ export class CronService extends Service {
     return [...this.#participants].find((each) => each.takesPartIn(name))
   }
 
-  /** One watch and one clock for all schedules. */
+  /** Starts the watch, the clock reports and the declaration, which all schedules of this instance share. */
   #start(): void {
     this.#recheck.abort()
     if (this.#following !== undefined) return
@@ -267,7 +267,7 @@ export class CronService extends Service {
   }
 }
 
-/** Without a watch, each schedule reads a view of its own. */
+/** A serverless client has no watch, so each schedule reads cron's keys itself. */
 function readView(store: CronServiceOptions['store']): {
   view: CronView
   read: (signal: AbortSignal) => Promise<void>
@@ -280,12 +280,10 @@ function readView(store: CronServiceOptions['store']): {
   return { view, read }
 }
 
-function takesPartAlready(name: string): AlthingError {
+function alreadyRegistered(name: string): AlthingError {
   return refusal(
     'conflict',
     `this instance has already registered schedule "${name}"; stop it first, or pass replace: true`,
-    {
-      name,
-    },
+    { name },
   )
 }

@@ -1,4 +1,5 @@
-// Schedules follow the running code (docs/decisions/0194-schedules-follow-the-running-code.md). For cron and repeats.
+// Keeps stored schedules in line with the running code, for cron and for repeating jobs. Each process declares the
+// schedules in its code, on a lease (docs/decisions/0194-schedules-follow-the-running-code.md).
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { grouped } from '../../core/base/grouped.ts'
@@ -14,11 +15,11 @@ import { onOwnLease } from '../../core/leases/own-lease.ts'
 
 export interface Definition {
   readonly name: string
-  /** Such as `every 5m`. */
+  /** When the schedule runs, as text, such as `every 5m`. */
   readonly times: string
-  /** Of the times and all other options. */
+  /** A hash of the times and all other options. */
   readonly hash: number
-  /** Cron: the options that the process has set. */
+  /** For cron: the options that the process has set explicitly. */
   readonly stated?: object | undefined
   /** The declared hash, if `times` and `hash` include the options of other processes. */
   readonly ownHash?: number
@@ -34,7 +35,7 @@ export interface Declaration {
   readonly program: string
   readonly sinceMs: number
   readonly definitions: readonly Definition[]
-  /** The process may have others: too many to list, or it declares none. */
+  /** True if the process may have other schedules: it has too many to list, or has published no declaration. */
   readonly isPartial?: boolean
 }
 
@@ -42,18 +43,18 @@ export interface Declaration {
 export interface Schedules {
   readonly stored: readonly StoredSchedule[]
   readonly declarations: readonly Declaration[]
-  /** Some process has been ready to run them for {@link settleMs}. */
+  /** True once some process has been ready to run these schedules for {@link settleMs}. */
   readonly isServed: boolean
-  /** Definitions with the same times also conflict. A repeat's data may rightly differ between processes. */
+  /** Whether different options are a conflict too. False for repeats, whose data may differ between processes. */
   readonly comparesOptions: boolean
-  /** Such as `the schedule 'report'`, with the commands that list and remove it. */
+  /** Returns a title, such as `the schedule 'report'`, and the commands that list and remove the schedule. */
   describe(name: string): { readonly title: string; readonly list: string; readonly remove: string }
 }
 
 export interface DeclarerParts extends LeaseParts {
   readonly program: string
   readonly key: string
-  /** From a watch. `undefined` until the store has been read. */
+  /** The schedules as a watch shows them. `undefined` until the store has been read. */
   view(): Schedules | undefined
 }
 
@@ -62,11 +63,11 @@ type Reinstate = (storedHash: number) => Promise<unknown>
 
 /** How long a process may take to declare its schedules after it starts. */
 export const settleMs = 10_000
-const lookMs = 5_000
+const reviewEveryMs = 5_000
 const publishGapMs = 1_000
 const maxDefinitions = 1_000
 
-/** Publishes this process's definitions. It reinstates one when no running process has the stored one any more. */
+/** Publishes this process's definitions, and stores one again if no running process declares the stored version. */
 export class Declarer {
   readonly closed: Promise<unknown>
   readonly #parts: DeclarerParts
@@ -106,13 +107,13 @@ export class Declarer {
     })
   }
 
-  /** Acts on what two looks in a row have shown, since a process writes a schedule before it declares it. */
+  /** Acts only on what two checks in a row have shown, since a process stores a schedule before it declares it. */
   async #review(signal: AbortSignal): Promise<void> {
     const { world } = this.#parts
     let outdated = new Map<string, number>()
     let logged = new Set<string>()
     for (;;) {
-      await pause(forUpkeep(world), lookMs, signal)
+      await pause(forUpkeep(world), reviewEveryMs, signal)
       if (signal.aborted) return
       try {
         const view = this.#parts.view()
@@ -132,7 +133,7 @@ export class Declarer {
     }
   }
 
-  /** The stored definitions that this process is to replace. A process with the same times goes first. */
+  /** The stored definitions that this process should replace. A process with the same times has precedence. */
   #outdated({ stored, declarations }: Schedules): StoredSchedule[] {
     if (declarations.some(({ isPartial }) => isPartial)) return []
     const declared = byName(declarations)
@@ -153,9 +154,10 @@ export class Declarer {
   }
 }
 
+/** A cache by the store's own key-value objects, which a watch reuses until their keys change. */
 const decoded = new WeakMap<KeyValue, Declaration>()
 
-/** Any other record counts as a process whose schedules are unknown. */
+/** Decodes a declaration. Any other value counts as a process whose schedules are unknown. */
 export function declarationIn(kv: KeyValue): Declaration {
   const found = decoded.get(kv) ?? objectFromBytes<Declaration>(kv.value)
   if (!Array.isArray(found?.definitions))

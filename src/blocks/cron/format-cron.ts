@@ -4,13 +4,13 @@ import type { CronDefinition, CronOverview, CronRecord } from './cron-types.ts'
 import { formatTime } from '../../core/base/format-time.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 
-/** Each schedule with its next time, what runs and what waits. */
+/** The output of `althing cron list`: each schedule with its next time, and its running and queued runs. */
 export function formatSchedules(schedules: readonly CronOverview[], nowMs: number): string {
   if (schedules.length === 0) return 'there are no schedules\n'
   return textLines(schedules.flatMap((schedule) => linesOf(schedule, nowMs)))
 }
 
-/** A line for each, newest first. */
+/** The output of `althing cron history`: one line for each record. */
 export function formatHistory(records: readonly CronRecord[]): string {
   if (records.length === 0) return 'nothing has been run yet\n'
   return textLines(records.map(formatRecord))

@@ -12,50 +12,53 @@ import { onOwnLease } from '../../core/leases/own-lease.ts'
 import { hashOf } from '../../core/model/changed-keys.ts'
 import { clocksPrefix } from './cron-keys.ts'
 
-/** What an instance says of itself. */
+/** The report of its wall clock that each cron instance keeps in the store. */
 interface ClockEntry extends Omit<ProcessRecord, 'program'> {
   readonly instance: string
   readonly wallMs: number
-  /** It reports again when an instance joins. The previous release reads this. */
+  /** The instance reports again whenever another one joins. The previous release reads this field. */
   readonly greets: true
 }
 
 interface Sample {
   readonly modRevision: number
-  /** The other's wall clock, when ours, the monotonic one, showed 0: as late as its message was. */
+  /**
+   * The other instance's wall time when our monotonic clock was 0. It lags by the time that the report took to
+   * arrive.
+   */
   readonly baseMs: number
   readonly seenMs: number
-  /** Found by a read instead of arriving on the watch, so its age is unknown. */
+  /** True if a read found the report, instead of the watch. Its age is then unknown. */
   readonly isStored: boolean
 }
 
 const leaseTtl = '30s'
 const publishMs = 30_000
-/** An instance that has not spoken for so long has no voice. */
+/** An instance that has not reported for this long is ignored. */
 const silentMs = 100_000
-const lookMs = 5_000
+const checkEveryMs = 5_000
 /** The time between two reports, plus the lease of an instance that died just before the second. */
 const maxReportAgeMs = 65_000
 /** Instances that join together share one report. */
 const minReportGapMs = 1_000
-/** An instance that has not greeted a new one in this time has probably crashed. */
+/** An instance that has not reported this long after a new one joined has probably crashed. */
 const greetingMs = 4_000
-/** A wall clock that has moved so much more or less than the monotonic one was stepped. */
-const stepMs = 500
+/** If the wall clock moves this much more or less than the monotonic one, it has been set. */
+const maxDriftMs = 500
 const retryMs = 1_000
-/** More are not listened to: they would not change the middle. */
+/** Further instances are ignored, since they would hardly move the median. */
 const maxInstances = 1_000
 
 /**
- * The time on which the instances agree: the middle of their wall clocks (of two in the middle the earlier one). A wrong clock among three or
- * more has no say, however wrong; of two that differ the slower decides, so that nothing is run early; one alone is believed.
+ * The time that cron's instances agree on: the median of their wall clocks. Among three or more, one wrong clock has
+ * no effect. Of two middle values the earlier one counts, so that nothing runs early.
  */
 export class AgreedClock {
   readonly #clock: Clock
   readonly #ownKey: ByteString
   #samples = new Map<ByteString, Sample>()
   #joined = new AbortController()
-  /** This instance's first report, as the watch showed it. */
+  /** This instance's first report: its revision, and when the watch showed it. */
   #arrival = { revision: 0, seenMs: Infinity }
 
   constructor(clock: Clock, ownKey: ByteString) {
@@ -86,8 +89,8 @@ export class AgreedClock {
   }
 
   /**
-   * Milliseconds since 1970, as the instances agree. An old report makes it lag, so nothing runs early. That of a crashed
-   * instance counts as in {@link startMs}, or it would hold up every schedule until its lease ends.
+   * The agreed time, in Unix milliseconds. An old report makes it lag, so nothing runs early. A crashed instance's
+   * report is treated as in {@link startMs}, or it would hold up every schedule until its lease ends.
    */
   nowMs(): number {
     return this.#medianMs(0)
@@ -117,8 +120,8 @@ export class AgreedClock {
   }
 
   /**
-   * The own place among the instances for this occurrence, 0 the first: all begin at the same moment, and the first alone suffices. Each
-   * occurrence has another order.
+   * This instance's position in the order in which instances try an occurrence, from 0. Each occurrence has its own
+   * order.
    */
   rankFor(occurrence: string): number {
     const own = spread(this.#ownKey + occurrence)
@@ -134,22 +137,25 @@ export interface ClockBeaconOptions extends LeaseParts {
   readonly instance: string
 }
 
-/** Tells the others what the own wall clock shows: every 30 seconds, when an instance joins, and when it was stepped. Goes on through outages of the store. */
+/**
+ * Reports this instance's wall clock every 30 seconds, when an instance joins, and when the clock is set. Survives
+ * outages.
+ */
 export async function beaconClock(options: ClockBeaconOptions, signal: AbortSignal): Promise<void> {
   const { world, keeper } = options
   const lasting = { world, keeper, ttl: leaseTtl, retryMs, what: 'the clock of this instance' }
   await onOwnLease(lasting, signal, async (lease, ended) => {
     while (!ended.aborted) {
       const { joined } = options.clock
-      const told = await untilAborted(tell(options, lease), signal)
-      await withAnySignal([ended, joined], (either) => untilStale(world, told, either))
-      const gapMs = told.atMs + minReportGapMs - world.clock.monotonicMs()
+      const report = await untilAborted(reportClock(options, lease), signal)
+      await withAnySignal([ended, joined], (either) => untilStale(world, report, either))
+      const gapMs = report.atMs + minReportGapMs - world.clock.monotonicMs()
       if (gapMs > 0) await pause(world, gapMs, ended)
     }
   })
 }
 
-async function tell(
+async function reportClock(
   { store, world, key, instance }: ClockBeaconOptions,
   lease: KeptLease,
 ): Promise<{ readonly offsetMs: number; readonly atMs: number }> {
@@ -162,14 +168,14 @@ async function tell(
 
 async function untilStale(
   world: World,
-  told: { readonly offsetMs: number; readonly atMs: number },
+  report: { readonly offsetMs: number; readonly atMs: number },
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
     const nowMs = world.clock.monotonicMs()
-    const steppedMs = Math.abs(world.clock.wallMs() - nowMs - told.offsetMs)
-    if (steppedMs > stepMs || nowMs - told.atMs >= publishMs) return
-    await pause(forUpkeep(world), lookMs, signal)
+    const steppedMs = Math.abs(world.clock.wallMs() - nowMs - report.offsetMs)
+    if (steppedMs > maxDriftMs || nowMs - report.atMs >= publishMs) return
+    await pause(forUpkeep(world), checkEveryMs, signal)
   }
 }
 
@@ -179,7 +185,7 @@ function sampleOf(kv: KeyValue, seenMs: number, isStored: boolean): Sample | und
   return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs, isStored }
 }
 
-/** Well mixed, so that the order of two instances changes between occurrences that differ only in their last digits. */
+/** A well-mixed hash, so that the order changes even between occurrences that differ only in their last digits. */
 function spread(text: string): number {
   return hashOf(text) >>> 0
 }

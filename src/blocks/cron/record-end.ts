@@ -20,8 +20,8 @@ export interface RecordEndOptions extends StoreParts {
 const retryMs = 200
 
 /**
- * Writes how a run ended, and gives its right up, in one transaction under its fence; tries for as long as it holds the right. Does nothing when the right is lost:
- * others have told, or will tell, that it was interrupted.
+ * Stores how a cron run ended and releases its key, in one fenced transaction. It retries while the run's lease
+ * holds. If the lease is lost it does nothing, since other instances record the run as interrupted.
  */
 export async function recordEnd(options: RecordEndOptions): Promise<void> {
   const { world, hold } = options
@@ -30,7 +30,7 @@ export async function recordEnd(options: RecordEndOptions): Promise<void> {
     try {
       if (await recordOnce(options)) return
     } catch (error) {
-      // The last try may have come through after all.
+      // An earlier attempt may have been applied after all.
       if (isAlthingError(error, 'stale-token')) return
       const isOver = world.clock.monotonicMs() + retryMs > hold.validUntilMs()
       if (isOver || !isAlthingError(error) || !(error.retryable || error.code === 'no-space')) throw error
@@ -39,18 +39,18 @@ export async function recordEnd(options: RecordEndOptions): Promise<void> {
   }
 }
 
-/** Returns false when the state was changed meanwhile. */
+/** Returns false if another writer changed the state meanwhile. */
 async function recordOnce({ store, world, name, active, hold, end }: RecordEndOptions): Promise<boolean> {
   const key = scheduleKey(name)
   const { kvs } = await store.range({ key })
   const kv = kvs[0]
-  // It was removed meanwhile: there is nothing to tell any more.
+  // The schedule was removed meanwhile, so there is nothing to record.
   if (kv === undefined) return true
   const change = new CronChange(decodeState(kv))
   if (!change.finish(active, end)) return true
   const compare = [isAsRead(key, kv)]
   const then: Operation[] = [...changeOperations(name, change), { op: 'delete', key: runKey(name, active) }]
-  // A try before this one, of unknown outcome, may have given the right up here already.
+  // An earlier attempt with an unknown outcome may already have ended the local hold.
   const isStored = hold.isHeld
     ? await hold.handOver(then, compare)
     : (await fencedTxn(store, hold.fence, { compare, then })).succeeded

@@ -6,8 +6,8 @@ import type { CronActive, CronRecord } from './cron-types.ts'
 import { writeChange } from './write-change.ts'
 
 /**
- * Queues a claimed run again whose handler was never called, and returns whether there was one. Call it only after the
- * claim's lease has ended in the store, so that the claim cannot arrive later. It is safe to repeat.
+ * Puts a claimed cron run whose handler was never called back in the wait queue. Returns whether it did. Idempotent.
+ * Call it only after the claim's lease has ended in the store, so that the claim cannot arrive later.
  */
 export async function returnRun(store: Store, name: string, run: CronActive): Promise<boolean> {
   const isOwn = ({ id, attempt, by, startedMs }: CronActive | CronRecord): boolean =>
@@ -19,11 +19,11 @@ export async function returnRun(store: Store, name: string, run: CronActive): Pr
     const { running, waiting } = change.state
     let record: KeyValue | undefined
     if (running.some(isOwn)) {
-      // Two instances may share a name.
+      // If the run's key exists, another instance with the same name has claimed it.
       if ((await store.range({ key: runKey(name, run), keysOnly: true })).kvs.length > 0) return false
     } else {
       if ([...running, ...waiting].some(({ id }) => id === run.id)) return false
-      // Another instance may have seen the lease end, and taken the run for interrupted.
+      // Another instance may have seen the lease end, and recorded the run as interrupted.
       const { kvs } = await store.range({ ...historyRange(name), order: 'descending', skipCount: true })
       record = kvs.find((each) => decodeRecord(each)?.id === run.id)
       const last = record && decodeRecord(record)

@@ -5,7 +5,7 @@ import { changeOperations, scheduleKey } from './cron-keys.ts'
 import type { CronChange } from './cron-state.ts'
 import type { CronDefinition } from './cron-types.ts'
 
-/** Writes the change if the state is still the one of which it was made (0: there was none). */
+/** Writes a schedule's change if its key still has `modRevision`, which is 0 for a new schedule. */
 export async function writeChange(
   store: Store,
   name: string,
@@ -19,7 +19,7 @@ export async function writeChange(
   })
 }
 
-/** Call it once the change is stored. */
+/** Warns of the interrupted runs that will not be repeated. Call it once the change is stored. */
 export function reportDroppedRuns({ logger }: World, name: string, { records, state }: CronChange): void {
   for (const { id, outcome } of records)
     if (outcome === 'interrupted' && ![...state.waiting, ...state.running].some((run) => run.id === id))

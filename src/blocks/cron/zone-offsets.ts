@@ -1,19 +1,21 @@
 const dayMs = 86_400_000
-/** Less than lies between any two changes of one zone since 1970: the nearest, in Gaza, are a week apart. */
+/**
+ * Shorter than the time between any two clock changes of one zone since 1970. The closest, in Gaza, are a week apart.
+ */
 const probeMs = 6 * dayMs
 
 /** How far the clocks of a time zone are ahead of UTC, by the rules that this Node.js knows. */
 export class ZoneOffsets {
   readonly #format: Intl.DateTimeFormat
 
-  /** Throws a `RangeError` for a zone that is not known. */
+  /** Throws a `RangeError` for an unknown zone. */
   constructor(timeZone: string) {
     this.#format = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' })
   }
 
-  /** Milliseconds, negative west of Greenwich. */
+  /** The offset at this time, in milliseconds. It is negative west of Greenwich. */
   at(ms: number): number {
-    // `GMT`, `GMT+05:45` or, before 1972 in Liberia, `GMT-00:44:30`.
+    // The text ends in `GMT`, `GMT+05:45` or, before 1972 in Liberia, `GMT-00:44:30`.
     const [, sign, hours, minutes, seconds = 0] =
       /GMT([+\-\u2212])(\d+):(\d+)(?::(\d+))?$/.exec(this.#format.format(ms)) ?? []
     if (sign === undefined) return 0
@@ -21,7 +23,7 @@ export class ZoneOffsets {
     return sign === '+' ? size : -size
   }
 
-  /** The first moment after `afterMs`, and at the latest `untilMs`, from which on the clocks show another offset than at `afterMs`. */
+  /** The time of the first change of offset after `afterMs`, up to `untilMs`. */
   changeBetween(afterMs: number, untilMs: number): number | undefined {
     const offsetMs = this.at(afterMs)
     let same = afterMs
@@ -33,7 +35,7 @@ export class ZoneOffsets {
     return undefined
   }
 
-  /** Changes fall on whole seconds. */
+  /** Finds the change by bisection. Changes fall on whole seconds. */
   #bisect(same: number, other: number, offsetMs: number): number {
     let low = Math.floor(same / 1_000)
     let high = Math.ceil(other / 1_000)

@@ -6,10 +6,7 @@ import { electionRequirements, ElectionService } from './election.ts'
 export const elections = {
   services: {
     /** Leader election among processes. */
-    elections: {
-      needs: () => electionRequirements,
-      create: (parts) => new ElectionService(parts),
-    },
+    elections: { needs: () => electionRequirements, create: (parts) => new ElectionService(parts) },
   },
   permissions: { elections: { write: ['elections/NAME/'] } },
   data: { elections: () => electionInventory },

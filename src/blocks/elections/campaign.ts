@@ -31,8 +31,8 @@ export interface CampaignRequest {
 const retryMs = 500
 
 /**
- * One candidate's campaign. It sees the whole election, and takes the seat when it is free and its turn. When its
- * own lease is lost while it waits (the store was out of reach for longer than the ttl) it stands again, at the end of the line.
+ * One candidate's campaign. It joins the wait queue, watches the election, and becomes leader when it is first and
+ * nobody leads. If an outage ends its lease while it waits, it joins again at the back.
  */
 export class Campaign {
   readonly #store: Store
@@ -40,7 +40,7 @@ export class Campaign {
   readonly #keeper: LeaseKeeper
   readonly #views: ElectionViews
   readonly #request: CampaignRequest
-  #hasStood = false
+  #hasJoined = false
 
   constructor(
     dependencies: {
@@ -58,31 +58,31 @@ export class Campaign {
     this.#request = request
   }
 
-  /** Resolves with the leadership. Rejects when the signal fires, with `conflict`, or with what trying again cannot mend. */
+  /** Resolves with the leadership. Rejects with `aborted`, `conflict`, or any error that a retry cannot fix. */
   async run(): Promise<ExclusiveHold> {
     const { signal } = this.#request
     for (;;) {
       if (signal.aborted) throw abortedError(signal)
       try {
-        const hold = await this.#standOnce()
+        const hold = await this.#campaignOnce()
         if (hold !== undefined) return hold
       } catch (error) {
         if (signal.aborted) throw abortedError(signal)
-        if (!this.#isPassing(error)) throw error
+        if (!this.#isTransient(error)) throw error
         reportFailure(this.#world, 'could not campaign in an election to become its leader; retrying', error)
       }
       await pause(this.#world, retryMs, signal)
     }
   }
 
-  /** Undefined when the candidacy was lost. */
-  async #standOnce(): Promise<ExclusiveHold | undefined> {
+  /** Joins the wait queue once. Returns `undefined` if the candidacy was lost. */
+  async #campaignOnce(): Promise<ExclusiveHold | undefined> {
     const { signal, ttlMs } = this.#request
     const lease = await this.#keeper.keep(ttlMs, { signal })
     let hold: ExclusiveHold | undefined
     try {
-      const own = await untilAborted(this.#enter(lease), signal)
-      hold = await this.#waitForTurn(lease, own)
+      const ownKv = await untilAborted(this.#enter(lease), signal)
+      hold = await this.#waitForTurn(lease, ownKv)
       return hold
     } finally {
       if (hold === undefined) await releaseQuietly(this.#world, lease)
@@ -97,13 +97,13 @@ export class Campaign {
       compare: [{ target: 'createRevision', key, op: '=', value: 0 }],
       then: [{ op: 'put', key, value, lease: lease.id }],
     })
-    if (!reply.succeeded) throw alreadyStanding(this.#request)
-    this.#hasStood = true
+    if (!reply.succeeded) throw alreadyCandidate(this.#request)
+    this.#hasJoined = true
     const revision = reply.revision
     return { key, value, createRevision: revision, modRevision: revision, version: 1, lease: lease.id }
   }
 
-  async #waitForTurn(lease: KeptLease, own: KeyValue): Promise<ExclusiveHold | undefined> {
+  async #waitForTurn(lease: KeptLease, ownKv: KeyValue): Promise<ExclusiveHold | undefined> {
     const { keys, signal } = this.#request
     const following = new AbortController()
     const outcome = createDeferred<ExclusiveHold | undefined>()
@@ -114,14 +114,14 @@ export class Campaign {
     if (signal.aborted) onAbort()
     if (!lease.isValid) onLost()
     const follower = this.#views.follow(keys, following.signal, (view, revision) => {
-      // The view may be older than the own entry.
-      if (revision < own.createRevision) return
-      const isStanding =
-        view.leader?.lease === own.lease || view.candidates.some(({ lease }) => lease === own.lease)
-      // An operator has deleted the key: without a new one, the turn would never come.
-      if (!isStanding) return onLost()
-      if (!isTurnOf(view, own)) return
-      void this.#takeSeat(view, lease, own).then((hold) => {
+      // The view may be older than this candidate's key.
+      if (revision < ownKv.createRevision) return
+      const isCandidate =
+        view.leader?.lease === ownKv.lease || view.candidates.some(({ lease }) => lease === ownKv.lease)
+      // An operator has deleted this candidate's key, so it must join again.
+      if (!isCandidate) return onLost()
+      if (!isTurnOf(view, ownKv)) return
+      void this.#becomeLeader(view, lease, ownKv).then((hold) => {
         if (hold !== 'wait') outcome.resolve(hold)
       }, outcome.reject)
     })
@@ -135,16 +135,16 @@ export class Campaign {
     }
   }
 
-  async #takeSeat(
+  async #becomeLeader(
     view: ElectionView,
     lease: KeptLease,
-    own: KeyValue,
+    ownKv: KeyValue,
   ): Promise<ExclusiveHold | 'wait' | undefined> {
     const { keys, election } = this.#request
-    const reply = await this.#store.txn(takeSeat(keys, view, own, this.#entry()))
-    // Refused: the view was behind. The watch brings what has happened since.
+    const reply = await this.#store.txn(takeSeat(keys, view, ownKv, this.#entry()))
+    // The view was stale. The watch will deliver what has happened since.
     if (!reply.succeeded) return 'wait'
-    // The seat may have been given to a lease that has run out by the own clock meanwhile.
+    // By this process's clock, the lease may have expired during the transaction.
     if (!lease.isValid) return undefined
     return new ExclusiveHold({
       store: this.#store,
@@ -161,21 +161,18 @@ export class Campaign {
     return { candidate, value, atMs: this.#world.clock.wallMs() }
   }
 
-  #isPassing(error: unknown): boolean {
+  #isTransient(error: unknown): boolean {
     if (!isAlthingError(error)) return false
-    // The own former entry lives on until its lease has run out.
-    if (error.code === 'conflict') return this.#hasStood
+    // This candidate's earlier key stays until its lease has expired.
+    if (error.code === 'conflict') return this.#hasJoined
     return error.retryable || error.code === 'lease-not-found' || error.code === 'lost'
   }
 }
 
-function alreadyStanding(request: CampaignRequest): AlthingError {
+function alreadyCandidate(request: CampaignRequest): AlthingError {
   return refusal(
     'conflict',
     `"${request.candidate}" is already a candidate in election "${request.election}"`,
-    {
-      election: request.election,
-      candidate: request.candidate,
-    },
+    { election: request.election, candidate: request.candidate },
   )
 }

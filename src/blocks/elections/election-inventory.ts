@@ -1,5 +1,3 @@
 import type { BlockData } from '../../core/contracts/block-data.ts'
 
-export const electionInventory: BlockData = {
-  keys: [{ prefix: '/althing/elections/', lifetime: 'process' }],
-}
+export const electionInventory: BlockData = { keys: [{ prefix: '/althing/elections/', lifetime: 'process' }] }

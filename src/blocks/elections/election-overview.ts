@@ -12,11 +12,11 @@ export interface ElectionOverview {
   readonly name: string
   /** Null while nobody leads. */
   readonly leader: Leader | null
-  /** In the order in which they are to lead. */
+  /** The waiting candidates, in order of succession. */
   readonly candidates: readonly Candidate[]
 }
 
-/** Every election with a leader or a candidate, by name: one read. */
+/** Lists every election that has a leader or a candidate, sorted by name. */
 export async function listElections(
   store: Store,
   options: ReadOptions,
@@ -38,7 +38,7 @@ export function electionOverview(name: string, kvs: readonly KeyValue[]): Electi
   }
 }
 
-/** Undefined for a key of another form. */
+/** Returns `undefined` for a key that belongs to no election. */
 function electionNameOf(key: string): string | undefined {
   const end = key.indexOf('/', electionsPrefix.length)
   if (end <= electionsPrefix.length) return undefined

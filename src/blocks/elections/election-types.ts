@@ -32,9 +32,7 @@ export interface Leadership extends KeyRight, AsyncDisposable {
   readonly term: number
   /** True while no other candidate can be the leader. It is evaluated on each access. */
   readonly isLeader: boolean
-  /**
-   * Changes the value that observers see. Rejects with `lost` or `stale-token` if the leadership has ended.
-   */
+  /** Changes the value that observers see. Rejects with `lost` or `stale-token` if the leadership has ended. */
   proclaim(value: string): Promise<void>
   /** Gives up the leadership, so that the next candidate takes over. Idempotent. */
   resign(): Promise<void>

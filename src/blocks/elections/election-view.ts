@@ -25,15 +25,15 @@ export interface ElectionKeys {
 export interface ElectionEntry {
   readonly candidate: string
   readonly value: string
-  /** Campaign begun, or elected: wall time. */
+  /** When the campaign began, or for the leader when it was elected, in Unix milliseconds. */
   readonly atMs: number
 }
 
-/** The parts of an election's range. */
+/** The keys of one election at one revision. */
 export interface ElectionView {
   readonly leader: KeyValue | undefined
   readonly heir: KeyValue | undefined
-  /** In the order in which they are to lead. */
+  /** The waiting candidates, in order of arrival. */
   readonly candidates: readonly KeyValue[]
 }
 
@@ -56,14 +56,14 @@ export function electionView(keys: ElectionKeys, kvs: ReadonlyMap<ByteString, Ke
   }
 }
 
-/** True when the seat is free and it is the turn of the candidate with this key. */
+/** Whether nobody leads, and the candidate with this key is next. */
 export function isTurnOf(view: ElectionView, own: KeyValue): boolean {
   if (view.leader !== undefined) return false
   if (view.heir !== undefined) return view.heir.lease === own.lease
   return view.candidates[0]?.key === own.key
 }
 
-/** Takes the seat, if by the store's order it is still free and the own candidacy still stands. */
+/** The transaction that makes a candidate the leader, if nobody leads and the candidate's key still exists. */
 export function takeSeat(
   keys: ElectionKeys,
   view: ElectionView,
@@ -82,7 +82,7 @@ export function takeSeat(
   }
 }
 
-/** Leaves the seat to a candidate: to be applied under the fence of the leader. */
+/** The transaction that ends a leadership and names its successor. Apply it under the leader's fence. */
 export function nameHeir(
   keys: ElectionKeys,
   candidate: {
@@ -105,7 +105,7 @@ export function encodeElectionEntry(entry: ElectionEntry): Uint8Array {
   return jsonBytes(entry)
 }
 
-/** Undefined when there is no leader, or its value is not what this package writes. */
+/** Returns `undefined` if there is no leader, or if its value is malformed. */
 export function leaderOf(kv: KeyValue | undefined): Leader | undefined {
   if (kv === undefined) return undefined
   const entry = decodeElectionEntry(kv.value)

@@ -13,7 +13,7 @@ interface Followed {
   newest: { readonly view: ElectionView; readonly revision: number } | undefined
 }
 
-/** What the candidates of one program see of their elections: one copy of each, read and followed once, however many of them stand. */
+/** Shares one watch for each election among all the candidates in this process. */
 export class ElectionViews {
   readonly #dependencies: StoreParts
   readonly #followed = new Map<ByteString, Followed>()
@@ -22,7 +22,10 @@ export class ElectionViews {
     this.#dependencies = dependencies
   }
 
-  /** Tells the election as it is, or as it was a moment ago, and then each change. Resolves when the signal fires; rejects as `followRange` does. */
+  /**
+   * Calls the listener with the latest view, and at each change, until the signal fires. Rejects as `followRange`
+   * does.
+   */
   async follow(keys: ElectionKeys, signal: AbortSignal, listener: Listener): Promise<void> {
     if (signal.aborted) return
     const followed = this.#followed.get(keys.range.key) ?? this.#start(keys)
@@ -56,7 +59,7 @@ export class ElectionViews {
     })
     const followed: Followed = { listeners, stop, ended, newest: undefined }
     this.#followed.set(keys.range.key, followed)
-    // Whoever comes after it has failed begins anew.
+    // After a failure, the next caller starts a new watch.
     ended.catch(() => this.#end(keys, followed))
     return followed
   }

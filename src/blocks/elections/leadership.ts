@@ -15,6 +15,7 @@ export interface LeadershipDetails {
   readonly electedAtMs: number
 }
 
+/** The handle that `elections.campaign` returns. See {@link Leadership} for its members. */
 export class LeadershipHandle extends RightHandle implements Leadership {
   readonly #details: LeadershipDetails
   readonly #hold: ExclusiveHold
@@ -62,12 +63,12 @@ export class LeadershipHandle extends RightHandle implements Leadership {
     const key = keys.candidate(candidate)
     const { kvs } = await store.range({ key, keysOnly: true })
     const found = kvs[0]
-    if (found === undefined) throw this.#notStanding(candidate)
+    if (found === undefined) throw this.#notCandidate(candidate)
     const { compare, then } = nameHeir(keys, { ...found, id: candidate })
     try {
-      if (!(await this.#hold.handOver(then, compare))) throw this.#notStanding(candidate)
+      if (!(await this.#hold.handOver(then, compare))) throw this.#notCandidate(candidate)
     } catch (error) {
-      // Not knowing whether another may lead now, this one must not: it gives up for good.
+      // The transfer may have been applied, so another candidate may lead now. This one must resign.
       if (isAlthingError(error) && error.outcome === 'unknown') await this.#resignQuietly()
       throw error
     }
@@ -78,12 +79,12 @@ export class LeadershipHandle extends RightHandle implements Leadership {
     await this.resign()
   }
 
-  /** What is left of the leadership in the store is an empty lease, which ends by itself. */
+  /** A failure is harmless: the lease expires by itself. */
   async #resignQuietly(): Promise<void> {
     await this.resign().catch(() => {})
   }
 
-  #notStanding(candidate: string): AlthingError {
+  #notCandidate(candidate: string): AlthingError {
     return refusal('not-found', `"${candidate}" is not a candidate in election "${this.election}"`, {
       election: this.election,
       candidate,

@@ -69,7 +69,9 @@ export function explainId(id: bigint | string, layout: SnowflakeLayout = default
   }
 }
 
-/** As {@link explainId}, with the layout of the namespace and who held the worker id then, as the store knows them. */
+/**
+ * Like {@link explainId}, but reads the namespace's layout, and the worker ID's holder at that time, from the store.
+ */
 export async function explainIdIn(
   store: Store,
   namespace: string,

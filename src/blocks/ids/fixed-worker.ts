@@ -8,8 +8,9 @@ import type { Tenure, TenureRequest, TenureSource } from './tenure.ts'
 const markFile = 'high-water-mark'
 
 /**
- * A worker id that the user has numbered. With a folder, the high-water mark is kept in a file there, which one process at a time may have; without,
- * nothing is kept, and after a restart ids are unique only if the clock shows more than it did before.
+ * The source of a Snowflake worker ID that the user assigns. With a directory, a file there keeps the high-water
+ * mark, below which all used timestamps lie. Without one, IDs stay unique across a restart only if the clock has
+ * moved forward.
  */
 export class FixedWorker implements TenureSource {
   readonly #world: World
@@ -23,7 +24,10 @@ export class FixedWorker implements TenureSource {
     this.#directory = directory
   }
 
-  /** Rejects with `conflict` while another process has the folder, `unavailable` when its mark lies too far ahead of the clock. */
+  /**
+   * Rejects with `conflict` if another process has the directory, or `unavailable` if the clock is far behind the
+   * mark.
+   */
   async claim({ now, after, beforeRenewal, reserveMs, lateMs }: TenureRequest): Promise<Tenure> {
     const directory = this.#directory
     if (directory === undefined) {

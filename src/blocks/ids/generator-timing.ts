@@ -3,7 +3,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { OnClockBack } from '../../protocols/snowflake/sequence.ts'
 import { snowflakeDefaults, type SnowflakeTimeOptions } from './snowflake-types.ts'
 
-/** How a generator of ids goes by the clock, in milliseconds. */
+/** The checked time options of a Snowflake generator. See `SnowflakeTimeOptions`. */
 export interface GeneratorTiming {
   readonly onClockBack: OnClockBack
   readonly maxClockBackMs: number

@@ -3,7 +3,7 @@ import type { SnowflakeSequence } from '../../protocols/snowflake/sequence.ts'
 
 type Refusal = SnowflakeSequence['refusal']
 
-/** The error for what a sequence refuses. `details.retryAfterMs` where time alone mends it. */
+/** The error for a Snowflake sequence that cannot give an ID. It has `details.retryAfterMs` if waiting will help. */
 export function refusedIds(refusal: Refusal, maxClockBackMs: number): AlthingError {
   switch (refusal.kind) {
     case 'ahead':
@@ -11,9 +11,7 @@ export function refusedIds(refusal: Refusal, maxClockBackMs: number): AlthingErr
         'overloaded',
         'ahead',
         'IDs are requested faster than the layout allows per millisecond; use nextAsync(), or add a generator',
-        {
-          retryAfterMs: refusal.waitMs,
-        },
+        { retryAfterMs: refusal.waitMs },
       )
     case 'clock-back': {
       const { backMs } = refusal
@@ -37,7 +35,7 @@ export function clockOutOfRange(): AlthingError {
   return refused('unavailable', 'clock-out-of-range', message, {}, false)
 }
 
-/** `last`: why there was none so far. */
+/** `last` is the latest reason why no ID was available. */
 export function idTimedOut(timeoutMs: number, last: AlthingError | undefined): AlthingError {
   const why = last === undefined ? '' : `: ${last.message}`
   return new AlthingError('timeout', `could not generate an ID within ${timeoutMs} ms${why}`, {

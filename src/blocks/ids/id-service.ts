@@ -30,9 +30,7 @@ export const idRequirements: Requirements = { recipe: 'ids', needs: ['linearizab
 export interface IdServiceOptions extends ServiceOptions {
   /** A readable name for this process, recorded with its worker IDs. Default: `'unnamed'`. */
   readonly label?: string
-  /**
-   * The maximum number of open generators and segments. Opening more throws `overloaded`. Default: 10,000.
-   */
+  /** The maximum number of open generators and segments. Opening more throws `overloaded`. Default: 10,000. */
   readonly maxOpen?: number
 }
 

@@ -14,7 +14,7 @@ export interface LeasedWorkerOptions extends StoreParts {
   readonly lease: KeptLease
   readonly worker: number
   readonly window: IdWindow
-  /** Create revision of the held key, which is the revision of the mark, too: one transaction wrote both. */
+  /** The create revision of `heldKey`. It is also the mark's first revision, since one transaction wrote both. */
   readonly token: number
   readonly heldKey: string
   readonly markKey: string
@@ -23,14 +23,17 @@ export interface LeasedWorkerOptions extends StoreParts {
 const maxUnanswered = 32
 const releaseTimeoutMs = 2_000
 
-/** A worker id held on a lease. Its mark only moves under the fence of the held key, and from the value this holder knows. */
+/**
+ * One Snowflake worker ID, held on a lease. Its "mark" in the store bounds the timestamps that may be used. The mark
+ * moves only under this holder's fence, and only from the revision that this holder knows.
+ */
 export class LeasedWorker implements Tenure {
   readonly worker: number
   readonly token: number
   readonly window: IdWindow
   readonly #options: LeasedWorkerOptions
   readonly #lost = new AbortController()
-  /** Nonces of writes of which no answer came: any of them may be in the store, or come there still. */
+  /** The nonces of mark writes that got no answer. Any of them may have been applied, or may still be. */
   #unanswered: readonly string[] = []
   #markRevision: number
   #isOver = false
@@ -58,7 +61,7 @@ export class LeasedWorker implements Tenure {
 
   async extend(until: number, options?: CallOptions): Promise<void> {
     try {
-      // The second time when an unanswered write of our own turns out to have been made.
+      // The second write is needed if an earlier, unanswered write turns out to have been applied.
       if (!(await this.#write(until, options)) && !(await this.#write(until, options))) throw this.#stale()
     } catch (error) {
       if (isAlthingError(error, 'stale-token')) this.#lose(error)
@@ -83,7 +86,7 @@ export class LeasedWorker implements Tenure {
       )
     }
     if (!wasHeld) {
-      // A copy of this process may go on with the lease; and one that has lapsed ends by itself.
+      // A clone of this process may still use the lease, and a lapsed lease ends by itself.
       this.#options.lease.abandon()
       return
     }
@@ -95,10 +98,10 @@ export class LeasedWorker implements Tenure {
   }
 
   /**
-   * Moves the mark. False when an earlier write of our own had moved it meanwhile.
+   * Moves the mark. Returns false if an earlier write of this holder had moved it meanwhile.
    *
-   * The write is believed only when it is read back with the nonce of this very call: in a machine that was copied with its memory both copies speak to
-   * the store with one session, and the store answers the second as if it were the first.
+   * A write counts only once it is read back with this call's nonce. Two clones of a virtual machine share one store
+   * session, so the store would answer the second clone's write as a repeat of the first.
    */
   async #write(until: number, options?: CallOptions): Promise<boolean> {
     const { store, world, heldKey, markKey } = this.#options
@@ -144,7 +147,7 @@ export class LeasedWorker implements Tenure {
   }
 }
 
-/** Revision at which the mark was written with this nonce; `undefined` when it is another's now. */
+/** The revision at which the mark was written with this nonce. `undefined` if another write has replaced it. */
 export async function revisionOfMark(
   store: Store,
   key: string,
@@ -155,7 +158,7 @@ export async function revisionOfMark(
   return mark !== undefined && decodeMark(mark).nonce === nonce ? mark.modRevision : undefined
 }
 
-/** Two copies of one process may draw the same random numbers; what their clocks show is not the same. */
+/** Two clones of one process may draw the same random numbers, but their clocks differ. */
 export function nonceOf(world: World): string {
   return `${randomId(world)}-${world.clock.monotonicMs().toString(36)}`
 }

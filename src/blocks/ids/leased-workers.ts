@@ -13,13 +13,13 @@ import { decodeHistory, decodeMark, maxHolders, type WorkerKeys, workerOfKey } f
 export interface LeasedWorkersOptions extends LeaseParts {
   readonly keys: WorkerKeys
   readonly datacentre: number
-  /** How many worker ids there are. */
+  /** The number of worker IDs in the layout. */
   readonly workers: number
   readonly ttlMs: number
   readonly label: string
 }
 
-/** How often a claim that others were faster at is tried with another worker id. */
+/** How many worker IDs a claim tries, if other processes keep taking them first. */
 const maxTries = 64
 
 interface Candidate {
@@ -28,7 +28,7 @@ interface Candidate {
   readonly until: number
 }
 
-/** Worker ids of one datacentre, each held on a lease of its own. */
+/** Claims a free Snowflake worker ID of one datacentre from the store, on a lease. See `LeasedWorker`. */
 export class LeasedWorkers implements TenureSource {
   readonly #options: LeasedWorkersOptions
 
@@ -36,10 +36,7 @@ export class LeasedWorkers implements TenureSource {
     this.#options = options
   }
 
-  /**
-   * Rejects with `overloaded` when every worker id is held, and with `unavailable` when those that are free were used for times that lie more than
-   * `lateMs` in the future of this clock.
-   */
+  /** Rejects with `overloaded` if all are held, or `unavailable` if all free ones were used beyond `now + lateMs`. */
   async claim(request: TenureRequest, options?: CallOptions): Promise<Tenure> {
     const lease = await this.#options.keeper.keep(this.#options.ttlMs, options)
     try {
@@ -78,10 +75,10 @@ export class LeasedWorkers implements TenureSource {
     return free
   }
 
-  /** Any that can be used at once; else the one that can be used first. */
+  /** Picks a worker ID whose used timestamps are all past, or else the one that becomes usable first. */
   #choose(free: readonly Candidate[], { now, lateMs }: TenureRequest): Candidate {
     const ready = free.filter(({ until }) => until <= now)
-    // By chance, so that many who start together seldom want the same.
+    // The choice is random, so that processes that start together rarely collide.
     if (ready.length > 0) return ready[this.#options.world.random.integer(0, ready.length - 1)] as Candidate
     const first = free.toSorted((a, b) => a.until - b.until)[0]
     if (first === undefined) throw this.#noneFree()
@@ -103,7 +100,7 @@ export class LeasedWorkers implements TenureSource {
     )
   }
 
-  /** `undefined` when another was faster. */
+  /** Returns `undefined` if another process took the worker ID first. */
   async #tryClaim(
     lease: KeptLease,
     candidate: Candidate,

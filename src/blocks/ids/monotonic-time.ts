@@ -4,10 +4,10 @@ import type { Clock } from '../../core/contracts/world.ts'
 /** What an ID generator does when the system clock moves backwards. */
 export type OnUuidClockBack = 'borrow' | 'restart' | 'throw'
 
-/** 2^48 - 1: the last millisecond that UUID version 7 and ULID can say, in the year 10889. */
+/** The last millisecond that a UUID version 7 or a ULID can hold. It is in the year 10889. */
 const maxUuidTime = 2 ** 48 - 1
 
-/** Milliseconds that never go back, unless that is asked for. */
+/** The timestamp of UUIDs and ULIDs, in milliseconds. It never goes back, unless `onClockBack` is `'restart'`. */
 export class MonotonicTime {
   readonly #clock: Clock
   readonly #onClockBack: OnUuidClockBack
@@ -24,7 +24,7 @@ export class MonotonicTime {
     return this.#last
   }
 
-  /** True when {@link last} is another millisecond than before. */
+  /** Reads the clock. Returns true if {@link last} has changed. */
   advance(): boolean {
     const now = Math.floor(this.#clock.wallMs())
     if (now > this.#last) return this.#enter(now)
@@ -38,7 +38,7 @@ export class MonotonicTime {
     )
   }
 
-  /** The next millisecond, ahead of the clock: all ids of the present one are given. */
+  /** Moves to the next millisecond, ahead of the clock, because the current one has no IDs left. */
   borrow(): void {
     this.#enter(this.#last + 1)
   }
@@ -48,11 +48,7 @@ export class MonotonicTime {
       throw new AlthingError(
         'unavailable',
         `the clock reads ${time} ms since 1970, beyond the largest ID timestamp, 2^48 - 1`,
-        {
-          outcome: 'none',
-          retryable: false,
-          details: { cause: 'clock-out-of-range' },
-        },
+        { outcome: 'none', retryable: false, details: { cause: 'clock-out-of-range' } },
       )
     this.#last = time
     return true

@@ -1,9 +1,9 @@
 import type { Random } from '../../core/contracts/world.ts'
 
-/** Fetched at once: one call of the system for some thousand ids. */
+/** Bytes are fetched in bulk, so that one system call serves many IDs. */
 const poolBytes = 8_192
 
-/** Random bits of the world, 16 at a time. What was handed out is not kept: it may have become a secret. */
+/** Hands out random bits, 16 at a time. It erases what it has handed out, since an ID may be used as a secret. */
 export class RandomPool {
   readonly #random: Random
   #words = new Uint16Array(0)
@@ -13,7 +13,7 @@ export class RandomPool {
     this.#random = random
   }
 
-  /** Uniform in 0..65535. */
+  /** A uniform random number from 0 to 65,535. */
   word(): number {
     if (this.#used === this.#words.length) this.#refill()
     const at = this.#used++
@@ -23,7 +23,7 @@ export class RandomPool {
   }
 
   #refill(): void {
-    // A copy: what the world hands out need not lie at an even place of its memory.
+    // The bytes are copied, because a `Uint16Array` needs an even offset.
     this.#words = new Uint16Array(Uint8Array.from(this.#random.bytes(poolBytes)).buffer)
     this.#used = 0
   }

@@ -38,7 +38,7 @@ export const segmentDefaults = { step: 1_000, maxStepSize: 1_000_000, start: 1n,
 const stepBound = 10_000_000
 const minRetryMs = 20
 const maxRetryMs = 2_000
-/** A claim is tried so often against others who are faster. */
+/** How often a reservation is tried, if other processes keep reserving first. */
 const maxTries = 100
 
 /** The dependencies of {@link SegmentIds}. */
@@ -67,7 +67,7 @@ export class SegmentIds {
   readonly #closing = sharedAbortController()
   #fetching: Promise<void> | undefined
   #failure: unknown
-  /** What the store held last, as far as is known: so that one transaction is enough. */
+  /** The stored counter as this process last saw it. While it is current, a reservation takes one transaction. */
   #known: { readonly revision: number; readonly next: bigint } = { revision: 0, next: 0n }
 
   constructor(parts: SegmentParts, tag: string, options: SegmentOptions = {}) {
@@ -98,9 +98,7 @@ export class SegmentIds {
     return this.#buffer.step
   }
 
-  /**
-   * Returns the next ID synchronously. Throws `unavailable` while no reserved ID is available, or `closed`.
-   */
+  /** Returns the next ID synchronously. Throws `unavailable` while no reserved ID is available, or `closed`. */
   next(): bigint {
     if (this.#closing.signal.aborted) throw this.#closing.signal.reason
     const id = this.#buffer.next()
@@ -109,9 +107,7 @@ export class SegmentIds {
     return id
   }
 
-  /**
-   * Like {@link next}, but returns a number. From 2^53 on, throws `invalid-argument` without using up an ID.
-   */
+  /** Like {@link next}, but returns a number. From 2^53 on, throws `invalid-argument` without using up an ID. */
   nextNumber(): number {
     const id = this.next()
     if (id <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(id)
@@ -163,15 +159,11 @@ export class SegmentIds {
     return new AlthingError(
       'unavailable',
       `no id of '${this.tag}' is buffered; await nextAsync(), or try again: the next range of IDs has not been fetched from the store yet`,
-      {
-        outcome: 'none',
-        cause: this.#failure,
-        details: { cause: 'buffer-empty', tag: this.tag },
-      },
+      { outcome: 'none', cause: this.#failure, details: { cause: 'buffer-empty', tag: this.tag } },
     )
   }
 
-  /** One at a time. Never rejects: the failure is kept for who asks next. */
+  /** Reserves the next block, one at a time. Never rejects: it keeps the error in `#failure` for the next caller. */
   #fetch(): Promise<void> {
     this.#fetching ??= detached(() => this.#fill()).finally(() => {
       this.#fetching = undefined
@@ -190,7 +182,9 @@ export class SegmentIds {
     }
   }
 
-  /** A block whose transaction had no answer may be claimed; it is left alone, for it may be another's next. */
+  /**
+   * Reserves a block. One whose transaction got no answer is never used, since another process may have reserved it.
+   */
   async #claim(options: CallOptions): Promise<Segment> {
     const count = BigInt(this.#buffer.step)
     for (let tries = 0; tries < maxTries; tries++) {
@@ -224,7 +218,10 @@ export class SegmentIds {
     )
   }
 
-  /** Processes may still use blocks that a failover has lost. This covers 100 that have just started, and blocks that have grown with the sequence. */
+  /**
+   * How many IDs to skip after a failover that lost writes, since processes may still use the lost blocks. The gap
+   * covers 100 processes that have just started, and blocks that have grown with the sequence.
+   */
   async #gapAfterFailover(revision: number, next: bigint): Promise<bigint> {
     const asking = this.#parts.store.control?.incarnation?.()
     const found = asking && (await untilAborted(asking, this.#closing.signal, ({ reason }) => reason))

@@ -29,23 +29,26 @@ export interface GeneratorParts {
 }
 
 /**
- * A loop that takes many ids without yielding has the two clocks read for one of so many: reading them costs several times as much as an id does. Uniqueness does not
- * rest on it, but on the mark.
+ * Within one turn of the event loop, this many IDs follow each reading of the clocks, which costs several times as
+ * much as an ID. Uniqueness does not depend on the reading, but on the timestamps that the store has reserved.
  */
 const maxCredit = 31
 
-const pauses = { minMs: 50, maxMs: 5_000 }
-/** After so many readings of the wall clock the monotonic one is looked at, which stands still only in a simulated world. */
+const retryBackoff = { minMs: 50, maxMs: 5_000 }
+/**
+ * A busy wait checks the monotonic clock after this many readings of the wall clock. In a simulation, both stand
+ * still.
+ */
 const readingsPerCheck = 1_000
 
-/** Ids from tenures of worker ids: the shell around {@link SnowflakeSequence}. */
+/** The Snowflake generator. It keeps a worker ID and reserved timestamps (a `Tenure`) for {@link SnowflakeSequence}. */
 export class TenuredGenerator implements SnowflakeGenerator {
   readonly layout: SnowflakeLayout
   readonly #parts: GeneratorParts
   readonly #closing = sharedAbortController()
   #sequence: SnowflakeSequence
   #tenure: Tenure | undefined
-  /** Ids that may be given in this turn without reading the clocks. */
+  /** How many more IDs may be issued in this turn of the event loop without reading the clocks. */
   #idsOnCredit = 0
   #isCreditEnding = false
   #timeBeforeRenewal = -1
@@ -53,9 +56,9 @@ export class TenuredGenerator implements SnowflakeGenerator {
   #extending: Promise<void> | undefined
   #timer: Timer | undefined
   #closed: Promise<void> | undefined
-  /** Why there is no tenure. */
-  #absence: unknown
-  /** Settled when a wait for a tenure or for reserved time may have ended. */
+  /** The error that explains why the generator has no worker ID. */
+  #noWorkerCause: unknown
+  /** Resolves when a worker ID or more reserved time may have become available. */
   #progress: Deferred<void> = createDeferred()
 
   private constructor(parts: GeneratorParts) {
@@ -64,7 +67,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     this.#sequence = new SnowflakeSequence({ ...parts.timing, layout: parts.layout }, parts.datacentre)
   }
 
-  /** Resolves with a generator that has a worker id. */
+  /** Resolves once the generator has a worker ID. */
   static async open(parts: GeneratorParts, options?: CallOptions): Promise<TenuredGenerator> {
     const generator = new TenuredGenerator(parts)
     try {
@@ -99,7 +102,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     return this.#afterRefusal()
   }
 
-  /** Ends with the turn: whatever waits, or comes later, finds the clocks read anew. */
+  /** The credit ends with the next microtask, so code that awaits anything reads the clocks again. */
   #giveCredit(): void {
     this.#idsOnCredit = maxCredit
     if (this.#isCreditEnding) return
@@ -152,12 +155,12 @@ export class TenuredGenerator implements SnowflakeGenerator {
 
   async renew(options?: CallOptions): Promise<void> {
     options = callOptions(options)
-    // One claim at a time: a second worker id would be held, and never used or freed.
+    // Claims must not overlap: a second worker ID would be held, but never used or released.
     while (this.#claiming !== undefined) await this.#claiming
     this.#assertOpen()
     const renewing = this.#startOver(options).finally(() => {
       this.#claiming = undefined
-      this.#tellProgress()
+      this.#wakeWaiters()
     })
     this.#claiming = renewing.catch(() => {})
     await renewing
@@ -167,7 +170,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     this.#idsOnCredit = 0
     this.#timeBeforeRenewal = this.#sequence.time
     const tenure = this.#tenure
-    // The mark stays above all that was reserved: a copy of this process may be giving it.
+    // All reserved timestamps count as used, since a clone of this process may be using them.
     const usedUntil = Math.max(this.#usedUntil(), this.#sequence.until)
     this.#tenure = undefined
     await tenure?.release(usedUntil)
@@ -214,7 +217,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     if (this.#closing.signal.aborted) throw this.#closing.signal.reason
   }
 
-  /** What {@link next} does when the machine gives nothing: waits a moment where that helps, else throws. */
+  /** The slow path of {@link next}: spins for up to `maxSpinMs` if waiting helps, and otherwise throws. */
   #afterRefusal(): bigint {
     const { timing, world } = this.#parts
     const startMs = world.clock.monotonicMs()
@@ -230,7 +233,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     }
   }
 
-  /** Returns when the wall clock shows another millisecond: no timer is as short. False when it does not by `endMs`, or time stands still. */
+  /** Spins until the wall clock's next millisecond. Returns false if `endMs` comes first, or if time stands still. */
   #awaitTick(endMs: number): boolean {
     const { clock } = this.#parts.world
     const startMs = clock.monotonicMs()
@@ -243,7 +246,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     return true
   }
 
-  /** The error for the state that is now. `details.retryAfterMs` where time alone mends it. */
+  /** The error that says why no ID is available now. It has `details.retryAfterMs` if waiting will help. */
   #refusal(): AlthingError {
     if (this.#closing.signal.aborted) return this.#closing.signal.reason as AlthingError
     if (this.#tenure?.isHeld !== true) return this.#noWorker()
@@ -254,7 +257,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
 
   #noWorker(): AlthingError {
     void this.#recover()
-    const cause = this.#absence
+    const cause = this.#noWorkerCause
     const why = cause === undefined ? '' : `: ${errorText(cause)}`
     return new AlthingError('unavailable', `the ID generator currently holds no worker id${why}`, {
       outcome: 'none',
@@ -281,17 +284,17 @@ export class TenuredGenerator implements SnowflakeGenerator {
     }
     this.#sequence.enter(tenure.worker, tenure.window)
     this.#tenure = tenure
-    this.#absence = undefined
+    this.#noWorkerCause = undefined
     const onLost = (): void => this.#onLost(tenure)
     if (tenure.lost.aborted) onLost()
     else tenure.lost.addEventListener('abort', onLost, { once: true })
     this.#schedule(timing.reserveMs / 2)
-    this.#tellProgress()
+    this.#wakeWaiters()
   }
 
   #onLost(tenure: Tenure): void {
     if (this.#tenure !== tenure) return
-    this.#absence = tenure.lost.reason
+    this.#noWorkerCause = tenure.lost.reason
     this.#sequence.leave()
     this.#tenure = undefined
     this.#parts.world.logger.log('warn', 'an ID generator lost its worker id; leasing another', {
@@ -302,7 +305,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     void this.#recover()
   }
 
-  /** Asks for a worker id until there is one. */
+  /** Claims a worker ID in the background, retrying until it has one. */
   async #recover(): Promise<void> {
     if (this.#claiming !== undefined || this.#tenure?.isHeld === true) return
     this.#claiming = detached(() => this.#claimUntilDone())
@@ -311,15 +314,15 @@ export class TenuredGenerator implements SnowflakeGenerator {
   }
 
   async #claimUntilDone(): Promise<void> {
-    const backoff = new Backoff(this.#parts.world.random, pauses)
+    const backoff = new Backoff(this.#parts.world.random, retryBackoff)
     while (!this.#closing.signal.aborted) {
       try {
         await this.#claim({ signal: this.#closing.signal })
         return
       } catch (error) {
-        this.#absence = error
+        this.#noWorkerCause = error
         if (isAlthingError(error, 'closed')) return
-        this.#tellProgress()
+        this.#wakeWaiters()
         await loopFailed(
           this.#parts.world,
           this.#closing.signal,
@@ -337,7 +340,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
       this.#timer = forUpkeep(this.#parts.world).timers.after(delayMs, () => void this.#keepAhead())
   }
 
-  /** Moves the high-water mark when less than half of what is reserved is left. One at a time. */
+  /** Reserves further timestamps before the current ones run out. Calls share one request. */
   #keepAhead(): Promise<void> {
     this.#extending ??= detached(() => this.#extend()).finally(() => {
       this.#extending = undefined
@@ -356,8 +359,8 @@ export class TenuredGenerator implements SnowflakeGenerator {
       try {
         await tenure.extend(until, { signal: this.#closing.signal })
         if (this.#tenure === tenure) this.#sequence.extend(until)
-        // Only now: a wait that a failure woke would ask at once again, and never let go of the loop where a store fails at once.
-        this.#tellProgress()
+        // Waiters wake only after a success. After a failure they would retry at once, and could block the event loop.
+        this.#wakeWaiters()
       } catch (error) {
         retryMs = Math.min(retryMs, 200)
         if (!this.#closing.signal.aborted && tenure.isHeld)
@@ -371,9 +374,9 @@ export class TenuredGenerator implements SnowflakeGenerator {
     if (this.#tenure === tenure) this.#schedule(retryMs)
   }
 
-  #tellProgress(): void {
-    const told = this.#progress
+  #wakeWaiters(): void {
+    const progress = this.#progress
     this.#progress = createDeferred()
-    told.resolve()
+    progress.resolve()
   }
 }

@@ -32,15 +32,11 @@ export interface SnowflakeTimeOptions {
 export interface SnowflakeOptions extends SnowflakeTimeOptions {
   /** The number that you assign to this data center, from 0 to 31 in the default layout. Default: 0. */
   readonly datacentre?: number
-  /**
-   * The bit widths and epoch. A namespace's first generator fixes them; a different layout throws `conflict`.
-   */
+  /** The bit widths and epoch. A namespace's first generator fixes them; a different layout throws `conflict`. */
   readonly layout?: Partial<SnowflakeLayout>
   /** How long the worker ID stays leased if this process crashes. Default: 30 s. */
   readonly ttl?: Duration
-  /**
-   * A name of up to 256 characters that `ids.explain` reports for these IDs. Default: the host and process.
-   */
+  /** A name of up to 256 characters that `ids.explain` reports for these IDs. Default: the host and process. */
   readonly label?: string
   /** Cancels the call, which then rejects with `aborted`. */
   readonly signal?: AbortSignal
@@ -54,9 +50,7 @@ export interface WorkerHold {
   readonly worker: number
   /** The fencing token, which increases with each new holder of the worker ID. It is 0 without a store. */
   readonly token: number
-  /**
-   * Fires if the worker ID is lost, before another generator can take it. A new one is leased automatically.
-   */
+  /** Fires if the worker ID is lost, before another generator can take it. A new one is leased automatically. */
   readonly lost: AbortSignal
 }
 
@@ -93,9 +87,7 @@ export interface SnowflakeGenerator {
   nextAsync(options?: NextOptions): Promise<bigint>
   /** Like {@link next}, but returns 19 zero-padded digits, which sort in ID order. */
   nextText(): string
-  /**
-   * Like {@link next}, but returns a number. Throws `invalid-argument` if the layout has more than 53 bits.
-   */
+  /** Like {@link next}, but returns a number. Throws `invalid-argument` if the layout has more than 53 bits. */
   nextNumber(): number
   /**
    * Discards the worker ID and reserved timestamps, and claims new ones. Call it in a virtual machine cloned

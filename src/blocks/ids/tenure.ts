@@ -1,36 +1,38 @@
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { IdWindow } from '../../protocols/snowflake/sequence.ts'
 
-/** The right to a worker id, for stretches of id time that no other holder has or will have. */
+/**
+ * Ownership of one Snowflake worker ID, for timestamps that no other owner gets. Times count from the layout's epoch.
+ */
 export interface Tenure {
   readonly worker: number
   readonly token: number
-  /** What the tenure began with. */
+  /** The timestamps that were reserved with the claim. */
   readonly window: IdWindow
-  /** Computed from the clock at each reading. False once, false for ever. */
+  /** Computed from the clock on each access. Once false, it stays false. */
   readonly isHeld: boolean
   readonly lost: AbortSignal
-  /** Resolves when all id times below `until` belong to this holder. Rejects with `stale-token` when they belong to another. */
+  /** Reserves all timestamps below `until`. Rejects with `stale-token` if the worker ID has another owner. */
   extend(until: number, options?: CallOptions): Promise<void>
-  /** Nothing at or after `usedUntil` was given: the next holder may begin there. Idempotent. */
+  /** Gives up the worker ID. The next owner may use the timestamps from `usedUntil` on. Idempotent. */
   release(usedUntil: number): Promise<void>
 }
 
-/** Where tenures come from. */
+/** Hands out worker IDs: leased from the store, or fixed by the user. */
 export interface TenureSource {
-  /** A tenure whose window begins at `now` or later, and after `after`. `now` may lie up to `lateMs` before the window. */
+  /** Claims a worker ID, with a window of timestamps that meets the request. */
   claim(request: TenureRequest, options?: CallOptions): Promise<Tenure>
   close(): Promise<void>
 }
 
 export interface TenureRequest {
-  /** Id time of the clock. */
+  /** The clock's current timestamp. The window begins no earlier. */
   readonly now: number
-  /** The last id time this generator has used: the window begins after it. */
+  /** The last timestamp that this generator has used. The window begins after it. */
   readonly after: number
-  /** The last id time used before `renew()`, for a source that keeps no mark. */
+  /** The last timestamp used before `renew()`, for a source that stores no high-water mark. */
   readonly beforeRenewal: number
-  /** How much id time to reserve. */
+  /** How many milliseconds of timestamps to reserve. */
   readonly reserveMs: number
   /** How far in the future the window may begin. */
   readonly lateMs: number

@@ -13,7 +13,7 @@ export interface UuidOptions {
   readonly onClockBack?: OnUuidClockBack
 }
 
-/** Texts of all numbers of so many bits, of one width. */
+/** A lookup table with the text of each number below `count`. */
 function tableOf(count: number, text: (value: number) => string): readonly string[] {
   return Array.from({ length: count }, (_, value) => text(value))
 }
@@ -23,13 +23,13 @@ const crockford = '0123456789ABCDEFGHJKMNPQRSTVWXYZ'
 const pairOf = (value: number) => `${crockford[value >>> 5]}${crockford[value & 31]}`
 
 interface Tables {
-  /** 4 hexadecimal digits of 16 bits. */
+  /** Formats 16 bits as 4 hexadecimal digits. */
   readonly hex: (word: number) => string
-  /** 2 digits of Crockford's base 32 of 10 bits. */
+  /** For each value of 10 bits, its 2 digits in Crockford's base 32. */
   readonly base32: readonly string[]
 }
 
-let made: Tables | undefined
+let builtTables: Tables | undefined
 
 /** Fills its table on demand: all 65,536 strings would prolong every full garbage collection of a program that makes few IDs. */
 function cachedHex(): Tables['hex'] {
@@ -38,10 +38,10 @@ function cachedHex(): Tables['hex'] {
   return (word) => (texts[word] ??= textOf(word))
 }
 
-/** Made at the first use, since not every program needs them. */
+/** The tables are built on first use, since many applications never need them. */
 function tables(): Tables {
-  made ??= { hex: cachedHex(), base32: tableOf(1_024, pairOf) }
-  return made
+  builtTables ??= { hex: cachedHex(), base32: tableOf(1_024, pairOf) }
+  return builtTables
 }
 
 /**
@@ -57,7 +57,7 @@ export class Uuids {
   readonly #ulidTime: MonotonicTime
   readonly #hex: Tables['hex']
   readonly #base32: readonly string[]
-  /** Of version 7: all up to the last 16 bits of the counter. */
+  /** The start of a version 7 UUID, up to the last 16 bits of its counter. */
   #prefix = ''
   #counterHigh = 0
   #counterLow = 0
@@ -71,7 +71,7 @@ export class Uuids {
     this.#ulidTime = new MonotonicTime(world.clock, options.onClockBack)
     this.#hex = tables().hex
     this.#base32 = tables().base32
-    // Programs pass these as callbacks, as they do with the functions of other packages.
+    // Applications pass these methods as callbacks, as they do with the functions of other packages.
     for (const kind of ['v4', 'v7', 'ulid'] as const) this[kind] = this[kind].bind(this)
   }
 
@@ -93,14 +93,12 @@ export class Uuids {
     else if (++this.#counterLow > 0xffff) this.#carry()
     const pool = this.#pool
     const hex = this.#hex
-    // The three together are short enough that the engine copies them; only the last step makes a rope.
+    // V8 copies strings this short instead of building a rope. So only the last concatenation builds one.
     const tail = hex(this.#counterLow) + hex(pool.word()) + hex(pool.word())
     return this.#prefix + tail
   }
 
-  /**
-   * Returns a time-ordered ULID of 26 characters: a 48-bit timestamp, a 40-bit counter and 40 random bits.
-   */
+  /** Returns a time-ordered ULID of 26 characters: a 48-bit timestamp, a 40-bit counter and 40 random bits. */
   ulid(): string {
     if (this.#ulidTime.advance()) this.#seedUlid()
     else if (++this.#ulidLow >= 2 ** 20) this.#carryUlid()
@@ -114,7 +112,7 @@ export class Uuids {
     return this.#ulidPrefix + counter + random
   }
 
-  /** Below half of its range, so that it has room to grow. */
+  /** Starts the counter at a random value in the lower half of its range, so that it has room to grow. */
   #seed(): void {
     this.#counterHigh = (((this.#pool.word() & 0x03ff) << 16) | this.#pool.word()) & 0x01ffffff
     this.#counterLow = this.#pool.word()
@@ -159,7 +157,7 @@ export class Uuids {
   }
 }
 
-/** Reading a character of a rope makes it one piece, once, instead of with each id that begins with it. */
+/** Reading a character makes V8 flatten a rope. That happens once here, instead of in each ID with this prefix. */
 function flat(text: string): string {
   text.charCodeAt(0)
   return text

@@ -2,14 +2,14 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { type LockEntry } from './lock-entry.ts'
 
-/** Who had to wait writes since when the lock is held, unless it is over by then: a write less for each turn of a busy lock. */
+/** The write is delayed by this long, so that short holds of a busy lock never pay for it. */
 const announceAfterMs = 100
 
-/** For `explain`. The right is in the store already; only since when it is held is not. */
+/** Stores when a former waiter got its lock, for `explain`. The lock itself is held without this write. */
 export class Announcement {
   readonly #timer: Timer | undefined
 
-  /** Nothing to say of one that did not have to wait. `entry` is asked when it is time. */
+  /** Does nothing for a holder that did not have to wait. `entry` is called at the time of the write. */
   constructor(world: World, hold: ExclusiveHold, entry: () => LockEntry) {
     if (entry().heldSinceMs === undefined) return
     this.#timer = world.timers.after(announceAfterMs, () => void announce(world, hold, entry()))

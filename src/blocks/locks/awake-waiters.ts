@@ -2,26 +2,26 @@ import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Place } from './place.ts'
 
 /**
- * This client's waiters that have woken and are finding out whether their turn has come. Some need a read for that and
- * others do not, but those that are served together must go on in the order in which they came.
+ * Tracks this client's semaphore waiters that have woken and are checking whether their turn has come. Some need a
+ * read for that and others do not, yet waiters that get permits together must continue in arrival order.
  */
 export class AwakeWaiters {
   readonly #ends = new Map<Place, Deferred<void>>()
 
   add(place: Place): void {
-    if (place.line.areManyServed) this.#ends.set(place, createDeferred())
+    if (place.queue.hasManyHolders) this.#ends.set(place, createDeferred())
   }
 
-  /** It has got its turn, has given up, or sleeps again. */
+  /** Call it when the waiter has got its turn, has given up, or sleeps again. */
   delete(place: Place): void {
     this.#ends.get(place)?.resolve()
     this.#ends.delete(place)
   }
 
-  /** One promise for each that came earlier in the same line, which resolves when it is no longer awake. */
-  before({ line, fence }: Place): Promise<void>[] {
+  /** One promise for each awake waiter that came earlier in the same queue. It resolves when that waiter is deleted. */
+  before({ queue, fence }: Place): Promise<void>[] {
     return [...this.#ends]
-      .filter(([other]) => other.fence.token < fence.token && other.line.span.key === line.span.key)
+      .filter(([other]) => other.fence.token < fence.token && other.queue.span.key === queue.span.key)
       .map(([, end]) => end.promise)
   }
 }

@@ -6,10 +6,7 @@ import { lockRequirements, LockService } from './lock.ts'
 export const locks = {
   services: {
     /** Distributed locks. Throws `missing-guarantee` if the engine lacks a guarantee that is not in `accept`. */
-    locks: {
-      needs: () => lockRequirements,
-      create: (parts) => new LockService(parts),
-    },
+    locks: { needs: () => lockRequirements, create: (parts) => new LockService(parts) },
   },
   permissions: { locks: { write: ['locks/NAME/', 'audit/locks/NAME/'] } },
   data: { locks: () => lockInventory },

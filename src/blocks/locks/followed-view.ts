@@ -1,29 +1,29 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
-import type { Line, LineView } from './line.ts'
+import type { WaitQueue, QueueView } from './line.ts'
 
-/** A view of a line at one revision. */
+/** A view of a wait queue, with the revision at which it was read. */
 export interface Sighting {
-  readonly view: LineView
+  readonly view: QueueView
   readonly revision: number
 }
 
-/** Keeps a view that has all earlier parties current from the line's events. A waiter then needs no read when its turn comes. */
+/** Keeps a waiter's view of its queue current from watch events, so that it needs no read when its turn comes. */
 export class FollowedView {
-  readonly #line: Line
+  readonly #queue: WaitQueue
   readonly #token: number
   readonly #counts: readonly number[]
   readonly #hasLater: boolean
   readonly #kvs = new Map<ByteString, KeyValue>()
   #revision: number
 
-  constructor(line: Line, own: Fence, { view, revision }: Sighting) {
+  constructor(queue: WaitQueue, own: Fence, { view, revision }: Sighting) {
     const { before, later = [], setting, counts } = view
-    this.#line = line
+    this.#queue = queue
     this.#token = own.token
     this.#counts = counts
-    // The read of an entry precedes the own key, and without that, later parties would seem to hold.
+    // The first read comes before this waiter's key exists. Without that key, later waiters would seem to be holders.
     this.#hasLater = later.some(({ key }) => key === own.key)
     this.#revision = revision
     for (const kv of [...before, ...later]) this.#kvs.set(kv.key, kv)
@@ -37,7 +37,7 @@ export class FollowedView {
       hasAllBefore: true,
       counts: this.#counts,
       later: this.#hasLater ? kvs.filter(({ createRevision }) => createRevision >= this.#token) : undefined,
-      setting: kvs.find(({ key }) => key === this.#line.setting),
+      setting: kvs.find(({ key }) => key === this.#queue.setting),
     }
     return { view, revision: this.#revision }
   }

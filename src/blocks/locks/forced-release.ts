@@ -30,10 +30,10 @@ export interface ForceReleaseOptions {
   readonly token?: number
 }
 
-/** A name of which somebody is to be put out. */
+/** The lock or semaphore from which a holder is to be removed. */
 export interface ForcedName<P extends Party> {
   readonly name: string
-  /** For messages: `lock "orders"`. */
+  /** Its name in messages, such as `lock "orders"`. */
   readonly what: string
   readonly holders: readonly KeyValue[]
   readonly partyOf: (kv: KeyValue) => P
@@ -43,8 +43,9 @@ export interface ForcedName<P extends Party> {
 export const auditKeptMs = 30 * 86_400_000
 
 /**
- * Takes a right from one of its holders. The record and, in the holder's key, the order to leave are written at one revision: a holder that listens gives
- * the right up on reading it, before the next one starts; the key of one that does not is deleted afterwards.
+ * Removes one holder of a lock or semaphore. One transaction writes the audit record and marks the holder's key. A
+ * holder that watches its key gives up on seeing the mark, before its successor starts. A second transaction deletes
+ * the key.
  */
 export async function releaseByForce<P extends Party>(
   { store, world }: StoreParts,
@@ -52,7 +53,7 @@ export async function releaseByForce<P extends Party>(
   options: ForceReleaseOptions,
 ): Promise<ForcedRelease<P>> {
   const { by, reason } = options
-  const holder = holderMeant(target, options.token)
+  const holder = chosenHolder(target, options.token)
   const token = holder.createRevision
   const record = {
     name: target.name,
@@ -63,13 +64,13 @@ export async function releaseByForce<P extends Party>(
     holder: target.partyOf(holder),
   }
   const entry = decodeLockEntry(holder.value) ?? { ttlMs: 0, queuedAtMs: 0 }
-  const order = encodeLockEntry({ ...entry, forced: { by, reason } })
+  const markedEntry = encodeLockEntry({ ...entry, forced: { by, reason } })
   const audit = await store.grantLease({ ttlMs: auditKeptMs })
   const value = jsonBytes(record)
   const reply = await store.txn({
     compare: [fenceCompare({ key: holder.key, token })],
     then: [
-      { op: 'put', key: holder.key, value: order, lease: 'keep' },
+      { op: 'put', key: holder.key, value: markedEntry, lease: 'keep' },
       { op: 'put', key: target.auditKey(token), value, lease: audit.lease },
     ],
   })
@@ -82,7 +83,7 @@ export async function releaseByForce<P extends Party>(
   return record
 }
 
-/** The records of a range, oldest first. */
+/** Reads the audit records in a range, in key order. */
 export async function recordsIn<T>(store: Store, range: KeySpan): Promise<readonly T[]> {
   const { kvs } = await readWholeRange(store, range)
   return kvs.flatMap(({ value }) => (objectFromBytes(value) as T | undefined) ?? [])
@@ -94,7 +95,7 @@ export function requiredText(field: string, text: string): string {
   return checked
 }
 
-function holderMeant<P extends Party>(target: ForcedName<P>, token: number | undefined): KeyValue {
+function chosenHolder<P extends Party>(target: ForcedName<P>, token: number | undefined): KeyValue {
   const [first, ...others] = target.holders
   if (token === undefined) {
     if (first !== undefined && others.length === 0) return first
@@ -102,9 +103,9 @@ function holderMeant<P extends Party>(target: ForcedName<P>, token: number | und
     const shown = tokens.length > 5 ? `${tokens.slice(0, 5).join(', ')}, ...` : tokens.join(', ')
     throw invalidArgument('token', token, `the token of one of the ${tokens.length} holders (${shown})`)
   }
-  const meant = target.holders.find(({ createRevision }) => createRevision === token)
-  if (meant === undefined) throw holderChanged(target, token)
-  return meant
+  const chosen = target.holders.find(({ createRevision }) => createRevision === token)
+  if (chosen === undefined) throw holderChanged(target, token)
+  return chosen
 }
 
 function holderChanged<P extends Party>({ name, what }: ForcedName<P>, token: number): AlthingError {

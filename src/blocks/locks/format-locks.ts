@@ -8,7 +8,7 @@ import type { Party } from './party.ts'
 /** JSON leaves out an undefined `holder`. */
 type ShownLock = Omit<LockExplanation, 'holder'> & Partial<LockExplanation>
 
-/** Each lock with its holder and those who wait, in order. */
+/** The output of `althing locks`: each lock with its holders and waiters, in order. */
 export function formatLocks(locks: readonly ShownLock[], nowMs: number): string {
   if (locks.length === 0) return 'no lock is held\n'
   return textLines(locks.flatMap((lock) => linesOfLock(lock, nowMs)))
@@ -52,7 +52,7 @@ export function holderFacts(holder: Party, nowMs: number): string[] {
   return facts
 }
 
-/** One line for each record. */
+/** The output of `althing locks --releases`: one line for each forced release. */
 export function formatReleases(records: readonly ForcedRelease[]): string {
   if (records.length === 0) return 'nothing was released by force\n'
   return textLines(

@@ -5,25 +5,25 @@ import { currentOperation } from '../../core/contracts/tracing.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { decodeLockEntry, type LockEntry } from './lock-entry.ts'
 
-/** Keys sort nearly by their coming: the first party is among so many. */
+/** Keys sort roughly by arrival, so the holder is among this many first keys. */
 const maxRead = 4
-const secondLookMs = 250
+const secondReadMs = 250
 
 /**
- * Names the holder in the waiter's trace, in the background. Cancel the result when the wait ends.
- * The first holder may be about to leave, so a long wait looks once more.
+ * Adds the lock's holder to a waiter's trace, in the background. Cancel the result when the wait ends. The first
+ * holder may be about to leave, so a long wait reads the holder a second time.
  */
 export function traceHolder(
   { store, world }: { readonly store: Store; readonly world: World },
-  line: KeySpan,
+  queue: KeySpan,
   ownKey: ByteString,
 ): Timer | undefined {
   const operation = currentOperation()
-  // Whoever only listens changes nothing of what is done.
+  // Tracing must not cause reads unless a span is being recorded.
   if (operation?.context === undefined) return undefined
-  const look = () => detached(() => holderOf(store, line, ownKey)).catch(() => undefined)
+  const readHolder = () => detached(() => holderOf(store, queue, ownKey)).catch(() => undefined)
   let named: LockEntry | undefined
-  const name = (entry: LockEntry | undefined): void => {
+  const nameInTrace = (entry: LockEntry | undefined): void => {
     if (entry === undefined) return
     // An attribute cannot be removed, so that of an earlier holder is emptied.
     const holder = entry.owner ?? entry.program ?? (named && '')
@@ -34,18 +34,18 @@ export function traceHolder(
       ...(traceId === undefined ? {} : { 'althing.lock.holder.trace_id': traceId }),
     })
   }
-  void look().then(name)
-  let timer = world.timers.after(secondLookMs, () => {
-    const later = look()
-    // Until then, the first holder may have caused most of the wait.
-    timer = world.timers.after(secondLookMs, () => void later.then(name))
+  void readHolder().then(nameInTrace)
+  let timer = world.timers.after(secondReadMs, () => {
+    const later = readHolder()
+    // The second holder is named only later, since until then the first may have caused most of the wait.
+    timer = world.timers.after(secondReadMs, () => void later.then(nameInTrace))
   })
   return { cancel: () => timer.cancel() }
 }
 
-async function holderOf(store: Store, line: KeySpan, ownKey: ByteString): Promise<LockEntry | undefined> {
+async function holderOf(store: Store, queue: KeySpan, ownKey: ByteString): Promise<LockEntry | undefined> {
   const { kvs } = await store.range(
-    { ...line, limit: maxRead, skipCount: true },
+    { ...queue, limit: maxRead, skipCount: true },
     { consistency: 'serializable' },
   )
   const [first] = kvs.toSorted((a, b) => a.createRevision - b.createRevision)

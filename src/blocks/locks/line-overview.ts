@@ -16,31 +16,31 @@ import { holding, type Leases, leasesOf, type Party, partyOf } from './party.ts'
 import { ifError, refusal } from '../../core/contracts/errors.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
 
-export interface LineExplanation<P> {
+export interface QueueExplanation<P> {
   readonly name: string
   readonly revision: number
   readonly holders: readonly P[]
   readonly waiters: readonly P[]
 }
 
-/** All that differs between locks and semaphores for an operator. */
-export interface LineKind<P extends Party, Explanation> {
+/** The parts of an overview that differ between locks and semaphores. */
+export interface QueueKind<P extends Party, Explanation> {
   readonly noun: string
-  /** The parties of NAME have the keys `PREFIX/NAME/ID`. */
+  /** The holders and waiters of NAME have the keys `PREFIX/NAME/ID`. */
   readonly prefix: ByteString
   releasesPrefix(name: string): ByteString
-  split(kvs: readonly KeyValue[]): Pick<LineExplanation<KeyValue>, 'holders' | 'waiters'>
+  split(kvs: readonly KeyValue[]): Pick<QueueExplanation<KeyValue>, 'holders' | 'waiters'>
   party(party: Party, kv: KeyValue): P
-  explain(line: LineExplanation<P>, kvs: readonly KeyValue[]): Explanation
+  explain(queue: QueueExplanation<P>, kvs: readonly KeyValue[]): Explanation
 }
 
 /** Shows the holders and waiters of locks or semaphores, and removes holders by force. */
-export class LineOverview<P extends Party, Explanation> {
+export class QueueOverview<P extends Party, Explanation> {
   protected readonly store: Store
   protected readonly world: World
-  readonly #kind: LineKind<P, Explanation>
+  readonly #kind: QueueKind<P, Explanation>
 
-  constructor(store: Store, world: World, kind: LineKind<P, Explanation>) {
+  constructor(store: Store, world: World, kind: QueueKind<P, Explanation>) {
     this.store = store
     this.world = world
     this.#kind = kind
@@ -100,7 +100,7 @@ export class LineOverview<P extends Party, Explanation> {
     return [...names].filter((name) => name !== '').slice(0, limit)
   }
 
-  /** Ends a message about a name that is not in use. Empty for a caller who may not list the names. */
+  /** A "did you mean" hint for a name that is not in use. Empty if the caller may not list the names. */
   async suggestion(name: string): Promise<string> {
     const names = (await this.names('', 1_000).catch(ifError('permission-denied'))) ?? []
     return names.includes(name) ? '' : didYouMean(name, names)
@@ -117,12 +117,12 @@ export class LineOverview<P extends Party, Explanation> {
   #explain(name: string, revision: number, kvs: readonly KeyValue[], leases: Leases): Explanation {
     const { holders, waiters } = this.#kind.split(kvs)
     const party = (kv: KeyValue): P => this.#kind.party(partyOf(kv, leases), kv)
-    const line = { name, revision, holders: holders.map(party).map(holding), waiters: waiters.map(party) }
-    return this.#kind.explain(line, kvs)
+    const queue = { name, revision, holders: holders.map(party).map(holding), waiters: waiters.map(party) }
+    return this.#kind.explain(queue, kvs)
   }
 }
 
-/** Empty for a key of another form. */
+/** Returns an empty string for a key that belongs to no name. */
 function nameOfKey(prefix: ByteString, key: ByteString): string {
   const segment = key.slice(prefix.length, key.lastIndexOf('/'))
   try {

@@ -2,38 +2,38 @@ import { detached } from '../../core/base/async-context.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import type { KeyValue, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import type { Line } from './line.ts'
+import type { WaitQueue } from './line.ts'
 
-export interface WholeLine {
+export interface WholeQueue {
   readonly revision: number
-  /** In the order of their creation. */
+  /** All keys of the wait queue, by create revision. */
   readonly kvs: readonly KeyValue[]
   readonly setting: KeyValue | undefined
 }
 
-export async function readLine(store: Store, { span, setting }: Line): Promise<WholeLine> {
+export async function readQueue(store: Store, { span, setting }: WaitQueue): Promise<WholeQueue> {
   const { revision, kvs } = await readWholeRange(store, span)
   return { revision, kvs: byCreation(kvs), setting: kvs.find(({ key }) => key === setting) }
 }
 
-/** Waiters of one semaphore that wake in the same turn of the event loop share one read of its line. */
-export class LineReads {
+/** Lets the waiters of one semaphore that wake in the same turn of the event loop share one read of its wait queue. */
+export class QueueReads {
   readonly #store: Store
   readonly #world: World
-  readonly #next = new Map<string, { readers: number; readonly read: Promise<WholeLine | undefined> }>()
+  readonly #next = new Map<string, { readers: number; readonly read: Promise<WholeQueue | undefined> }>()
 
   constructor(store: Store, world: World) {
     this.#store = store
     this.#world = world
   }
 
-  /** `undefined` for a lone waiter, which reads less by itself. */
-  together(line: Line): Promise<WholeLine | undefined> {
-    const { span } = line
-    const read = async (): Promise<WholeLine | undefined> => {
+  /** Resolves with `undefined` for a lone waiter, which can do with a smaller read. */
+  together(queue: WaitQueue): Promise<WholeQueue | undefined> {
+    const { span } = queue
+    const read = async (): Promise<WholeQueue | undefined> => {
       await new Promise<void>((resolve) => this.#world.timers.immediate(resolve))
       this.#next.delete(span.key)
-      return next.readers > 1 ? await readLine(this.#store, line) : undefined
+      return next.readers > 1 ? await readQueue(this.#store, queue) : undefined
     }
     const next = this.#next.get(span.key) ?? { readers: 0, read: detached(read) }
     this.#next.set(span.key, next)

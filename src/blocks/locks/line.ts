@@ -3,69 +3,73 @@ import type { Compare, KeyValue, WatchEvent } from '../../core/contracts/store.t
 import type { Fence } from '../../core/block/fencing.ts'
 
 /**
- * A waiting line as one party sees it: parties have one key each, and stand in the order of the create revisions of their keys. What a line
- * decides depends on those before one alone, and a turn once come stays: keys before one only vanish.
+ * The wait queue of a lock or semaphore, and the rules by which one caller gets its turn. Each holder or waiter (a
+ * "party") has one key, and create revisions order them. A turn depends only on earlier parties, which can only
+ * leave.
  */
-export interface Line {
+export interface WaitQueue {
   readonly name: string
-  /** Named in errors: `lock "orders"`. */
+  /** The queue's name in errors, such as `lock "orders"`. */
   readonly what: string
   /** The keys of all parties. */
   readonly span: KeySpan
-  /** Where those stand for whom one waits. In each, names sort nearly by their coming. */
+  /** The key ranges of the parties that this caller may have to wait for. Each sorts roughly by arrival. */
   readonly ahead: readonly KeySpan[]
-  /** Where others stand, who take places in the line and hold nobody up. */
+  /** The key range of parties that never block this caller, such as a reader's fellow readers. */
   readonly beside?: KeySpan
-  /** Several may hold beside each other, by what their entries say: values are read, and those who came later. */
-  readonly areManyServed: boolean
-  /** The last so many of those before one tell that it must wait, and for whom. */
+  /** True for a semaphore, whose entries decide who holds. Reads then include the values, and later parties too. */
+  readonly hasManyHolders: boolean
+  /** Reading this many of the closest earlier parties shows whether the caller must wait, and for whom. */
   readonly nearest: number
   /** The number of holders that a semaphore is expected to have room for. */
   readonly room?: number
-  /** A key that is no party's, and is read with the line. */
+  /** A key that is read with the queue but is no party: a semaphore's limit. */
   readonly setting?: ByteString
-  /** The key under which a new party stands. */
+  /** The key of a new party. */
   keyOf(id: string): ByteString
-  /** Throws what speaks against standing in this line at all. Judges by the earliest party in the view. */
-  admit?(view: LineView): void
-  /** Undefined when it takes the whole line to tell. Throws when the turn can never come. */
-  standing(view: LineView, own: Fence): Standing | undefined
+  /** Throws if the caller may not join the queue at all. It goes by the earliest party in the view. */
+  admit?(view: QueueView): void
+  /**
+   * The caller's position. Returns `undefined` if the view is too small to tell, and throws if the turn can never
+   * come.
+   */
+  standing(view: QueueView, own: Fence): Standing | undefined
 }
 
-/** What one party has read of its line. */
-export interface LineView {
-  /** Those who came before, in that order: all, or the last of them. */
+/** What one party has read of its wait queue. */
+export interface QueueView {
+  /** The earlier parties in arrival order: all of them, or the closest ones. */
   readonly before: readonly KeyValue[]
   readonly hasAllBefore: boolean
-  /** How many there were when it came, in each span of {@link Line.ahead}. */
+  /** How many keys each range of `ahead` had when this party arrived. */
   readonly counts: readonly number[]
-  /** Those who came later, and the own party; undefined when they were not all read. */
+  /** This party and the later ones. `undefined` unless all of them were read. */
   readonly later: readonly KeyValue[] | undefined
   readonly setting: KeyValue | undefined
-  /** All of the above, as the list that the waiters of one read share. */
+  /** All keys of the queue, if they come from a read that several waiters share. */
   readonly whole?: readonly KeyValue[] | undefined
 }
 
-/** How a party stands in a line at one revision. */
+/** A party's position in a wait queue at one revision. */
 export interface Standing {
-  /** Undefined when its turn has come. */
+  /** `undefined` once the party's turn has come. */
   readonly waitsFor: Awaited | undefined
-  /** So many turns come before its own: at least, or exactly when the whole line was read. */
+  /** How many turns come before the party's own. It is a lower bound, unless the whole queue was read. */
   readonly turnsAhead: number
-  /** What must hold still when the turn is taken. */
+  /** The conditions that must still hold when the party takes its turn. */
   readonly compare: readonly Compare[]
-  /** Tokens of all who hold, itself included; where several can. */
+  /** For a semaphore: the tokens of all holders, including this party. */
   readonly live?: readonly number[]
-  /** Of a semaphore: what is in force. */
+  /** For a semaphore: the limit in force. */
   readonly limit?: number
 }
 
-/** What to watch, and which of its events are worth a new look at the line. */
+/** The keys that a waiter watches, and the events after which it checks its position again. */
 export interface Awaited {
   readonly key: ByteString
   readonly end?: ByteString
   readonly isOver: (event: WatchEvent) => boolean
-  /** With such an event the turn has come, and nothing need be read to know it. */
+  /** True if such an event means that the turn has come, so that no read is needed. */
   readonly isLast?: boolean
 }
 

@@ -3,8 +3,8 @@ import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
 import { keySegment } from '../../core/block/names.ts'
 
 /**
- * The keys of locks. A party of lock NAME has one key `/althing/locks/NAME/ID` (`NAME/r-ID` to read), which hangs on its lease; the parties are served in the order
- * of the create revisions of their keys, and that revision is the fencing token.
+ * Each holder or waiter of the lock NAME has one key on its lease: `/althing/locks/NAME/ID`, or `NAME/r-ID` for a
+ * reader. They are served in the order of their keys' create revisions, which are also their fencing tokens.
  */
 export const locksPrefix: ByteString = '/althing/locks/'
 const auditPrefix: ByteString = '/althing/audit/locks/'
@@ -13,7 +13,7 @@ export interface LockEntry {
   readonly owner?: string
   readonly note?: string
   readonly traceId?: string
-  /** Which process it is, while it is traced. */
+  /** The name of the process. It is set only while the call is traced. */
   readonly program?: string
   readonly ttlMs: number
   readonly queuedAtMs: number
@@ -34,7 +34,7 @@ export function encodeLockEntry(entry: LockEntry): Uint8Array {
   return jsonBytes(entry)
 }
 
-/** Undefined when the value is not what this package writes. */
+/** Returns `undefined` for a value that is not a lock entry. */
 export function decodeLockEntry(value: Uint8Array): LockEntry | undefined {
   const entry = objectFromBytes<LockEntry>(value)
   const isEntry = typeof entry?.ttlMs === 'number' && typeof entry.queuedAtMs === 'number'

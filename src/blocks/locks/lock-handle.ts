@@ -14,7 +14,7 @@ export interface SharedHoldParts {
   readonly entry: LockEntry
 }
 
-/** One hold and the number of handles on it. The last one to go releases it. */
+/** One held lock, and a count of the handles that share it through re-entry. The last handle releases it. */
 export class SharedHold {
   readonly hold: ExclusiveHold
   readonly mode: LockMode
@@ -31,7 +31,7 @@ export class SharedHold {
     this.#announcement = new Announcement(world, hold, () => this.entry)
   }
 
-  /** False too once the last handle has let go. */
+  /** This is also false once the last handle has released the lock. */
   get isHeld(): boolean {
     return this.hold.isHeld
   }
@@ -47,7 +47,7 @@ export class SharedHold {
     this.#onEnd()
   }
 
-  /** Ends the hold once nobody has a handle on it. May be called again when it has failed. */
+  /** Releases the lock if no handle is left. It may be called again after a failure. */
   async releaseIfUnused(): Promise<void> {
     if (this.#handles === 0) await this.hold.release()
   }

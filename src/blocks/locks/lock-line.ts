@@ -1,59 +1,55 @@
 import { type ByteString, type KeySpan } from '../../core/base/bytes.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { byCreation } from '../../core/block/range-pages.ts'
-import { isRemoval, type Line, type LineView, type Standing } from './line.ts'
+import { isRemoval, type WaitQueue, type QueueView, type Standing } from './line.ts'
 import { lockQueueRange } from './lock-entry.ts'
 import type { LockMode } from './lock-types.ts'
 
 /**
- * A reader's key is `NAME/r-ID`, a writer's `NAME/ID`, whose id begins with a letter before it: all writers come before all readers in the order of keys, so a reader
- * reads and watches no reader, however many there are.
+ * A reader's key is `NAME/r-ID`. A writer's is `NAME/ID`, and ids begin with a letter before `r`. So readers have a
+ * key range of their own, and a reader never reads or watches other readers.
  */
 const readerMark = 'r'
 
-/** The line of a lock: strictly first come, first served; readers without a writer between them hold together. */
-export function lockLine(name: string, mode: LockMode): Line {
-  return mode === 'read' ? readerLine(name) : writerLine(name)
+/** The wait queue of a lock: strictly first come, first served. Consecutive readers hold the lock together. */
+export function lockWaitQueue(name: string, mode: LockMode): WaitQueue {
+  return mode === 'read' ? readerQueue(name) : writerQueue(name)
 }
 
 export function modeOfKey(key: ByteString): LockMode {
   return key.startsWith(`${readerMark}-`, key.lastIndexOf('/') + 1) ? 'read' : 'write'
 }
 
-/** The parties that hold, and those that wait, both in the order of their coming. */
+/** Splits a lock's keys into holders and waiters, both in arrival order. */
 export function lockParties(kvs: readonly KeyValue[]): {
   readonly holders: readonly KeyValue[]
   readonly waiters: readonly KeyValue[]
 } {
-  const line = byCreation(kvs)
-  const firstWriter = line.findIndex(({ key }) => modeOfKey(key) === 'write')
-  const holding = firstWriter === -1 ? line.length : Math.max(1, firstWriter)
-  return { holders: line.slice(0, holding), waiters: line.slice(holding) }
+  const queue = byCreation(kvs)
+  const firstWriter = queue.findIndex(({ key }) => modeOfKey(key) === 'write')
+  const holding = firstWriter === -1 ? queue.length : Math.max(1, firstWriter)
+  return { holders: queue.slice(0, holding), waiters: queue.slice(holding) }
 }
 
-function writerLine(name: string): Line {
+function writerQueue(name: string): WaitQueue {
+  const span = lockQueueRange(name)
+  const { writers, readers } = spansOf(span)
+  return { ...queueBase(name, span), ahead: [writers, readers], keyOf: (id) => span.key + id }
+}
+
+function readerQueue(name: string): WaitQueue {
   const span = lockQueueRange(name)
   const { writers, readers } = spansOf(span)
   return {
-    ...lineOf(name, span),
-    ahead: [writers, readers],
-    keyOf: (id) => span.key + id,
-  }
-}
-
-function readerLine(name: string): Line {
-  const span = lockQueueRange(name)
-  const { writers, readers } = spansOf(span)
-  return {
-    ...lineOf(name, span),
+    ...queueBase(name, span),
     ahead: [writers],
     beside: readers,
     keyOf: (id) => `${span.key}${readerMark}-${id}`,
   }
 }
 
-function lineOf(name: string, span: KeySpan) {
-  return { name, what: `lock "${name}"`, span, areManyServed: false, nearest: 2, standing: behind }
+function queueBase(name: string, span: KeySpan) {
+  return { name, what: `lock "${name}"`, span, hasManyHolders: false, nearest: 2, standing: standingBehind }
 }
 
 function spansOf({ key, end }: KeySpan): { readonly writers: KeySpan; readonly readers: KeySpan } {
@@ -62,11 +58,11 @@ function spansOf({ key, end }: KeySpan): { readonly writers: KeySpan; readonly r
 }
 
 /**
- * All who came before must leave, and can do nothing else. The one before the last is watched first, and then the last: so a party that is next knows it, and has the lock
- * with the notice of the release. That the own key is there then follows from the lease, which the queue looks at, unless somebody removes it by force, who is heard of as any
- * holder hears of it.
+ * A party waits until all earlier ones have left. It first watches the second closest, and then the closest. So it
+ * knows when it is next, and gets the lock from the release's watch event, without a read. Its valid lease shows that
+ * its own key still exists; a forced release reaches it as it reaches any holder.
  */
-function behind({ before, hasAllBefore, counts }: LineView): Standing {
+function standingBehind({ before, hasAllBefore, counts }: QueueView): Standing {
   const watched = before.at(-2) ?? before.at(-1)
   if (watched === undefined) return { waitsFor: undefined, turnsAhead: 0, compare: [] }
   return {

@@ -8,13 +8,13 @@ import type { ForcedLockRelease, LockExplanation, LockParty } from './lock-types
 export const about = 'show who holds each lock, since when, and who waits'
 export const tag = 'coordination'
 
-/** Of locks and semaphores. */
+/** The schema of the name of a lock or semaphore. */
 export const name = z
   .string()
   .min(1)
   .describe('name of the lock or semaphore, URL-encoded when used in a path')
 
-/** Takes a right from its holder. */
+/** The input of a forced release. */
 export const releaseOrder = {
   name,
   by: z.string().min(1).describe('your name, for the audit record'),
@@ -26,7 +26,7 @@ export const releaseOrder = {
     ),
 }
 
-/** The record of a forced release, but for its holder. */
+/** The fields of a forced release's record, except for the holder. */
 export const forcedBy = {
   name: z.string(),
   token: whole,
@@ -35,7 +35,7 @@ export const forcedBy = {
   atMs: z.number(),
 }
 
-/** Who holds something or waits for it. */
+/** The fields of a holder or waiter. */
 export const party = {
   token: whole.describe('fencing token'),
   owner: z.string().optional(),

@@ -1,12 +1,12 @@
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { LineOverview } from './line-overview.ts'
+import { QueueOverview } from './line-overview.ts'
 import { lockAuditRange, locksPrefix } from './lock-entry.ts'
 import { lockParties, modeOfKey } from './lock-line.ts'
 import type { LockExplanation, LockParty } from './lock-types.ts'
 
-/** What an operator sees of the locks of a store, and can do about them. */
-export class LockOverview extends LineOverview<LockParty, LockExplanation> {
+/** The operator's view of the locks of a store: it lists and explains them, and releases them by force. */
+export class LockOverview extends QueueOverview<LockParty, LockExplanation> {
   constructor(store: Store, world: World) {
     super(store, world, {
       noun: 'lock',

@@ -17,77 +17,76 @@ import { ArrivalIds } from './arrival-id.ts'
 import { AwakeWaiters } from './awake-waiters.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { FollowedView } from './followed-view.ts'
-import type { Awaited, Line, Standing } from './line.ts'
-import { LineReads } from './line-reads.ts'
+import type { Awaited, WaitQueue, Standing } from './line.ts'
+import { QueueReads } from './line-reads.ts'
 import { traceHolder } from './holder-trace.ts'
 import { decodeLockEntry, encodeLockEntry, type LockEntry } from './lock-entry.ts'
 import { lostError } from '../../core/leases/loss-cause.ts'
 import { entryReads, Place } from './place.ts'
 
 export interface LockQueueOptions extends LeaseParts {
-  /** More than this many before one: `overloaded`. */
+  /** A caller with more than this many turns before it fails with `overloaded`. */
   readonly maxWaiters: number
 }
 
 export interface TurnRequest {
-  /** The lines to stand in: usually one. All are entered at one revision, and the turn has come when it has come in each. */
-  readonly lines: readonly Line[]
+  /** The wait queues to join, usually one. The turn has come when it has come in each. */
+  readonly queues: readonly WaitQueue[]
   readonly entry: LockEntry
-  /** 0: only if it is free now (`timeout` otherwise). */
+  /** With 0, the call fails with `timeout` unless the turn comes at once. */
   readonly waitTimeoutMs: number
   readonly signal?: AbortSignal | undefined
 }
 
-/** A turn that has come. */
+/** The result of a successful wait. */
 export interface Turn {
-  /** One for each line, on one lease. */
+  /** One hold for each wait queue, all on one lease. */
   readonly holds: readonly ExclusiveHold[]
-  /** What stands in the own keys, or is to stand there when they are written again. */
+  /** The value for this caller's keys. Its `heldSinceMs` may not be stored yet. */
   readonly entry: LockEntry
-  /** In the first line, at revision `asOf`. */
+  /** The caller's position in the first wait queue, at revision `asOf`. */
   readonly standing: Standing
   readonly asOf: number
 }
 
-/** Bound on what is done for a caller who has left already. The leases end by themselves. */
+/** The time limit for cleaning up after a caller that has given up. Its lease would expire anyway. */
 const cleanupTimeoutMs = 1_000
 const watchRetryMs = 100
 /**
- * While more callers are entering a semaphore than it has room for, the next ones only write, and share a read of the
- * whole line. Reading for each would hold up the releases behind them. This bounds the work of going through that line.
+ * When more callers join a semaphore at once than it has room for, the rest only write their keys, and share one read
+ * of the queue. Separate reads would delay releases. This limit bounds the cost of that shared read.
  */
 const maxBurst = 256
 
 /**
- * The waiting lines of locks and semaphores: first come, first served, by the order of the create revisions. Each party watches only what keeps it
- * waiting (for a lock, the one right before it), so that a release wakes one waiter. When that has gone it looks again at the end of the line before it: if it was another
- * waiter that left, the wait goes on behind the next one.
+ * Waits for locks and semaphores, first come, first served. Each waiter watches only the keys that block it, so a
+ * release wakes few waiters. After such an event it checks its position again, since the key may have been another
+ * waiter's.
  *
- * Who stands in several lines enters them in one transaction, and so stands in each of them before all who came later: no two can
- * wait for each other.
+ * A caller that needs several locks joins all their queues in one transaction. So two such callers cannot deadlock.
  */
 export class LockQueue {
   readonly #options: LockQueueOptions
   readonly #ids: ArrivalIds
-  readonly #reads: LineReads
+  readonly #reads: QueueReads
   readonly #awake = new AwakeWaiters()
-  /** The number of callers that are entering each semaphore's line. */
+  /** How many callers are joining each semaphore's queue right now. */
   readonly #entering = new Map<ByteString, number>()
 
   constructor(options: LockQueueOptions) {
     this.#options = options
     this.#ids = new ArrivalIds(options.world)
-    this.#reads = new LineReads(options.store, options.world)
+    this.#reads = new QueueReads(options.store, options.world)
   }
 
-  /** Resolves with the turn. Otherwise rejects, and nothing is left in the line (or, out of reach of the store, nothing after the ttl). */
+  /** Waits for the turn. After a rejection the caller's keys are gone, or in an outage they expire with the lease. */
   async takeTurn(request: TurnRequest): Promise<Turn> {
     const limit = new WaitLimit()
       .endWith(request.signal)
       .endAfter(this.#options.world, request.waitTimeoutMs, () => waitTimedOut(request))
     try {
       limit.throwIfEnded()
-      // With no time to wait, the limit ends only the wait itself, not the calls that find out whether one is needed.
+      // With a timeout of 0, the store calls that find out whether the lock is free must still run.
       const signal = request.waitTimeoutMs > 0 ? limit.signal : request.signal
       const lease = await this.#keepLease(request.entry.ttlMs, signal, limit)
       try {
@@ -100,7 +99,7 @@ export class LockQueue {
     }
   }
 
-  /** The keeper alone looks at the signal: who left while it hands the lease over would leave it to be renewed for ever. */
+  /** Only the keeper watches the signal. If this method gave up by itself, the lease would be renewed forever. */
   async #keepLease(ttlMs: number, signal: AbortSignal | undefined, limit: WaitLimit): Promise<KeptLease> {
     try {
       return await this.#options.keeper.keep(ttlMs, { signal })
@@ -121,11 +120,11 @@ export class LockQueue {
     const isFree = places.every(({ standing }) => standing.waitsFor === undefined)
     const free = isFree ? await this.#takeFree(request.entry, places) : undefined
     if (free === undefined) limit.endWith(lease.lost, ({ reason }) => placeLost(whatOf(request), reason))
-    const entry = free ?? (await this.#waitInLines(request, places, limit))
-    // The grant of the turn says nothing about the own lease, which may have run out meanwhile.
+    const entry = free ?? (await this.#waitInQueues(request, places, limit))
+    // The turn may have come after this caller's lease had expired.
     if (!lease.isValid) throw placeLost(whatOf(request), lease.lost.reason)
     return {
-      holds: places.map(({ line, fence }) => this.#hold(line, fence, lease, places.length > 1)),
+      holds: places.map(({ queue, fence }) => this.#newHold(queue, fence, lease, places.length > 1)),
       entry,
       standing: first.standing,
       asOf: first.revision,
@@ -133,35 +132,35 @@ export class LockQueue {
   }
 
   /**
-   * A turn that only a later read has shown must be written: another waiter may have seen this one waiting, and sleeps
-   * until its key changes. `undefined` if the limit has changed since.
+   * Takes a turn that needs no wait. If only a later read showed it, the key must be written, since another waiter
+   * may be watching it. Returns `undefined` if a semaphore's limit has changed meanwhile.
    */
   async #takeFree(entry: LockEntry, places: readonly Place[]): Promise<LockEntry | undefined> {
-    if (places.every(({ line, revision, fence }) => !line.areManyServed || revision === fence.token))
+    if (places.every(({ queue, revision, fence }) => !queue.hasManyHolders || revision === fence.token))
       return entry
     const held = { ...entry, heldSinceMs: this.#options.world.clock.wallMs() }
     return (await this.#confirm(held, places)) ? held : undefined
   }
 
-  #hold(line: Line, fence: Fence, lease: KeptLease, sharesLease: boolean): ExclusiveHold {
+  #newHold(queue: WaitQueue, fence: Fence, lease: KeptLease, sharesLease: boolean): ExclusiveHold {
     return new ExclusiveHold({
       ...this.#options,
       fence,
       lease,
       sharesLease,
-      what: line.what,
+      what: queue.what,
       takenAway: (value) => forcedReason(value),
     })
   }
 
   async #enqueue(request: TurnRequest, lease: KeptLease): Promise<readonly Place[]> {
-    const [line] = request.lines
-    if (line?.room === undefined) return await this.#enter(request, lease, false)
-    const { key } = line.span
+    const [queue] = request.queues
+    if (queue?.room === undefined) return await this.#enter(request, lease, false)
+    const { key } = queue.span
     const others = this.#entering.get(key) ?? 0
     this.#entering.set(key, others + 1)
     try {
-      return await this.#enter(request, lease, others > line.room && others < maxBurst)
+      return await this.#enter(request, lease, others > queue.room && others < maxBurst)
     } finally {
       const left = (this.#entering.get(key) as number) - 1
       if (left > 0) this.#entering.set(key, left)
@@ -172,8 +171,8 @@ export class LockQueue {
   async #enter(request: TurnRequest, lease: KeptLease, isInBurst: boolean): Promise<readonly Place[]> {
     const { store } = this.#options
     const value = encodeLockEntry(request.entry)
-    const keys = request.lines.map((line) => line.keyOf(this.#ids.next()))
-    const reads = request.lines.map((line) => (isInBurst ? [] : entryReads(line)))
+    const keys = request.queues.map((queue) => queue.keyOf(this.#ids.next()))
+    const reads = request.queues.map((queue) => (isInBurst ? [] : entryReads(queue)))
     const reply = await store.txn({
       compare: keys.map((key) => isAbsent(key)),
       then: [
@@ -185,26 +184,26 @@ export class LockQueue {
       throw refusal('internal', 'the randomly generated key for this lock request already exists; try again')
     }
     let at = 0
-    const entering = request.lines.map(async (line, i) => {
+    const entering = request.queues.map(async (queue, i) => {
       const found = reply.replies.slice(at, (at += reads[i]?.length ?? 0))
       const fence = { key: keys[i] as ByteString, token: reply.revision }
       return isInBurst
-        ? await Place.enterUnread(store, line, fence, await this.#reads.together(line))
-        : await Place.enter(store, line, fence, found)
+        ? await Place.enterUnread(store, queue, fence, await this.#reads.together(queue))
+        : await Place.enter(store, queue, fence, found)
     })
     const places = await Promise.all(entering)
     for (const { lastName } of places) if (lastName !== undefined) this.#ids.saw(lastName)
     return places
   }
 
-  async #waitInLines(request: TurnRequest, places: readonly Place[], limit: WaitLimit): Promise<LockEntry> {
+  async #waitInQueues(request: TurnRequest, places: readonly Place[], limit: WaitLimit): Promise<LockEntry> {
     for (const place of places) await untilAborted(this.#assertRoom(place), limit.signal, reasonOf(limit))
     if (request.waitTimeoutMs === 0) throw waitTimedOut(request)
     const taken = places.find(({ standing }) => standing.waitsFor !== undefined)
-    const tracing = taken && traceHolder(this.#options, taken.line.span, taken.fence.key)
+    const tracing = taken && traceHolder(this.#options, taken.queue.span, taken.fence.key)
     try {
       for (;;) {
-        // A turn that has come in one line does not go away while that of another is waited for.
+        // A turn in one queue is kept while the caller waits in the others.
         for (const place of places) await this.#waitUntilTurn(place, limit)
         const entry = { ...request.entry, heldSinceMs: this.#options.world.clock.wallMs() }
         const isSettled = places.every(({ standing }) => standing.compare.length === 0)
@@ -222,7 +221,7 @@ export class LockQueue {
   async #assertRoom(place: Place): Promise<void> {
     const { maxWaiters } = this.#options
     const ahead = await place.turnsAhead(maxWaiters)
-    if (ahead > maxWaiters) throw tooManyWaiters(place.line.what, ahead)
+    if (ahead > maxWaiters) throw tooManyWaiters(place.queue.what, ahead)
   }
 
   async #waitUntilTurn(place: Place, limit: WaitLimit): Promise<void> {
@@ -237,15 +236,17 @@ export class LockQueue {
       limit.throwIfEnded()
       if (isOver && waitsFor.isLast === true) place.takeTurn()
       else if (seen !== 'event' || followed === undefined || !place.judge(followed.sighting))
-        await untilAborted(this.#look(place), limit.signal, reasonOf(limit))
+        await untilAborted(this.#refresh(place), limit.signal, reasonOf(limit))
     }
   }
 
-  async #look(place: Place): Promise<void> {
-    await place.look(place.line.areManyServed ? await this.#reads.together(place.line) : undefined)
+  async #refresh(place: Place): Promise<void> {
+    await place.look(place.queue.hasManyHolders ? await this.#reads.together(place.queue) : undefined)
   }
 
-  /** Resolves with what ended the wait: the awaited event, a resync without any key, or nothing known, as when the watch breaks. */
+  /**
+   * Resolves with what ended the wait: the awaited event, a resync without keys, or `nothing` that can be relied on.
+   */
   async #waitUntilOver(
     awaited: Awaited,
     fromRevision: number,
@@ -274,8 +275,8 @@ export class LockQueue {
   }
 
   /**
-   * Takes a turn that rests on more than the line, and writes since when it is held. False when what the turn rests on
-   * (a semaphore's limit) has changed: then the lines have been read anew.
+   * Takes a turn that has conditions, and stores since when it is held. If a semaphore's limit has changed, it reads
+   * the queues again and returns false.
    */
   async #confirm(entry: LockEntry, places: readonly Place[]): Promise<boolean> {
     const { store } = this.#options
@@ -287,13 +288,15 @@ export class LockQueue {
       else: places.map(({ fence }) => ({ op: 'range', key: fence.key, keysOnly: true })),
     })
     if (reply.succeeded) return true
-    for (const [i, { line, fence }] of places.entries())
-      if (kvsOf(reply, i)[0]?.createRevision !== fence.token) throw placeLost(line.what, undefined)
+    for (const [i, { queue, fence }] of places.entries())
+      if (kvsOf(reply, i)[0]?.createRevision !== fence.token) throw placeLost(queue.what, undefined)
     await Promise.all(places.map((place) => place.look()))
     return false
   }
 
-  /** Takes the own key out of the line. Once that is done it is certain that the call left nothing, whatever it met before. */
+  /**
+   * Removes the caller's keys. If that succeeds, the error gets the outcome `none`, since the call has left nothing.
+   */
   async #leave(lease: KeptLease, error: unknown): Promise<unknown> {
     try {
       await lease.release({ timeoutMs: cleanupTimeoutMs })
@@ -302,17 +305,15 @@ export class LockQueue {
       this.#options.world.logger.log(
         'debug',
         'could not leave the wait queue of a lock; the entry will expire with its lease',
-        {
-          error: String(failure),
-        },
+        { error: String(failure) },
       )
       return error
     }
   }
 }
 
-function whatOf({ lines }: TurnRequest): string {
-  return lines.map(({ what }) => what).join(', ')
+function whatOf({ queues }: TurnRequest): string {
+  return queues.map(({ what }) => what).join(', ')
 }
 
 /** The reasons of a {@link WaitLimit} are the errors to throw. */
@@ -326,14 +327,14 @@ function forcedReason(value: Uint8Array): string | undefined {
 }
 
 export function waitTimedOut({
-  lines,
+  queues,
   waitTimeoutMs,
-}: Pick<TurnRequest, 'lines' | 'waitTimeoutMs'>): AlthingError {
-  const [first] = lines
-  const names = lines.map(({ name }) => name)
+}: Pick<TurnRequest, 'queues' | 'waitTimeoutMs'>): AlthingError {
+  const [first] = queues
+  const names = queues.map(({ name }) => name)
   return refusal(
     'timeout',
-    `${lines.map(({ what }) => what).join(', ')} ${lines.length > 1 ? 'were not all' : 'was not'} free within ${waitTimeoutMs} ms; ` +
+    `${queues.map(({ what }) => what).join(', ')} ${queues.length > 1 ? 'were not all' : 'was not'} free within ${waitTimeoutMs} ms; ` +
       `explain("${first?.name}") tells who holds it`,
     { name: first?.name, waitTimeoutMs, ...(names.length > 1 ? { names } : {}) },
   )

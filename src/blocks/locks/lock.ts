@@ -4,10 +4,10 @@ import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import type { ForceReleaseOptions } from './forced-release.ts'
-import type { Line } from './line.ts'
+import type { WaitQueue } from './line.ts'
 import type { LockEntry } from './lock-entry.ts'
 import { LockHandle, SharedHold } from './lock-handle.ts'
-import { lockLine } from './lock-line.ts'
+import { lockWaitQueue } from './lock-line.ts'
 import { LockOverview } from './lock-overview.ts'
 import { type TurnRequest, waitTimedOut } from './lock-queue.ts'
 import type {
@@ -54,7 +54,7 @@ export type LockServiceOptions = TurnTakerOptions
  */
 export class LockService extends TurnTaker {
   readonly #overview: LockOverview
-  /** Re-entrant holds, made or in the making, by owner and name. */
+  /** The re-entrant locks that are held or being acquired, by mode, owner and name. */
   readonly #shared = new Map<string, Promise<SharedHold>>()
 
   constructor(options: LockServiceOptions) {
@@ -75,7 +75,7 @@ export class LockService extends TurnTaker {
    */
   async acquire(name: string, options: AcquireOptions = {}): Promise<Lock> {
     assertKnownOptions(options, lockNames)
-    const request = this.request([lockLine(name, modeOf(options.mode))], options, waitOf(options))
+    const request = this.request([lockWaitQueue(name, modeOf(options.mode))], options, waitOf(options))
     return await this.#acquire(request, modeOf(options.mode), options.owner)
   }
 
@@ -91,7 +91,7 @@ export class LockService extends TurnTaker {
   async tryAcquire(name: string, options: Omit<AcquireOptions, 'waitTimeout'> = {}): Promise<Lock | null> {
     assertKnownOptions(options, lockNames)
     const mode = modeOf(options.mode)
-    const request = this.request([lockLine(name, mode)], options, 0)
+    const request = this.request([lockWaitQueue(name, mode)], options, 0)
     return await orNullIfTaken(async () => {
       if (options.owner === undefined && (await this.#isTaken(request))) return null
       return await this.#acquire(request, mode, options.owner)
@@ -110,7 +110,7 @@ export class LockService extends TurnTaker {
    */
   async acquireAll(names: readonly string[], options: AcquireAllOptions = {}): Promise<MultiLock> {
     assertKnownOptions(options, turnNames)
-    return await this.#acquireLines(this.request(linesOf(names), options, waitOf(options)))
+    return await this.#acquireQueues(this.request(queuesOf(names), options, waitOf(options)))
   }
 
   /** Acquires all these locks without waiting. Returns `null` if any is not free. */
@@ -119,9 +119,9 @@ export class LockService extends TurnTaker {
     options: Omit<AcquireAllOptions, 'waitTimeout'> = {},
   ): Promise<MultiLock | null> {
     assertKnownOptions(options, turnNames)
-    const request = this.request(linesOf(names), options, 0)
+    const request = this.request(queuesOf(names), options, 0)
     return await orNullIfTaken(async () =>
-      (await this.#isTaken(request)) ? null : await this.#acquireLines(request),
+      (await this.#isTaken(request)) ? null : await this.#acquireQueues(request),
     )
   }
 
@@ -183,9 +183,9 @@ export class LockService extends TurnTaker {
     })
   }
 
-  async #isTaken({ lines, signal }: TurnRequest): Promise<boolean> {
+  async #isTaken({ queues, signal }: TurnRequest): Promise<boolean> {
     if (this.keeper.holders !== undefined) await this.keeper.holders.start(signal)
-    const then = lines.flatMap(({ ahead }) =>
+    const then = queues.flatMap(({ ahead }) =>
       ahead.map((span) => ({ op: 'range', ...firstKeyOf(span) }) as const),
     )
     const { replies } = await this.store.txn({ then }, { signal })
@@ -193,17 +193,17 @@ export class LockService extends TurnTaker {
   }
 
   async #acquire(request: TurnRequest, mode: LockMode, owner: string | undefined): Promise<Lock> {
-    const [line] = request.lines
-    const name = line?.name ?? ''
+    const [queue] = request.queues
+    const name = queue?.name ?? ''
     if (owner !== undefined) return await this.#acquireShared(request, name, mode, owner)
     const parts = { ...(await this.#takeTurn(request)), mode }
     const shared = new SharedHold(this.world, parts, () => this.forget([parts.hold]))
     return new LockHandle(name, shared)
   }
 
-  async #acquireLines(request: TurnRequest): Promise<MultiLock> {
+  async #acquireQueues(request: TurnRequest): Promise<MultiLock> {
     const { holds, entry } = await this.take(request)
-    const names = request.lines.map(({ name }) => name)
+    const names = request.queues.map(({ name }) => name)
     const parts = { store: this.store, world: this.world, names, holds, entry }
     return new MultiLockHandle(parts, () => this.forget(holds))
   }
@@ -213,7 +213,7 @@ export class LockService extends TurnTaker {
     const ownKey = sharedKey(owner, name, mode)
     const readKey = sharedKey(owner, name, 'read')
     const writeKey = sharedKey(owner, name, 'write')
-    // Between finding nobody and standing in line oneself nothing may be awaited: two calls would both stand.
+    // Nothing may be awaited between finding no shared hold and creating one, or two calls would both join the queue.
     for (;;) {
       if (mode === 'write' && this.#shared.has(readKey)) {
         if ((await this.#joinShared(request, readKey)) !== undefined) throw noUpgrade(name, owner)
@@ -222,7 +222,7 @@ export class LockService extends TurnTaker {
       const key = this.#shared.has(writeKey) ? writeKey : ownKey
       if (!this.#shared.has(key)) break
       const shared = await this.#joinShared(request, key)
-      // On the way here its last handle may have let go of it.
+      // Its last handle may have released it meanwhile.
       if (shared?.isHeld === true) return new LockHandle(name, shared)
     }
     const waitedMs = this.world.clock.monotonicMs() - startMs
@@ -230,7 +230,7 @@ export class LockService extends TurnTaker {
     return await this.#makeShared({ ...request, waitTimeoutMs }, name, mode, ownKey)
   }
 
-  /** The hold that another call of the same owner has or gets; undefined when it gets none. */
+  /** Waits for the hold of another call with the same owner. Returns `undefined` if that call does not get it. */
   async #joinShared(request: TurnRequest, key: string): Promise<SharedHold | undefined> {
     const limit = new WaitLimit()
       .endWith(request.signal)
@@ -280,8 +280,8 @@ function modeOf(mode: LockMode | undefined): LockMode {
   throw invalidArgument('mode', mode, "'write' or 'read'")
 }
 
-function linesOf(names: readonly string[]): readonly Line[] {
-  return namesWanted(names).map((name) => lockLine(name, 'write'))
+function queuesOf(names: readonly string[]): readonly WaitQueue[] {
+  return namesWanted(names).map((name) => lockWaitQueue(name, 'write'))
 }
 
 function sharedKey(owner: string, name: string, mode: LockMode): string {

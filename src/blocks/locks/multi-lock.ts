@@ -11,10 +11,10 @@ import type { LockEntry } from './lock-entry.ts'
 import type { MultiLock } from './lock-types.ts'
 import { callOptions } from '../../core/contracts/known-options.ts'
 
-/** Each name stands for a key, a comparison and a read in one transaction. */
+/** Each name adds a write, a comparison and reads to one transaction. */
 const maxNames = 32
 
-/** Each name once, in order. */
+/** Checks the names, and returns them sorted and without duplicates. */
 export function namesWanted(names: readonly string[]): readonly string[] {
   if (!Array.isArray(names) || names.length === 0) throw invalidArgument('names', names, 'at least one name')
   for (const name of names) keySegment('names', name)
@@ -25,12 +25,12 @@ export function namesWanted(names: readonly string[]): readonly string[] {
 
 export interface MultiLockParts extends StoreParts {
   readonly names: readonly string[]
-  /** One for each name, on one lease. */
+  /** One hold for each name, all on one lease. */
   readonly holds: readonly ExclusiveHold[]
   readonly entry: LockEntry
 }
 
-/** Several holds that begin and end together: they hang on one lease, and the loss of one is that of all. */
+/** The handle that `locks.acquireAll` returns. Its locks share one lease, and losing one means losing all. */
 export class MultiLockHandle implements MultiLock {
   readonly names: readonly string[]
   readonly fences: readonly { readonly name: string; readonly key: string; readonly token: number }[]

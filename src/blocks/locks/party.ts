@@ -23,7 +23,7 @@ export interface Party {
 
 export type Leases = ReadonlyMap<number, LeaseStatus>
 
-/** What the store knows of the last renewals, for as many parties as there are. */
+/** Reads the status of these keys' leases. */
 export async function leasesOf(
   store: Store,
   kvs: readonly KeyValue[],
@@ -56,7 +56,7 @@ export function partyOf(kv: KeyValue, leases: Leases): Party {
   }
 }
 
-/** The one that did not have to wait wrote its key once, and has held since. */
+/** A holder that never had to wait has no `heldSinceMs` in its key. It has held since it arrived. */
 export function holding<P extends Party>(party: P): P {
   return { ...party, heldSinceMs: party.heldSinceMs ?? party.queuedAtMs }
 }

@@ -4,7 +4,7 @@ import { SemaphoreService } from '../semaphores/semaphore.ts'
 import { eventually, keysUnder, overriding, simulate } from '../../core/block/test-bed.test-support.ts'
 import { ArrivalIds } from './arrival-id.ts'
 import { lockQueueRange } from './lock-entry.ts'
-import { lockLine } from './lock-line.ts'
+import { lockWaitQueue } from './lock-line.ts'
 import type { LockMode } from './lock-types.ts'
 import { LockService } from './lock.ts'
 import { entryReads, Place } from './place.ts'
@@ -13,10 +13,10 @@ const value = new Uint8Array()
 const { key: prefix } = lockQueueRange('orders')
 
 async function enter(store: Store, mode: LockMode, id: string): Promise<Place> {
-  const line = lockLine('orders', mode)
-  const key = line.keyOf(id)
-  const { revision, replies } = await store.txn({ then: [...entryReads(line), { op: 'put', key, value }] })
-  return await Place.enter(store, line, { key, token: revision }, replies.slice(0, -1))
+  const queue = lockWaitQueue('orders', mode)
+  const key = queue.keyOf(id)
+  const { revision, replies } = await store.txn({ then: [...entryReads(queue), { op: 'put', key, value }] })
+  return await Place.enter(store, queue, { key, token: revision }, replies.slice(0, -1))
 }
 
 describe('a place in a line', () => {
@@ -36,14 +36,14 @@ describe('a place in a line', () => {
         const mark = random.integer(0, 2) === 0 ? 'r-' : ''
         return store.txn({ then: [{ op: 'put', key: prefix + mark + name(), value }] })
       }
-      const line = async (): Promise<readonly KeyValue[]> =>
+      const queue = async (): Promise<readonly KeyValue[]> =>
         (await store.range({ ...lockQueueRange('orders') })).kvs
       for (let round = 0; round < 40; round++) {
         const mode = round % 2 === 0 ? 'write' : 'read'
         for (let i = random.integer(0, 12); i > 0; i--) await join()
         const place = await enter(store, mode, name())
         const before = async (): Promise<readonly string[]> =>
-          (await line())
+          (await queue())
             .filter(({ createRevision }) => createRevision < place.fence.token)
             .map(({ key }) => key)
             .filter((key) => mode === 'write' || !key.startsWith(`${prefix}r-`))

@@ -4,82 +4,90 @@ import type { KeyValue, Operation, OperationReply, Store, TxnReply } from '../..
 import type { Fence } from '../../core/block/fencing.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import { FollowedView, type Sighting } from './followed-view.ts'
-import type { Line, LineView, Standing } from './line.ts'
-import { readLine, type WholeLine } from './line-reads.ts'
+import type { WaitQueue, QueueView, Standing } from './line.ts'
+import { readQueue, type WholeQueue } from './line-reads.ts'
 
-type Found = Extract<OperationReply, { readonly op: 'range' }>
+type RangeReply = Extract<OperationReply, { readonly op: 'range' }>
 
-/** Room in a read for later ones whose names sort among those before. */
-const strangersExpected = 2
+/** Extra keys to read, because a few later parties may sort among the earlier ones. */
+const extraKeys = 2
 const maxPage = 1_000
-const theTurn: Standing = { waitsFor: undefined, turnsAhead: 0, compare: [] }
+const hasTurn: Standing = { waitsFor: undefined, turnsAhead: 0, compare: [] }
 
-/** Part of the transaction that enters the line, before the own key is put: so it shows those who came before, and nobody else. */
-export function entryReads(line: Line): readonly Operation[] {
+/**
+ * The reads of the transaction that joins a wait queue. They come before its write, so they show only earlier
+ * parties.
+ */
+export function entryReads(queue: WaitQueue): readonly Operation[] {
   return [
-    ...line.ahead.map((span) => lastOf(line, span, line.nearest)),
-    ...(line.beside === undefined ? [] : [{ op: 'range', ...line.beside, countOnly: true } as const]),
-    ...settingRead(line),
+    ...queue.ahead.map((span) => lastOf(queue, span, queue.nearest)),
+    ...(queue.beside === undefined ? [] : [{ op: 'range', ...queue.beside, countOnly: true } as const]),
+    ...settingRead(queue),
   ]
 }
 
-/** The line as the replies to {@link entryReads} show it. */
-export function entryView(line: Line, replies: readonly OperationReply[]): LineView {
-  const found = replies as readonly Found[]
-  const parties = found.slice(0, line.ahead.length)
+/** The wait queue as the replies to {@link entryReads} show it. */
+export function entryView(queue: WaitQueue, replies: readonly OperationReply[]): QueueView {
+  const ranges = replies as readonly RangeReply[]
+  const parties = ranges.slice(0, queue.ahead.length)
   return {
     before: byCreation(flattened(parties, ({ kvs }) => kvs)),
     hasAllBefore: parties.every(({ more }) => !more),
     counts: parties.map(({ count }) => count),
     later: [],
-    setting: settingIn(line, found),
+    setting: settingIn(queue, ranges),
   }
 }
 
 /**
- * The own place in one line. Nobody who came before has a name past the last one that was there, so what is read later ends there: the line behind
- * costs nothing, however long it grows.
+ * One party's place in one wait queue. It reads the queue to find the party's position. Earlier parties sort no later
+ * than the last key at its arrival, so its reads end there, however many parties join afterwards.
  */
 export class Place {
-  readonly line: Line
+  readonly queue: WaitQueue
   readonly fence: Fence
-  /** The last name in the line when this place was taken. */
+  /** The last key in the queue when this party arrived. */
   readonly lastName: string | undefined
   readonly #store: Store
   readonly #spans: readonly KeySpan[]
   readonly #counts: readonly number[]
-  /** How many were in the line. */
-  readonly #lineCount: number
-  #standing: Standing = theTurn
+  /** How many keys the queue had when this party arrived. */
+  readonly #queueLength: number
+  #standing: Standing = hasTurn
   #revision: number
   #followable: Sighting | undefined
 
-  /** `replies` are those to {@link entryReads}. Rejects with what speaks against standing here. */
+  /** Creates the place from the replies to {@link entryReads}. Rejects if the caller may not join this queue. */
   static async enter(
     store: Store,
-    line: Line,
+    queue: WaitQueue,
     fence: Fence,
     replies: readonly OperationReply[],
   ): Promise<Place> {
-    const view = entryView(line, replies)
-    line.admit?.(view)
-    const place = new Place(store, line, fence, replies as readonly Found[])
+    const view = entryView(queue, replies)
+    queue.admit?.(view)
+    const place = new Place(store, queue, fence, replies as readonly RangeReply[])
     if (!place.judge({ view, revision: fence.token })) await place.look()
     return place
   }
 
-  /** Enters a line of one span without {@link entryReads}. `shared` was read after the own key was put. */
-  static async enterUnread(store: Store, line: Line, fence: Fence, shared?: WholeLine): Promise<Place> {
-    const whole = shared ?? (await readLine(store, line))
+  /** Creates a place without {@link entryReads}, in a queue of one range. `shared` was read after the party's write. */
+  static async enterUnread(
+    store: Store,
+    queue: WaitQueue,
+    fence: Fence,
+    shared?: WholeQueue,
+  ): Promise<Place> {
+    const whole = shared ?? (await readQueue(store, queue))
     const count = countBefore(whole, fence)
     let [last] = count === 0 ? [] : whole.kvs
     for (let i = 1; i < count; i++)
       if ((whole.kvs[i] as KeyValue).key > (last as KeyValue).key) last = whole.kvs[i]
-    const place = new Place(store, line, fence, [
+    const place = new Place(store, queue, fence, [
       { op: 'range', kvs: last ? [last] : [], count, more: false },
     ])
     const first = whole.kvs.slice(0, Math.min(count, 1))
-    line.admit?.({
+    queue.admit?.({
       before: first,
       hasAllBefore: count <= 1,
       counts: [count],
@@ -90,17 +98,17 @@ export class Place {
     return place
   }
 
-  private constructor(store: Store, line: Line, fence: Fence, found: readonly Found[]) {
-    const last = line.ahead.map((_, i) => found[i]?.kvs[0]?.key)
-    this.line = line
+  private constructor(store: Store, queue: WaitQueue, fence: Fence, ranges: readonly RangeReply[]) {
+    const last = queue.ahead.map((_, i) => ranges[i]?.kvs[0]?.key)
+    this.queue = queue
     this.fence = fence
     this.lastName = last.find((key) => key !== undefined)
     this.#store = store
-    this.#spans = line.ahead.flatMap(({ key }, i) =>
+    this.#spans = queue.ahead.flatMap(({ key }, i) =>
       last[i] === undefined ? [] : [{ key, end: `${last[i]}\u0000` }],
     )
-    this.#counts = found.slice(0, line.ahead.length).map(({ count }) => count)
-    this.#lineCount = found.reduce((sum, { count }) => sum + count, 0)
+    this.#counts = ranges.slice(0, queue.ahead.length).map(({ count }) => count)
+    this.#queueLength = ranges.reduce((sum, { count }) => sum + count, 0)
     this.#revision = fence.token
   }
 
@@ -108,18 +116,18 @@ export class Place {
     return this.#standing
   }
 
-  /** Of what the standing rests on. */
+  /** The revision at which `standing` was determined. */
   get revision(): number {
     return this.#revision
   }
 
-  /** The one that was waited for has gone, and was the only one. */
+  /** Call it when the only party that this one waited for has left. */
   takeTurn(): void {
-    this.#standing = theTurn
+    this.#standing = hasTurn
   }
 
-  /** Reads as much of the line as it takes to tell the standing, unless it is given. */
-  async look(whole?: WholeLine): Promise<void> {
+  /** Determines the position again, from `whole` or from as small a read as possible. */
+  async look(whole?: WholeQueue): Promise<void> {
     const nearest =
       whole === undefined
         ? await this.#readNearest()
@@ -127,35 +135,35 @@ export class Place {
     if (!this.judge(nearest)) this.judge(await this.#readAll(whole))
   }
 
-  /** False, and changes nothing, if the view does not tell the standing. */
+  /** Determines the position from this view. Returns false, and changes nothing, if the view is too small. */
   judge(sighting: Sighting): boolean {
-    const standing = this.line.standing(sighting.view, this.fence)
+    const standing = this.queue.standing(sighting.view, this.fence)
     if (standing === undefined) return false
-    const { span, areManyServed } = this.line
+    const { span, hasManyHolders } = this.queue
     const hearsAll = standing.waitsFor?.key === span.key && standing.waitsFor.end === span.end
     this.#standing = standing
     this.#revision = sighting.revision
-    this.#followable = areManyServed && hearsAll && sighting.view.hasAllBefore ? sighting : undefined
+    this.#followable = hasManyHolders && hearsAll && sighting.view.hasAllBefore ? sighting : undefined
     return true
   }
 
-  /** `undefined` unless the events that this place waits for tell all that a look would. */
+  /** A view that follows the watch. `undefined` unless the watched events show everything that a read would. */
   follow(): FollowedView | undefined {
-    return this.#followable && new FollowedView(this.line, this.fence, this.#followable)
+    return this.#followable && new FollowedView(this.queue, this.fence, this.#followable)
   }
 
-  /** How many turns come before the own one. Exact only where that is more than `max`. */
+  /** How many turns come before this party's. It reads the whole queue only if the number may exceed `max`. */
   async turnsAhead(max: number): Promise<number> {
     const { turnsAhead } = this.#standing
-    if (turnsAhead > max || this.#lineCount <= max) return turnsAhead
+    if (turnsAhead > max || this.#queueLength <= max) return turnsAhead
     const { view } = await this.#readAll()
-    return (this.line.standing(view, this.fence) as Standing).turnsAhead
+    return (this.queue.standing(view, this.fence) as Standing).turnsAhead
   }
 
-  async #readAll(whole?: WholeLine): Promise<Sighting> {
-    const { span, areManyServed, setting } = this.line
+  async #readAll(whole?: WholeQueue): Promise<Sighting> {
+    const { span, hasManyHolders, setting } = this.queue
     const { revision, kvs } =
-      whole ?? (await readWholeRange(this.#store, { ...span, keysOnly: !areManyServed }))
+      whole ?? (await readWholeRange(this.#store, { ...span, keysOnly: !hasManyHolders }))
     const view = {
       before: byCreation(kvs.filter((kv) => this.#isBefore(kv))),
       hasAllBefore: true,
@@ -166,13 +174,13 @@ export class Place {
     return { view, revision }
   }
 
-  /** Each waiter of a long line would take too long to go through all of it. */
-  #nearestOf(whole: WholeLine): LineView {
+  /** Takes only the closest earlier parties, since it would be slow for each waiter of a long queue to scan it all. */
+  #nearestOf(whole: WholeQueue): QueueView {
     const { kvs } = whole
     const count = countBefore(whole, this.fence)
-    const hasAllBefore = count <= this.line.nearest
+    const hasAllBefore = count <= this.queue.nearest
     return {
-      before: kvs.slice(Math.max(0, count - this.line.nearest), count),
+      before: kvs.slice(Math.max(0, count - this.queue.nearest), count),
       hasAllBefore,
       counts: this.#counts,
       later: hasAllBefore ? kvs.slice(count) : undefined,
@@ -181,20 +189,22 @@ export class Place {
     }
   }
 
-  /** The last ones before this place, and the first ones after all of those where the line asks for them. */
+  /** Reads the closest earlier parties. For a semaphore, it also reads the first later ones. */
   async #readNearest(): Promise<Sighting> {
-    const { line } = this
-    const limit = line.nearest + strangersExpected
-    const behind = { key: this.#spans.at(-1)?.end ?? line.span.key, end: line.span.end }
+    const { queue } = this
+    const limit = queue.nearest + extraKeys
+    const behind = { key: this.#spans.at(-1)?.end ?? queue.span.key, end: queue.span.end }
     const { revision, replies } = await this.#read([
-      ...this.#spans.map((span) => ({ ...lastOf(line, span, limit), skipCount: true })),
-      ...(line.areManyServed ? [{ op: 'range', ...behind, limit, skipCount: true } as const] : []),
-      ...settingRead(line),
+      ...this.#spans.map((span) => ({ ...lastOf(queue, span, limit), skipCount: true })),
+      ...(queue.hasManyHolders ? [{ op: 'range', ...behind, limit, skipCount: true } as const] : []),
+      ...settingRead(queue),
     ])
-    const found = replies as readonly Found[]
-    const parts = await Promise.all(this.#spans.map((span, i) => this.#nearestIn(span, found[i] as Found)))
+    const ranges = replies as readonly RangeReply[]
+    const parts = await Promise.all(
+      this.#spans.map((span, i) => this.#nearestIn(span, ranges[i] as RangeReply)),
+    )
     const read = parts.flatMap(({ kvs }) => kvs)
-    const next = line.areManyServed ? found[this.#spans.length] : undefined
+    const next = queue.hasManyHolders ? ranges[this.#spans.length] : undefined
     const hasAllBefore = parts.every(({ isAll }) => isAll)
     const view = {
       before: byCreation(read.filter((kv) => this.#isBefore(kv))),
@@ -204,28 +214,26 @@ export class Place {
         hasAllBefore && next?.more === false
           ? [...read, ...next.kvs].filter((kv) => !this.#isBefore(kv))
           : undefined,
-      setting: settingIn(line, found),
+      setting: settingIn(queue, ranges),
     }
     return { view, revision }
   }
 
-  /**
-   * Any member's copy will do that has the own key: it has all who came before, but for those who have left. So no quorum is asked.
-   */
+  /** Any replica that has this party's key also has all earlier parties that remain. So the read needs no quorum. */
   async #read(then: readonly Operation[]): Promise<TxnReply> {
     const reply = await this.#store.txn({ then }, { consistency: 'serializable' })
     return reply.revision < this.fence.token ? await this.#store.txn({ then }) : reply
   }
 
-  /** Reads on where later ones are in the way. Those before only vanish: whoever is not on a later page any more has left. */
+  /** Reads further pages while later parties fill them. Earlier parties can only leave, so none is missed. */
   async #nearestIn(
     span: KeySpan,
-    first: Found,
+    first: RangeReply,
   ): Promise<{ readonly kvs: readonly KeyValue[]; readonly isAll: boolean }> {
     const kvs = [...first.kvs]
     for (let { more } = first; more; ) {
-      if (kvs.filter((kv) => this.#isBefore(kv)).length >= this.line.nearest) return { kvs, isAll: false }
-      const { op: _, ...next } = lastOf(this.line, { key: span.key, end: kvs.at(-1)?.key ?? '' }, maxPage)
+      if (kvs.filter((kv) => this.#isBefore(kv)).length >= this.queue.nearest) return { kvs, isAll: false }
+      const { op: _, ...next } = lastOf(this.queue, { key: span.key, end: kvs.at(-1)?.key ?? '' }, maxPage)
       const page = await this.#store.range({ ...next, skipCount: true })
       kvs.push(...page.kvs)
       more = page.more
@@ -238,18 +246,18 @@ export class Place {
   }
 }
 
-function countBefore({ kvs }: WholeLine, { token }: Fence): number {
+function countBefore({ kvs }: WholeQueue, { token }: Fence): number {
   return kvs.findLastIndex(({ createRevision }) => createRevision < token) + 1
 }
 
-function lastOf({ areManyServed }: Line, span: KeySpan, limit: number) {
-  return { op: 'range', ...span, order: 'descending', limit, keysOnly: !areManyServed } as const
+function lastOf({ hasManyHolders }: WaitQueue, span: KeySpan, limit: number) {
+  return { op: 'range', ...span, order: 'descending', limit, keysOnly: !hasManyHolders } as const
 }
 
-function settingRead({ setting }: Line): readonly Operation[] {
+function settingRead({ setting }: WaitQueue): readonly Operation[] {
   return setting === undefined ? [] : [{ op: 'range', key: setting }]
 }
 
-function settingIn({ setting }: Line, found: readonly Found[]): KeyValue | undefined {
-  return setting === undefined ? undefined : found.at(-1)?.kvs[0]
+function settingIn({ setting }: WaitQueue, ranges: readonly RangeReply[]): KeyValue | undefined {
+  return setting === undefined ? undefined : ranges.at(-1)?.kvs[0]
 }

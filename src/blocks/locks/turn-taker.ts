@@ -9,7 +9,7 @@ import { leaseTtlMs, shortText } from '../../core/block/names.ts'
 import { Service, serviceOptionNames, type ServiceOptions, withoutParts } from '../../core/block/service.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { Hold } from './hold-types.ts'
-import type { Line } from './line.ts'
+import type { WaitQueue } from './line.ts'
 import type { LockEntry } from './lock-entry.ts'
 import { LockQueue, type Turn, type TurnRequest } from './lock-queue.ts'
 
@@ -61,7 +61,7 @@ export abstract class TurnTaker extends Service {
     this.#queue = new LockQueue({ store, world, keeper, maxWaiters })
   }
 
-  protected request(lines: readonly Line[], options: TurnOptions, waitTimeoutMs: number): TurnRequest {
+  protected request(queues: readonly WaitQueue[], options: TurnOptions, waitTimeoutMs: number): TurnRequest {
     this.assertOpen()
     const owner = shortText('owner', options.owner, 256)
     if (owner === '') throw invalidArgument('owner', owner, '1..256 characters')
@@ -76,7 +76,7 @@ export abstract class TurnTaker extends Service {
       ttlMs: leaseTtlMs('ttl', options.ttl ?? turnDefaults.ttl),
       queuedAtMs: this.world.clock.wallMs(),
     }
-    return { lines, entry, waitTimeoutMs, signal: options.signal }
+    return { queues, entry, waitTimeoutMs, signal: options.signal }
   }
 
   protected async take(request: TurnRequest): Promise<Turn> {
@@ -87,16 +87,16 @@ export abstract class TurnTaker extends Service {
       for (const hold of turn.holds) this.held.set(hold, () => hold.release())
       return turn
     } catch (error) {
-      throw this.#blamingItself(error, request)
+      throw this.#withDeadlockHint(error, request)
     }
   }
 
-  /** It has been released: closing need not do it. */
+  /** Call it for released holds, so that `close` does not release them again. */
   protected forget(holds: readonly ExclusiveHold[]): void {
     for (const hold of holds) this.held.delete(hold)
   }
 
-  /** Runs `body` under the hold and releases it; `lost` when it was not held any more once `body` had ended. */
+  /** Runs `body`, then releases the hold. Throws `lost` if the hold had ended before `body` did. */
   protected async runUnder<H extends Hold, T>(
     what: string,
     hold: H,
@@ -111,7 +111,7 @@ export abstract class TurnTaker extends Service {
     }
   }
 
-  /** The work is done, whether the store can be told or not; its lease tells it in the end. */
+  /** A failed release does not fail the finished work, since the lease's expiry frees the lock. */
   async #releaseQuietly(hold: Hold, what: string): Promise<void> {
     try {
       await hold.release()
@@ -123,11 +123,11 @@ export abstract class TurnTaker extends Service {
     }
   }
 
-  /** Who waits for what its own program holds waits in vain. */
-  #blamingItself(error: unknown, { lines }: TurnRequest): unknown {
+  /** Adds a hint to a timeout if this service itself holds the lock, because that is often a deadlock. */
+  #withDeadlockHint(error: unknown, { queues }: TurnRequest): unknown {
     if (!isAlthingError(error, 'timeout') || error.details?.['waitTimeoutMs'] === 0) return error
     const keys = ([...this.held.keys()] as ExclusiveHold[]).map(({ fence }) => fence.key)
-    const own = lines.filter(({ span }) => keys.some((key) => key.startsWith(span.key)))
+    const own = queues.filter(({ span }) => keys.some((key) => key.startsWith(span.key)))
     if (own.length === 0) return error
     const names = own.map(({ what }) => what).join(', ')
     return new AlthingError(
@@ -146,7 +146,7 @@ export function waitOf(options: TurnOptions): number {
   return durationArgument('waitTimeout', options.waitTimeout ?? turnDefaults.waitTimeout)
 }
 
-/** `null` where `take` found out that it would have to wait. */
+/** Returns `null` if `take`, called with a timeout of 0, would have had to wait. */
 export async function orNullIfTaken<T>(take: () => Promise<T | null>): Promise<T | null> {
   try {
     return await take()
@@ -156,7 +156,7 @@ export async function orNullIfTaken<T>(take: () => Promise<T | null>): Promise<T
   }
 }
 
-/** The work under it may have overlapped with another's. */
+/** The error for work that may have overlapped with another holder's. */
 function lostDuringWork(what: string, hold: Hold): unknown {
   if (hold.lost.aborted) return hold.lost.reason
   return refusal('lost', `${what} was lost before the work under it finished`, { what, token: hold.token })

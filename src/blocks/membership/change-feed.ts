@@ -1,6 +1,6 @@
 import { BoundedStream } from '../../core/contracts/bounded-stream.ts'
 
-/** Changes that one reader may be behind. */
+/** How many changes a reader may fall behind before it misses some. */
 const maxWaiting = 1_024
 
 interface Reader<T> {
@@ -8,7 +8,10 @@ interface Reader<T> {
   hasMissed: boolean
 }
 
-/** Hands items to any number of readers, each at its own pace; one that is too far behind gets `restart()` in place of what it missed. */
+/**
+ * Broadcasts items to any number of readers, each at its own pace. A reader that falls too far behind gets the result
+ * of `restart()` in place of the items that it missed.
+ */
 export class ChangeFeed<T> {
   readonly #restart: () => T
   readonly #readers = new Set<Reader<T>>()
@@ -25,9 +28,12 @@ export class ChangeFeed<T> {
     }
   }
 
-  /** Begins now: what is pushed from here on is read, whenever it is asked for. Ends with the feed, when `signal` fires, or when the reader stops. */
+  /**
+   * Returns the items pushed from now on. The stream ends with the feed, when `signal` fires, or when the reader
+   * stops.
+   */
   read(signal?: AbortSignal): AsyncIterableIterator<T> {
-    const onDrained = (): void => this.#makeUp(reader)
+    const onDrained = (): void => this.#replaceMissedItems(reader)
     const onEnded = (): void => void this.#readers.delete(reader)
     const stream = new BoundedStream<T>({ itemsMax: maxWaiting, signal, onDrained, onEnded })
     const reader: Reader<T> = { stream, hasMissed: false }
@@ -39,12 +45,12 @@ export class ChangeFeed<T> {
   end(): void {
     this.#isEnded = true
     for (const reader of [...this.#readers]) {
-      this.#makeUp(reader)
+      this.#replaceMissedItems(reader)
       reader.stream.end()
     }
   }
 
-  #makeUp(reader: Reader<T>): void {
+  #replaceMissedItems(reader: Reader<T>): void {
     if (reader.hasMissed) reader.stream.push(this.#restart())
     reader.hasMissed = false
   }

@@ -3,12 +3,12 @@ import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
 import { secretsLongEnough } from '../../core/contracts/secret-text.ts'
 import type { Random } from '../../core/contracts/world.ts'
 
-/** Turns messages into packets and back. */
+/** Turns the gossip messages of a membership group into UDP packets and back. */
 export interface DatagramSeal {
-  /** Bytes that a packet has more than its message. */
+  /** How many bytes a packet adds to its message. */
   readonly overheadBytes: number
   seal(message: Uint8Array): Uint8Array
-  /** `undefined`: not a packet of this group, or not sealed with its secret. */
+  /** Returns `undefined` if the packet belongs to another group, or was not sealed with this group's secret. */
   open(packet: Uint8Array): Uint8Array | undefined
 }
 
@@ -20,12 +20,12 @@ const counterBytes = 8
 const tagBytes = 16
 const headBytes = 1 + markBytes + saltBytes + counterBytes
 const keyBytes = 32
-/** A different use of the same secret has other keys. */
+/** Goes into the key derivation, so that other uses of the same secret get different keys. */
 const purpose = 'althing membership datagrams 1'
-/** Senders whose keys are remembered; the oldest is derived anew when it is heard again. */
+/** How many senders' keys are cached. The oldest is dropped, and derived again when its sender is next heard. */
 const maxSenders = 4_096
 
-/** Packets in the clear, marked with the group's name: another group's are passed over, but anybody can forge them. */
+/** Plain packets that carry a hash of the group's name. Other groups' packets are ignored, but anyone can forge one. */
 export class OpenDatagrams implements DatagramSeal {
   readonly overheadBytes = 1 + markBytes
   readonly #mark: Uint8Array
@@ -46,9 +46,11 @@ export class OpenDatagrams implements DatagramSeal {
 }
 
 /**
- * Packets encrypted and authenticated with AES-256-GCM. Each process has a key of its own, derived (HKDF, SHA-256) from the secret, the group's name and a salt that it draws at its start and
- * sends along; it numbers its packets, and no number is used twice with one key. A packet that is sent again by somebody opens again: that is harmless, for an old claim overrules nothing, and
- * an answer without a question counts for nothing.
+ * Packets encrypted and authenticated with AES-256-GCM. Each process derives its own key (HKDF, SHA-256) from the
+ * secret, the group's name and a random salt that it sends in every packet. It numbers its packets, so no nonce is
+ * used twice with one key.
+ *
+ * A replayed packet opens again, which is harmless: old claims overrule nothing, and unrequested answers are ignored.
  *
  *     packet   version (1), mark of the group (4), salt (16), number (8), encrypted message, tag (16)
  */
@@ -62,7 +64,10 @@ export class SealedDatagrams implements DatagramSeal {
   readonly #keys = new Map<string, Uint8Array>()
   #counter = 0n
 
-  /** `secret`: 16 bytes or more; up to four, one a line: the first one seals, each opens, so that it can be changed one process after another. Throws `invalid-argument`, which never shows it. */
+  /**
+   * `secret` holds up to four secrets of at least 16 bytes, one per line. The first seals and all of them open, which
+   * allows a rolling change. Throws `invalid-argument`, without showing the secret.
+   */
   constructor(secret: string, group: string, random: Random) {
     this.#secrets = secretsLongEnough(secret)
     this.#group = group
@@ -83,17 +88,17 @@ export class SealedDatagrams implements DatagramSeal {
   }
 
   open(packet: Uint8Array): Uint8Array | undefined {
-    const isFit = packet[0] === versionSealed && packet.byteLength >= headBytes + tagBytes
-    if (!isFit || !isMarked(packet, this.#mark)) return undefined
+    const isWellFormed = packet[0] === versionSealed && packet.byteLength >= headBytes + tagBytes
+    if (!isWellFormed || !isMarked(packet, this.#mark)) return undefined
     const salt = packet.subarray(1 + markBytes, 1 + markBytes + saltBytes)
-    const name = Buffer.from(salt).toString('latin1')
-    const known = this.#keys.get(name)
-    if (known !== undefined) return decrypt(packet, known)
+    const saltText = Buffer.from(salt).toString('latin1')
+    const cachedKey = this.#keys.get(saltText)
+    if (cachedKey !== undefined) return decrypt(packet, cachedKey)
     for (const secret of this.#secrets) {
       const key = this.#derive(secret, salt)
       const message = decrypt(packet, key)
       if (message === undefined) continue
-      this.#remember(name, key)
+      this.#remember(saltText, key)
       return message
     }
     return undefined
@@ -117,13 +122,14 @@ function decrypt(packet: Uint8Array, key: Uint8Array): Uint8Array | undefined {
   return new NodeAesGcm().open(key, nonceOf(head), packet.subarray(headBytes), head)
 }
 
-/** Twelve bytes: the number, behind zeros. */
+/** Returns the 12-byte nonce: four zero bytes, then the packet's number. */
 function nonceOf(head: Uint8Array): Uint8Array {
   const nonce = new Uint8Array(12)
   nonce.set(head.subarray(headBytes - counterBytes, headBytes), 4)
   return nonce
 }
 
+/** Returns the first bytes of the hash of the group's name, which every packet carries. */
 function markOf(group: string): Uint8Array {
   return createHash('sha256').update(group).digest().subarray(0, markBytes)
 }

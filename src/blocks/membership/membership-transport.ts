@@ -24,17 +24,11 @@ export interface MembershipTransport {
 export interface DatagramTransportOptions {
   /** The UDP address to listen on, as `host:port`. Port 0 picks a free port. */
   readonly listen: string
-  /**
-   * The address that other members should use. Set it when listening on `0.0.0.0`. Default: the bound
-   * address.
-   */
+  /** The address that other members should use. Set it when listening on `0.0.0.0`. Default: the bound address. */
   readonly advertise?: string
   /** The group's name. Packets from other groups are ignored. Default: `'default'`. */
   readonly group?: string
-  /**
-   * A shared secret of at least 16 bytes that encrypts and authenticates packets. Required except on
-   * loopback.
-   */
+  /** A shared secret of at least 16 bytes that encrypts and authenticates packets. Required except on loopback. */
   readonly secret?: string
   /**
    * Allows a non-loopback address without a secret. Anyone who can reach the port can then join the group and
@@ -43,7 +37,7 @@ export interface DatagramTransportOptions {
   readonly isInsecure?: boolean
 }
 
-/** What a packet may be to travel in one piece on any usual network. */
+/** The largest packet that common networks carry without fragmenting it. */
 const maxPacketBytes = 1_400
 
 /**
@@ -60,7 +54,7 @@ export async function openDatagramTransport(
   return new DatagramTransport(socket, seal, options.advertise)
 }
 
-/** How the members of a group protect what they tell each other. Throws `invalid-argument` when others could reach it and there is no secret. */
+/** Chooses between encrypted and plain packets. Throws `invalid-argument` if a reachable port would have no secret. */
 export function createSeal(random: Random, options: DatagramTransportOptions): DatagramSeal {
   const { listen, group = 'default', secret, isInsecure = false } = options
   if (secret === undefined && !isInsecure && !isLoopback(listen))
@@ -97,7 +91,7 @@ class DatagramTransport implements MembershipTransport {
   }
 
   send(message: Uint8Array, to: string): void {
-    // The socket would throw, and `to` may be what another member advertises.
+    // The socket would throw on a malformed address, and another member may have advertised one.
     if (this.isAddress(to)) this.#socket.send(this.#seal.seal(message), to)
   }
 

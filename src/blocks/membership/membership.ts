@@ -97,13 +97,11 @@ export class Membership {
   readonly #transport: MembershipTransport
   readonly #runner: SwimRunner
   readonly #feed: ChangeFeed<MembershipChange>
-  readonly #joining = new Set<() => void>()
+  readonly #pendingJoins = new Set<() => void>()
   readonly #lost = new AbortController()
   #closing: Promise<void> | undefined
 
-  /**
-   * Starts a group of one; call {@link join} to find others. Throws `invalid-argument` for invalid options.
-   */
+  /** Starts a group of one; call {@link join} to find others. Throws `invalid-argument` for invalid options. */
   constructor({ world, transport }: MembershipDependencies, options: MembershipOptions) {
     assertKnownOptions(options, [
       'id',
@@ -126,7 +124,7 @@ export class Membership {
         id: options.id,
         address: transport.address,
         tags: { ...options.tags },
-        // Greater than that of the life before, unless the clock was set back: then it is refuted.
+        // The clock makes this higher than before a restart. If the clock went back, the member refutes the old one.
         incarnation: Math.max(1, Math.floor(world.clock.wallMs())),
         probeIntervalMs,
         probeTimeoutMs: durationArgument('probeTimeout', options.probeTimeout ?? probeIntervalMs / 2),
@@ -137,7 +135,7 @@ export class Membership {
         forgetMs: forgetAfter === undefined ? undefined : durationArgument('forgetAfter', forgetAfter),
       },
       send: (to, message) => transport.send(encodeSwimMessage(message), to),
-      happened: (effect) => this.#happened(effect),
+      happened: (effect) => this.#onEffect(effect),
     })
     transport.handle((bytes, from) => this.#receive(bytes, from))
     const { address } = transport
@@ -213,20 +211,20 @@ export class Membership {
       const settle = (error?: AlthingError): void => {
         timer.cancel()
         signal?.removeEventListener('abort', abort)
-        this.#joining.delete(settle)
+        this.#pendingJoins.delete(settle)
         resolve(error)
       }
-      const timer = this.#world.timers.after(timeoutMs, () => settle(unfinished('timeout', others)))
-      const abort = (): void => settle(unfinished('aborted', others))
+      const timer = this.#world.timers.after(timeoutMs, () => settle(joinFailure('timeout', others)))
+      const abort = (): void => settle(joinFailure('aborted', others))
       signal?.addEventListener('abort', abort)
-      this.#joining.add(settle)
+      this.#pendingJoins.add(settle)
       this.#runner.step({ type: 'join', addresses: others })
     })
     if (failure === undefined) {
       if (this.#closing !== undefined) throw this.#closedError()
       return
     }
-    if (this.#joining.size === 0) this.#runner.step({ type: 'join', addresses: [] })
+    if (this.#pendingJoins.size === 0) this.#runner.step({ type: 'join', addresses: [] })
     throw failure
   }
 
@@ -250,9 +248,7 @@ export class Membership {
     await this.close()
   }
 
-  /**
-   * Stops without notifying the group, which then sees this member as failed. Safe to call more than once.
-   */
+  /** Stops without notifying the group, which then sees this member as failed. Safe to call more than once. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -266,7 +262,7 @@ export class Membership {
     this.#runner.close()
     this.#feed.end()
     await this.#transport.close()
-    for (const settle of [...this.#joining]) settle()
+    for (const settle of [...this.#pendingJoins]) settle()
   }
 
   #receive(bytes: Uint8Array, from: string): void {
@@ -283,7 +279,7 @@ export class Membership {
     this.#runner.step({ type: 'receive', message, replyTo: from })
   }
 
-  #happened(effect: Exclude<SwimEffect, { type: 'send' }>): void {
+  #onEffect(effect: Exclude<SwimEffect, { type: 'send' }>): void {
     switch (effect.type) {
       case 'changed':
         this.#feed.push({ kind: 'changed', member: effect.member, before: effect.before })
@@ -295,7 +291,7 @@ export class Membership {
         this.#onConflict(effect)
         return
       case 'joined':
-        for (const settle of [...this.#joining]) settle()
+        for (const settle of [...this.#pendingJoins]) settle()
         return
       case 'leaveTold':
         return
@@ -307,11 +303,7 @@ export class Membership {
     this.#world.logger.log(
       'error',
       'two processes joined with the same member id, so the newer one leaves the group; give each process its own id',
-      {
-        member: id,
-        address,
-        whatEnds: yields ? 'this one' : 'the other',
-      },
+      { member: id, address, whatEnds: yields ? 'this one' : 'the other' },
     )
     this.#feed.push({ kind: 'conflict', address, hasEnded: yields })
     if (!yields) return
@@ -325,15 +317,15 @@ export class Membership {
   }
 
   #closedError(): AlthingError {
-    return this.#lost.signal.aborted ? (this.#lost.signal.reason as AlthingError) : closed()
+    return this.#lost.signal.aborted ? (this.#lost.signal.reason as AlthingError) : membershipClosed()
   }
 }
 
-function closed(): AlthingError {
+function membershipClosed(): AlthingError {
   return refusal('closed', 'the membership is closed')
 }
 
-function unfinished(code: 'timeout' | 'aborted', addresses: readonly string[]): AlthingError {
+function joinFailure(code: 'timeout' | 'aborted', addresses: readonly string[]): AlthingError {
   const shown = addresses.slice(0, 3).join(', ')
   return new AlthingError(code, `could not join the group: no member has answered at ${shown}`, {
     outcome: 'unknown',

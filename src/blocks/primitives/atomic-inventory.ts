@@ -1,5 +1,3 @@
 import type { BlockData } from '../../core/contracts/block-data.ts'
 
-export const atomicInventory: BlockData = {
-  keys: [{ prefix: '/althing/atomics/', lifetime: 'durable' }],
-}
+export const atomicInventory: BlockData = { keys: [{ prefix: '/althing/atomics/', lifetime: 'durable' }] }

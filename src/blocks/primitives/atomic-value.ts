@@ -7,10 +7,7 @@ import { type Codec, jsonCodec } from '../../core/store/codecs.ts'
 import { compareAndWrite, type WriteOptions } from '../../core/block/compare-and-write.ts'
 import { assertKnownOptions, callOptions, readNames, writeNames } from '../../core/contracts/known-options.ts'
 
-/**
- * A validator that implements Standard Schema 1 (https://standardschema.dev), such as Zod, Valibot or
- * ArkType.
- */
+/** A validator that implements Standard Schema 1 (https://standardschema.dev), such as Zod, Valibot or ArkType. */
 export interface ValueSchema<T> {
   readonly '~standard': {
     readonly validate: (value: unknown) => SchemaResult<T> | Promise<SchemaResult<T>>
@@ -25,9 +22,7 @@ type SchemaResult<T> =
 export interface AtomicOptions<T> {
   /** Converts values to and from bytes. Default: JSON. */
   readonly codec?: Codec<T>
-  /**
-   * Validates the value. An invalid write throws `invalid-argument`, and an invalid read throws `corrupt`.
-   */
+  /** Validates the value. An invalid write throws `invalid-argument`, and an invalid read throws `corrupt`. */
   readonly schema?: ValueSchema<T>
 }
 
@@ -38,6 +33,7 @@ export interface AtomicState<T> {
   readonly revision: number
 }
 
+/** What an {@link AtomicValue} needs from the service that created it. */
 export interface AtomicContext {
   readonly store: Store
   readonly name: string
@@ -60,14 +56,11 @@ export class AtomicValue<T> {
     this.name = context.name
     this.#context = context
     this.#codec = options.codec ?? (jsonCodec as Codec<T>)
-    this.#comparable = options.codec === undefined ? unmarked : (bytes) => bytes
+    this.#comparable = options.codec === undefined ? withoutDateMarks : (bytes) => bytes
     this.#schema = options.schema
   }
 
-  /**
-   * Returns the value, or `undefined` if it is not set. Throws `corrupt` if it cannot be decoded or
-   * validated.
-   */
+  /** Returns the value, or `undefined` if it is not set. Throws `corrupt` if it cannot be decoded or validated. */
   async get(options?: ReadOptions): Promise<T | undefined> {
     return (await this.state(options))?.value
   }
@@ -78,15 +71,12 @@ export class AtomicValue<T> {
     const { store, key } = this.#context
     this.#context.assertOpen()
     const kv = (await store.range({ key }, options)).kvs[0]
-    return kv === undefined ? undefined : { value: await this.#read(kv), revision: kv.modRevision }
+    return kv === undefined ? undefined : { value: await this.#decode(kv), revision: kv.modRevision }
   }
 
-  /**
-   * Writes the value and returns its revision. Throws `invalid-argument` if it cannot be validated or
-   * encoded.
-   */
+  /** Writes the value and returns its revision. Throws `invalid-argument` if it cannot be validated or encoded. */
   async set(value: T, options?: WriteOptions): Promise<number> {
-    const write = await this.#write(value)
+    const write = await this.#putOperation(value)
     return (await this.#change(() => ({ write, result: undefined }), options)).revision
   }
 
@@ -95,13 +85,13 @@ export class AtomicValue<T> {
    * to expect an unset value.
    */
   async compareAndSet(expected: T | undefined, next: T, options?: WriteOptions): Promise<boolean> {
-    const from = expected === undefined ? undefined : this.#codec.encode(expected)
-    const write = await this.#write(next)
+    const expectedBytes = expected === undefined ? undefined : this.#codec.encode(expected)
+    const write = await this.#putOperation(next)
     const { result } = await this.#change((found) => {
       const isExpected =
-        found === undefined || from === undefined
-          ? found === from
-          : equalBytes(this.#comparable(found.value), this.#comparable(from))
+        found === undefined || expectedBytes === undefined
+          ? found === expectedBytes
+          : equalBytes(this.#comparable(found.value), this.#comparable(expectedBytes))
       return isExpected ? { write, result: true } : { result: false }
     }, options)
     return result
@@ -112,7 +102,7 @@ export class AtomicValue<T> {
    * {@link compareAndSet}, this detects a change that was later undone.
    */
   async setIfRevision(revision: number, next: T, options?: WriteOptions): Promise<boolean> {
-    const write = await this.#write(next)
+    const write = await this.#putOperation(next)
     const { result } = await this.#change(
       (found) => ((found?.modRevision ?? 0) === revision ? { write, result: true } : { result: false }),
       options,
@@ -160,7 +150,9 @@ export class AtomicValue<T> {
     assertKnownOptions(options, ['signal'])
     for await (const kv of this.#context.follow((found) => ({ found }), options.signal)) {
       const { found } = kv
-      yield found === undefined ? undefined : { value: await this.#read(found), revision: found.modRevision }
+      yield found === undefined
+        ? undefined
+        : { value: await this.#decode(found), revision: found.modRevision }
     }
   }
 
@@ -174,8 +166,8 @@ export class AtomicValue<T> {
     return await compareAndWrite(store, key, change, options)
   }
 
-  async #write(value: T): Promise<Operation> {
-    const checked = await this.#check(value, (why) =>
+  async #putOperation(value: T): Promise<Operation> {
+    const checked = await this.#validate(value, (why) =>
       refusal('invalid-argument', `the value for "${this.name}" does not fit its schema: ${why}`, {
         field: 'value',
       }),
@@ -187,16 +179,12 @@ export class AtomicValue<T> {
       throw new AlthingError(
         'invalid-argument',
         `the value for "${this.name}" cannot be encoded: ${String(cause)}`,
-        {
-          outcome: 'none',
-          cause,
-          details: { field: 'value' },
-        },
+        { outcome: 'none', cause, details: { field: 'value' } },
       )
     }
   }
 
-  async #read(kv: KeyValue): Promise<T> {
+  async #decode(kv: KeyValue): Promise<T> {
     const corrupt = (why: string, cause?: unknown): AlthingError =>
       new AlthingError('corrupt', `the stored atomic value "${this.name}" is invalid: ${why}`, {
         outcome: 'none',
@@ -209,20 +197,22 @@ export class AtomicValue<T> {
     } catch (cause) {
       throw corrupt(String(cause), cause)
     }
-    return await this.#check(value, corrupt)
+    return await this.#validate(value, corrupt)
   }
 
-  async #check(value: T, problem: (why: string) => AlthingError): Promise<T> {
+  async #validate(value: T, errorFor: (why: string) => AlthingError): Promise<T> {
     if (this.#schema === undefined) return value
     const result = await this.#schema['~standard'].validate(value)
     if (result.issues === undefined) return result.value
-    throw problem(result.issues.map((issue) => issue.message).join('; '))
+    throw errorFor(result.issues.map((issue) => issue.message).join('; '))
   }
 }
 
 const maxUpdates = 100
 
-/** Drops the marks of kept dates, so that a date equals one that was stored as text. */
-function unmarked(json: Uint8Array): Uint8Array {
+/**
+ * Drops the whitespace with which our JSON codec marks a `Date`, so that a date equals the same date stored as text.
+ */
+function withoutDateMarks(json: Uint8Array): Uint8Array {
   return bytesFromText(textFromBytes(json).replaceAll('" \t', '"'))
 }

@@ -5,10 +5,7 @@ import { type AtomicOptions, AtomicValue } from './atomic-value.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 /** The engine guarantees that atomic values need. */
-export const atomicRequirements: Requirements = {
-  recipe: 'atomic value',
-  needs: ['linearizable', 'fencing'],
-}
+export const atomicRequirements: Requirements = { recipe: 'atomic value', needs: ['linearizable', 'fencing'] }
 
 /** Named values with atomic updates. Available as `althing.atomics`. */
 export class Atomics extends Service {

@@ -20,10 +20,10 @@ export const barrierRequirements: Requirements = {
 /** The default options of barriers. */
 export const barrierDefaults = { ttl: '10s', waitTimeout: '1m' } as const
 
-/** What one transaction can compare. */
+/** One transaction compares the keys of all parties, which limits their number. */
 const maxParties = 100
 
-/** Where the parties of a barrier stand. */
+/** Returns the range that holds one key for each party at the barrier. */
 export function barrierRange(name: string, isDouble: boolean): KeySpan {
   const kind = isDouble ? 'double-barriers' : 'barriers'
   return prefixRange(`/althing/${kind}/${keySegment('name', name)}/`)
@@ -90,7 +90,7 @@ export class Barriers extends Service {
     const { passage, gathering, lease } = await this.#gather(name, true, options)
     const leave = async (wait: WaitOptions = {}): Promise<void> => {
       assertKnownOptions(wait, ['waitTimeout', 'signal'])
-      this.held.delete(stay)
+      this.held.delete(doubleBarrier)
       const limit = waitLimit(this.world, `leaving barrier "${name}"`, wait, this.closing)
       try {
         await lease.release()
@@ -100,7 +100,7 @@ export class Barriers extends Service {
         gathering.close()
       }
     }
-    const stay: DoubleBarrier = {
+    const doubleBarrier: DoubleBarrier = {
       ...passage,
       name,
       lost: lease.lost,
@@ -108,9 +108,9 @@ export class Barriers extends Service {
       close: () => leave(),
       [Symbol.asyncDispose]: () => leave(),
     }
-    this.held.set(stay, () => stay.leave())
-    lease.lost.addEventListener('abort', () => this.held.delete(stay), { once: true })
-    return stay
+    this.held.set(doubleBarrier, () => doubleBarrier.leave())
+    lease.lost.addEventListener('abort', () => this.held.delete(doubleBarrier), { once: true })
+    return doubleBarrier
   }
 
   async #gather(

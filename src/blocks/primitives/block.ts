@@ -10,10 +10,7 @@ import { Latches, latchRequirements } from './latches.ts'
 
 export const primitives = {
   services: {
-    barriers: {
-      needs: () => barrierRequirements,
-      create: (parts) => new Barriers(parts),
-    },
+    barriers: { needs: () => barrierRequirements, create: (parts) => new Barriers(parts) },
     latches: { needs: () => latchRequirements, create: (parts) => new Latches(parts) },
     counters: {
       needs: () => counterRequirements,

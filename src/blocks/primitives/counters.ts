@@ -12,17 +12,14 @@ import { compareAndWrite, type WriteOptions } from '../../core/block/compare-and
 import { assertKnownOptions, callOptions, readNames, writeNames } from '../../core/contracts/known-options.ts'
 
 /** The engine guarantees that counters need. */
-export const counterRequirements: Requirements = {
-  recipe: 'counter',
-  needs: ['linearizable', 'fencing'],
-}
+export const counterRequirements: Requirements = { recipe: 'counter', needs: ['linearizable', 'fencing'] }
 
 /** The smallest value of a counter, which is a signed 64-bit integer. */
 export const counterMin = -(2n ** 63n)
 /** The largest value of a counter, which is a signed 64-bit integer. */
 export const counterMax = 2n ** 63n - 1n
 
-/** Additions that wait for the one under way, per counter: then `overloaded`. */
+/** How many additions to one counter may wait for the write in flight. More are refused as `overloaded`. */
 const maxWaiting = 10_000
 
 interface Addition {
@@ -30,11 +27,11 @@ interface Addition {
   readonly done: Deferred<bigint>
 }
 
-/** The additions of one counter by this process: those that come while one is under way are made with the next. */
-interface Line {
+/** This process's additions to one counter. Those that arrive during a write are batched into the next write. */
+interface AdditionQueue {
   waiting: Addition[]
-  isUnderWay: boolean
-  known: KeyValue | undefined
+  isWriting: boolean
+  lastWritten: KeyValue | undefined
 }
 
 /**
@@ -42,7 +39,7 @@ interface Line {
  * from one process are batched into one write.
  */
 export class Counters extends Service {
-  readonly #lines = new Map<string, Line>()
+  readonly #queues = new Map<string, AdditionQueue>()
 
   constructor(options: ServiceOptions) {
     super('counters', counterRequirements, options)
@@ -72,7 +69,7 @@ export class Counters extends Service {
     const key = counterKey(name)
     const by = integer('delta', delta)
     this.assertOpen()
-    // With a fence, or a time limit of its own, it cannot be made with those of others.
+    // An addition with a fence or its own timeout cannot share a write with others.
     if (options.fence !== undefined || options.timeoutMs !== undefined) {
       return (await compareAndWrite(this.store, key, (found) => added(key, found, by), options)).result
     }
@@ -80,9 +77,7 @@ export class Counters extends Service {
     return await untilAborted(this.#enqueue(key, by), options.signal, unknownOutcome)
   }
 
-  /**
-   * Sets the counter and returns its previous value. Throws `invalid-argument` unless it is a 64-bit integer.
-   */
+  /** Sets the counter and returns its previous value. Throws `invalid-argument` unless it is a 64-bit integer. */
   async set(name: string, value: bigint | number, options: WriteOptions = {}): Promise<bigint> {
     options = callOptions(options, writeNames)
     const key = counterKey(name)
@@ -129,41 +124,43 @@ export class Counters extends Service {
   }
 
   #enqueue(key: string, delta: bigint): Promise<bigint> {
-    let line = this.#lines.get(key)
-    if (line === undefined) {
-      line = { waiting: [], isUnderWay: false, known: undefined }
-      this.#lines.set(key, line)
+    let queue = this.#queues.get(key)
+    if (queue === undefined) {
+      queue = { waiting: [], isWriting: false, lastWritten: undefined }
+      this.#queues.set(key, queue)
     }
-    if (line.waiting.length >= maxWaiting)
+    if (queue.waiting.length >= maxWaiting)
       throw refusal(
         'overloaded',
         `${maxWaiting} additions to ${key} are already queued; await some before adding more`,
       )
     const done = createDeferred<bigint>()
-    line.waiting.push({ delta, done })
-    if (!line.isUnderWay) void detached(() => this.#makeAll(key, line))
+    queue.waiting.push({ delta, done })
+    if (!queue.isWriting) void detached(() => this.#drain(key, queue))
     return done.promise
   }
 
-  async #makeAll(key: string, line: Line): Promise<void> {
-    line.isUnderWay = true
-    while (line.waiting.length > 0) {
-      const batch = line.waiting
-      line.waiting = []
+  async #drain(key: string, queue: AdditionQueue): Promise<void> {
+    queue.isWriting = true
+    while (queue.waiting.length > 0) {
+      const batch = queue.waiting
+      queue.waiting = []
       try {
-        await this.#make(key, line, batch)
+        await this.#writeBatch(key, queue, batch)
       } catch (error) {
-        line.known = undefined
+        queue.lastWritten = undefined
         for (const { done } of batch) done.reject(asAlthingError(error))
       }
     }
-    line.isUnderWay = false
-    // What is known of it is worth nothing once others write; and there may be many counters.
-    this.#lines.delete(key)
+    queue.isWriting = false
+    // Forget the counter: other processes outdate the cached value, and there may be many counters.
+    this.#queues.delete(key)
   }
 
-  /** Each has its own sum, as if one had come after the other; those that would leave the range are refused, and the others made. */
-  async #make(key: string, line: Line, batch: readonly Addition[]): Promise<void> {
+  /**
+   * Writes a batch at once. Each caller gets its own running sum, and only additions that would overflow are refused.
+   */
+  async #writeBatch(key: string, queue: AdditionQueue, batch: readonly Addition[]): Promise<void> {
     const change = (found: KeyValue | undefined) => {
       let value = valueOf(found)
       const sums = batch.map(({ delta }) => {
@@ -173,9 +170,9 @@ export class Counters extends Service {
       })
       return { write: put(key, value), result: { sums, value } }
     }
-    const { result, revision } = await compareAndWrite(this.store, key, change, {}, line.known)
+    const { result, revision } = await compareAndWrite(this.store, key, change, {}, queue.lastWritten)
     const { sums, value } = result
-    line.known = { ...unread, key, value: encode(value), modRevision: revision }
+    queue.lastWritten = { ...unusedFields, key, value: encode(value), modRevision: revision }
     for (const [index, { delta, done }] of batch.entries()) {
       const sum = sums[index]
       if (sum === undefined) done.reject(outOfRange(delta))
@@ -184,7 +181,8 @@ export class Counters extends Service {
   }
 }
 
-const unread = { createRevision: 0, version: 0, lease: 0 }
+/** Fills the fields of a cached `KeyValue` that a compare-and-write does not look at. */
+const unusedFields = { createRevision: 0, version: 0, lease: 0 }
 
 function counterKey(name: string): string {
   return `/althing/counters/${keySegment('name', name)}`
@@ -234,7 +232,7 @@ function outOfRange(delta: bigint): AlthingError {
   return invalidArgument('delta', delta, 'an amount that keeps the counter within 64 bits')
 }
 
-/** It may be under way already. */
+/** The error for an aborted addition, which may still be written with its batch. */
 function unknownOutcome(signal: AbortSignal): AlthingError {
   return new AlthingError('aborted', 'the call was aborted by its signal', {
     outcome: 'unknown',

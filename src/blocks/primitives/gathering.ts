@@ -13,20 +13,21 @@ import { randomId } from '../../core/block/names.ts'
 import { followRange } from '../../core/block/range-follower.ts'
 import { byCreation } from '../../core/block/range-pages.ts'
 
+/** The value of a party's key. */
 interface PartyEntry {
-  /** How many it waits for, itself among them. */
+  /** How many parties this one waits for, itself included. */
   readonly parties: number
-  /** It has been let through, as this one in the order of arrival. */
+  /** The party's position in the order of arrival. Set when the barrier opens for it. */
   readonly index?: number
 }
 
 export interface GatheringOptions extends StoreParts {
   readonly range: KeySpan
-  /** Named in errors: `barrier "start"`. */
+  /** How errors name the barrier, such as `barrier "start"`. */
   readonly what: string
   readonly parties: number
   readonly lease: KeptLease
-  /** Nobody is let through before all of the former generation have left. */
+  /** Whether the barrier stays shut until all parties of the previous generation have left. */
   readonly isDouble: boolean
 }
 
@@ -38,13 +39,14 @@ export interface Passage {
   readonly index: number
 }
 
-/** So long is the opening left to the party that came last; then the others open, too. */
+/** The last party to arrive opens the barrier. If it has not done so after this time, the others try too. */
 const openAfterMs = 1_000
 const cleanupTimeoutMs = 1_000
 
 /**
- * One party of a barrier. Each has a key on its own lease; when as many stand as are waited for, one transaction, which compares that each of them still stands,
- * marks them all as let through: so a barrier never opens with a party that is dead by the store's order, and nobody is let through alone.
+ * One party's wait at a barrier. Each party writes a key on its own lease. Once enough keys exist, one transaction
+ * checks that all of them still exist and marks them all as passed. So a barrier never opens with a party whose lease
+ * has expired, and no party passes alone.
  */
 export class Gathering {
   readonly #options: GatheringOptions
@@ -53,42 +55,46 @@ export class Gathering {
   #kvs: ReadonlyMap<ByteString, KeyValue> | undefined
   #changed: Deferred<void> = createDeferred()
   #failure: { readonly error: unknown } | undefined
-  #token = 0
+  #arrivalRevision = 0
 
   constructor(options: GatheringOptions) {
     this.#options = options
     this.#key = options.range.key + randomId(options.world)
   }
 
-  /** Resolves when all are there: with the revision at which they were let through, the same for all, and the own place in the order of arrival. */
+  /** Joins the barrier, and resolves when it opens for this party. */
   async untilAllAreThere(limit: WaitLimit): Promise<Passage> {
     const { lease, isDouble } = this.#options
     limit.endWith(lease.lost, (signal) => placeLost(this.#options.what, signal.reason))
     try {
       await untilAborted(this.#arrive(), limit.signal, (signal) => signal.reason)
       this.#follow()
-      const passage = await untilAborted(this.#untilIn(limit.signal), limit.signal, (signal) => signal.reason)
-      // After a stall this may come before the timer that tells of the loss; and by then the next generation may be in.
+      const passage = await untilAborted(
+        this.#untilPassed(limit.signal),
+        limit.signal,
+        (signal) => signal.reason,
+      )
+      // After a stall, the lease may have expired before its timer has fired, and the next generation may be inside.
       if (isDouble && !lease.isValid) return await untilAborted(never(), limit.signal, ({ reason }) => reason)
       return passage
     } catch (error) {
-      const passed = await this.#stepBack()
+      const passed = await this.#withdraw()
       if (passed !== undefined && lease.isValid) return passed
       throw error
     }
   }
 
-  /** Resolves when nobody of this generation is left. The own key must be gone. */
+  /** Resolves when all other parties of this generation have left. Delete this party's key first. */
   async untilAllAreGone(generation: number, limit: WaitLimit): Promise<void> {
-    const isLeft = (): boolean =>
+    const isAnyoneInside = (): boolean =>
       this.#present().some((kv) => kv.modRevision === generation && kv.key !== this.#key)
     const wait = async (): Promise<void> => {
-      while (this.#kvs === undefined || isLeft()) await this.#nextChange()
+      while (this.#kvs === undefined || isAnyoneInside()) await this.#nextChange()
     }
     await untilAborted(wait(), limit.signal, (signal) => signal.reason)
   }
 
-  /** Stops to look at the others. */
+  /** Stops watching the other parties. */
   close(): void {
     this.#following.abort()
     this.#changed.resolve()
@@ -102,7 +108,7 @@ export class Gathering {
         { op: 'range', ...range },
       ],
     })
-    this.#token = reply.revision
+    this.#arrivalRevision = reply.revision
     const other = kvsOf(reply, 1).find((kv) => decode(kv)?.parties !== parties)
     if (other === undefined) return
     throw refusal(
@@ -125,16 +131,16 @@ export class Gathering {
     })
   }
 
-  async #untilIn(signal: AbortSignal): Promise<Passage> {
+  async #untilPassed(signal: AbortSignal): Promise<Passage> {
     let openAtMs: number | undefined
     for (;;) {
-      // Else it would look again and again without a pause once the wait is over.
+      // Without this check, the loop would spin once the wait is over.
       if (signal.aborted) throw signal.reason
-      const own = this.#kvs?.get(this.#key)
-      if (this.#kvs !== undefined && own === undefined) throw placeLost(this.#options.what, undefined)
-      const passage = own === undefined ? undefined : passageOf(own)
+      const ownKey = this.#kvs?.get(this.#key)
+      if (this.#kvs !== undefined && ownKey === undefined) throw placeLost(this.#options.what, undefined)
+      const passage = ownKey === undefined ? undefined : passageOf(ownKey)
       if (passage !== undefined) return passage
-      const complete = this.#complete()
+      const complete = this.#readyParties()
       if (complete === undefined) {
         openAtMs = undefined
         await this.#nextChange()
@@ -147,8 +153,8 @@ export class Gathering {
     }
   }
 
-  /** Those who are to be let through together: undefined while some are missing, or while those before them have not all left. */
-  #complete(): readonly KeyValue[] | undefined {
+  /** Returns the parties that pass together with this one, or `undefined` if the barrier cannot open for it yet. */
+  #readyParties(): readonly KeyValue[] | undefined {
     const present = this.#present()
     const waiting = present.filter((kv) => passageOf(kv) === undefined)
     const { parties, isDouble } = this.#options
@@ -161,7 +167,10 @@ export class Gathering {
     return [...(this.#kvs?.values() ?? [])]
   }
 
-  /** Returns whether the state has changed, by this or by another's hand: a watch will show it. */
+  /**
+   * Tries to open the barrier. Returns `true` if the store answered: whichever party won, the watch will show a
+   * change.
+   */
   async #open(complete: readonly KeyValue[]): Promise<boolean> {
     const { store, parties } = this.#options
     try {
@@ -182,25 +191,25 @@ export class Gathering {
   }
 
   /**
-   * For one who waits no longer: takes the own key away, unless all were let through at this very moment. Then it has passed, and is told so: the others went on in the
-   * belief that it is with them.
+   * Gives up waiting and deletes this party's key. If the barrier opened at this very moment, it returns the passage
+   * instead, because the other parties went on believing that this one is with them.
    */
-  async #stepBack(): Promise<Passage | undefined> {
+  async #withdraw(): Promise<Passage | undefined> {
     const { store, lease } = this.#options
     try {
-      if (this.#token === 0 || !lease.isValid) return undefined
+      if (this.#arrivalRevision === 0 || !lease.isValid) return undefined
       const reply = await store.txn(
         {
-          compare: [writtenAt(this.#key, this.#token)],
+          compare: [writtenAt(this.#key, this.#arrivalRevision)],
           then: [{ op: 'delete', key: this.#key }],
           else: [{ op: 'range', key: this.#key }],
         },
         { timeoutMs: cleanupTimeoutMs },
       )
-      const [own] = kvsOf(reply)
-      return own === undefined ? undefined : passageOf(own)
+      const [ownKey] = kvsOf(reply)
+      return ownKey === undefined ? undefined : passageOf(ownKey)
     } catch {
-      // Its lease takes it away.
+      // The key will expire with its lease.
       return undefined
     }
   }
@@ -234,7 +243,7 @@ function decode({ value }: KeyValue): PartyEntry | undefined {
   return typeof entry?.parties === 'number' ? (entry as PartyEntry) : undefined
 }
 
-/** Undefined for one that still waits. */
+/** Returns `undefined` for a party that is still waiting. */
 export function passageOf(kv: KeyValue): Passage | undefined {
   const index = decode(kv)?.index
   return index === undefined ? undefined : { generation: kv.modRevision, index }

@@ -49,9 +49,7 @@ export interface CountDownOptions extends SingleFenceOptions {
   readonly party?: string
 }
 
-/**
- * Countdown latches, available as `althing.latches`. A latch opens when its count reaches 0, and stays open.
- */
+/** Countdown latches, available as `althing.latches`. A latch opens when its count reaches 0, and stays open. */
 export class Latches extends Service {
   constructor(options: ServiceOptions) {
     super('latches', latchRequirements, options)
@@ -76,12 +74,12 @@ export class Latches extends Service {
     const ttlMs = keepFor === undefined ? undefined : leaseTtlMs('keepFor', keepFor)
     this.assertOpen()
     const lease = ttlMs === undefined ? 0 : (await this.store.grantLease({ ttlMs }, call)).lease
-    const made = jsonBytes({ count, initial: count })
+    const value = jsonBytes({ count, initial: count })
     const reply = await writeTxn(
       this.store,
       {
         compare: [{ target: 'createRevision', key, op: '=', value: 0 }],
-        then: [{ op: 'put', key, value: made, lease }],
+        then: [{ op: 'put', key, value, lease }],
         else: [{ op: 'range', key }],
       },
       call,
@@ -203,7 +201,7 @@ function latchKey(name: string): string {
   return `/althing/latches/${keySegment('name', name)}`
 }
 
-/** What goes below 0 stays at 0: it is open. */
+/** Subtracts `by`, but never goes below 0. */
 function countedDown({ count, initial }: LatchState, by: number): LatchState {
   return { count: Math.max(0, count - by), initial }
 }

@@ -6,10 +6,7 @@ import { semaphoreRequirements, SemaphoreService } from './semaphore.ts'
 export const semaphores = {
   services: {
     /** Distributed semaphores, which limit concurrency across processes. */
-    semaphores: {
-      needs: () => semaphoreRequirements,
-      create: (parts) => new SemaphoreService(parts),
-    },
+    semaphores: { needs: () => semaphoreRequirements, create: (parts) => new SemaphoreService(parts) },
   },
   permissions: { semaphores: { write: ['semaphores/NAME/', 'audit/semaphores/NAME/'] } },
   data: { semaphores: () => semaphoreInventory },

@@ -11,11 +11,12 @@ export interface PermitParts {
   readonly hold: ExclusiveHold
   readonly entry: PermitEntry
   readonly limit: number
-  /** Tokens that held at revision `asOf`, this one's among them. */
+  /** The tokens of all holders at revision `asOf`, including this one. */
   readonly live: readonly number[]
   readonly asOf: number
 }
 
+/** The handle that `semaphores.acquire` returns. See {@link Permit} for its members. */
 export class PermitHandle extends RightHandle implements Permit {
   readonly name: string
   readonly permits: number

@@ -5,8 +5,8 @@ import { decodeLockEntry, type LockEntry } from '../locks/lock-entry.ts'
 import { keySegment } from '../../core/block/names.ts'
 
 /**
- * The keys of semaphores. A party of semaphore NAME has one key `/althing/semaphores/NAME/ID` on its lease, as with locks; an operator's limit, which stays
- * until an operator takes it away, is `/althing/semaphores/NAME/limit`.
+ * Each holder or waiter of the semaphore NAME has one key on its lease, `/althing/semaphores/NAME/ID`, as with locks.
+ * An operator's limit is stored in `/althing/semaphores/NAME/limit`, until an operator removes it.
  */
 export const semaphoresPrefix: ByteString = '/althing/semaphores/'
 const auditPrefix: ByteString = '/althing/audit/semaphores/'
@@ -14,11 +14,11 @@ const limitSegment = 'limit'
 
 export interface PermitEntry extends LockEntry {
   readonly permits: number
-  /** What its program says that the limit is. */
+  /** The limit that the caller passed, if any. */
   readonly limit?: number
 }
 
-/** What an operator has set. */
+/** The limit that an operator has set. */
 export interface LimitEntry {
   readonly limit: number
   readonly by: string
@@ -45,7 +45,7 @@ export function limitAuditKey(name: string, id: string): ByteString {
   return `${semaphoreAuditRange(name).key}limit/${id}`
 }
 
-/** A party whose entry cannot be read counts as one permit that is held. */
+/** Decodes the value of a holder or waiter. A malformed one counts as a holder of one permit. */
 export function permitEntry(kv: KeyValue): PermitEntry {
   const entry = decodeLockEntry(kv.value) as (LockEntry & Partial<PermitEntry>) | undefined
   if (entry === undefined) return { ttlMs: 0, queuedAtMs: 0, heldSinceMs: 0, permits: 1 }

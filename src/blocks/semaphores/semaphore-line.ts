@@ -2,7 +2,7 @@ import { AlthingError, invalidArgument, refusal } from '../../core/contracts/err
 import type { KeyValue } from '../../core/contracts/store.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 import { writtenAt } from '../../core/block/key-operations.ts'
-import type { Awaited, Line, LineView, Standing } from '../locks/line.ts'
+import type { Awaited, WaitQueue, QueueView, Standing } from '../locks/line.ts'
 import { byCreation } from '../../core/block/range-pages.ts'
 import {
   decodeLimit,
@@ -14,13 +14,13 @@ import {
   semaphoreRange,
 } from './semaphore-entry.ts'
 
-/** Where programs leave the limit to an operator. */
+/** The limit that sizes the reads if the caller passes none, and relies on an operator's. */
 const limitExpected = 100
-/** Past it a waiter reads the whole line. */
+/** With a larger limit than this, a waiter reads the whole queue. */
 const maxNearest = 1_000
-/** At most this many waiters hear of every release. Each costs a watch event for each change of the line. */
+/** The first waiters (the "front") watch every change of the queue. Each costs a watch event, so there are few. */
 const maxFront = 64
-/** Waiters share their reads of the line. */
+/** Caches by the store's own key-value objects and lists, which waiters share through one read of the queue. */
 const decoded = new WeakMap<KeyValue, PermitEntry>()
 const states = new WeakMap<readonly KeyValue[], SemaphoreState>()
 
@@ -30,33 +30,34 @@ export interface SemaphoreParty {
   readonly holds: boolean
 }
 
-/** A semaphore at one revision, as its keys tell. */
+/** A semaphore's holders, waiters and limit at one revision. */
 export interface SemaphoreState {
-  /** In the order of their coming. */
+  /** The holders and waiters, in arrival order. */
   readonly parties: readonly SemaphoreParty[]
-  /** What an operator has set. */
+  /** The limit that an operator has set. */
   readonly set: (LimitEntry & { readonly modRevision: number }) | undefined
-  /** What is in force: the operator's, else what the first in line says. */
+  /** The limit in force: the operator's, or else the one that the earliest party passed. */
   readonly limit: number | undefined
 }
 
 /**
- * A party holds as soon as its permits and those of all before it, whether they hold or wait, are within the limit: strictly first come, first served, so no
- * request for many permits starves. What is before a party only becomes less, so a turn once come stays; only a limit that is lowered lets those hold on
- * that are over it, and they are marked (`heldSinceMs`) by who lowers it. Waiters take their turns together, so a marked party may also stand behind one that waits.
+ * Decides who holds. A party holds once its permits plus those of all earlier parties fit the limit, so large
+ * requests never starve. A party that is marked with `heldSinceMs` keeps holding even if the limit is lowered;
+ * `setLimit` marks the holders. Waiters take their turns concurrently, so a marked party may come after one that
+ * still waits.
  */
 export function semaphoreState(kvs: readonly KeyValue[]): SemaphoreState {
   const limitKv = kvs.find(({ key }) => isLimitKey(key))
   const given = limitKv && decodeLimit(limitKv.value)
   const set = limitKv && given && { ...given, modRevision: limitKv.modRevision }
-  const line = byCreation(kvs.filter(({ key }) => !isLimitKey(key))).map((kv) => {
+  const queue = byCreation(kvs.filter(({ key }) => !isLimitKey(key))).map((kv) => {
     const entry = decoded.get(kv) ?? permitEntry(kv)
     decoded.set(kv, entry)
     return { kv, entry }
   })
-  const limit = set?.limit ?? line[0]?.entry.limit
-  let permits = permitsOf(line.filter(isMarked))
-  const parties = line.map((party) => {
+  const limit = set?.limit ?? queue[0]?.entry.limit
+  let permits = permitsOf(queue.filter(isMarked))
+  const parties = queue.map((party) => {
     if (!isMarked(party)) permits += party.entry.permits
     const holds = isMarked(party) || (limit !== undefined && permits <= limit)
     return { kv: party.kv, entry: party.entry, holds }
@@ -76,8 +77,8 @@ function partiesBefore({ parties }: SemaphoreState, own: Fence): readonly Semaph
   return parties.filter(({ kv }) => kv.createRevision < own.token)
 }
 
-/** The line of a semaphore for one who wants `permits`, and says that the limit is `stated`, if it says so. */
-export function semaphoreLine(name: string, permits: number, stated: number | undefined): Line {
+/** The wait queue of a semaphore, for a caller that wants `permits` and passed the limit `stated`, if any. */
+export function semaphoreWaitQueue(name: string, permits: number, stated: number | undefined): WaitQueue {
   const span = semaphoreRange(name)
   const what = `semaphore "${name}"`
   const expected = Math.min(stated ?? limitExpected, maxNearest)
@@ -86,8 +87,8 @@ export function semaphoreLine(name: string, permits: number, stated: number | un
     what,
     span,
     ahead: [span],
-    areManyServed: true,
-    // Enough to prove that the party a front's length ahead still waits.
+    hasManyHolders: true,
+    // Enough to show that the party one front's length ahead is still waiting.
     nearest: expected + frontLength(expected),
     room: expected,
     setting: limitKey(name),
@@ -105,7 +106,7 @@ export function semaphoreLine(name: string, permits: number, stated: number | un
       if (permits > limit)
         throw invalidArgument('permits', permits, `from 1 to ${limit}, the limit of ${what}`)
       const standing = standingAt(view, state, own, permits, limit, name)
-      // At the end of a long line, `admit` may have seen only callers with the same wrong limit.
+      // At the end of a long queue, `admit` may have seen only callers with the same wrong limit.
       const isTurn = standing !== undefined && standing.waitsFor === undefined
       const { limit: inForce = limit } = state
       if (isTurn && inForce < limit && permitsOf(partiesBefore(state, own)) + permits > inForce)
@@ -115,7 +116,7 @@ export function semaphoreLine(name: string, permits: number, stated: number | un
   }
 }
 
-export function stateOf({ before, later = [], setting, whole }: LineView): SemaphoreState {
+export function stateOf({ before, later = [], setting, whole }: QueueView): SemaphoreState {
   if (whole === undefined)
     return semaphoreState([...(setting === undefined ? [] : [setting]), ...before, ...later])
   const state = states.get(whole) ?? semaphoreState(whole)
@@ -123,9 +124,9 @@ export function stateOf({ before, later = [], setting, whole }: LineView): Semap
   return state
 }
 
-/** Undefined when what was read does not tell: not whether anybody before waits, or not who holds beside the own permits. */
+/** Returns `undefined` if the view does not show whether an earlier party waits, or who else holds. */
 function standingAt(
-  view: LineView,
+  view: QueueView,
   state: SemaphoreState,
   own: Fence,
   permits: number,
@@ -146,21 +147,21 @@ function standingAt(
     turnsAhead = Math.max(turnsAhead, (view.counts[0] ?? 0) - limit)
   }
   // A later waiter may have taken its turn just before the limit was lowered.
-  const passed = state.parties.filter((party) => party.kv.createRevision > own.token && isMarked(party))
-  taken += permitsOf(passed)
+  const laterHolders = state.parties.filter((party) => party.kv.createRevision > own.token && isMarked(party))
+  taken += permitsOf(laterHolders)
   if (taken + permits <= limit) {
-    // Later ones may hold too where permits are left, or where they were given under another limit.
+    // Later parties may hold too, if permits are left or were granted under another limit.
     const mayOthersHold = taken + permits < limit || state.set !== undefined
     if (view.later === undefined && mayOthersHold) return undefined
     const holders = state.parties.filter(({ kv, holds }) => holds && kv.createRevision !== own.token)
     const live = [...holders.map(({ kv }) => kv.createRevision), own.token]
     return { waitsFor: undefined, turnsAhead: 0, compare: [compare], live, limit }
   }
-  // No turn comes before that of an earlier waiter. So the front follows the releases, and each of the rest sleeps until one party has left the front.
+  // Turns come in order. So only the front watches the releases; each other waiter sleeps until one party leaves it.
   const ahead = waiting.at(-frontLength(limit)) ?? (view.hasAllBefore ? undefined : waiting[0])
   const waitsFor =
     ahead === undefined
-      ? { ...semaphoreRange(name), isOver: untilFreed([...before, ...passed], taken + permits - limit) }
+      ? { ...semaphoreRange(name), isOver: untilFreed([...before, ...laterHolders], taken + permits - limit) }
       : { key: ahead.key, isOver: () => true }
   return { waitsFor, turnsAhead, compare: [compare] }
 }
@@ -170,7 +171,10 @@ function frontLength(limit: number): number {
   return Math.min(limit, maxFront)
 }
 
-/** Counts the permits that these parties give up, so that a waiter reads the line only when its turn has come or the limit has changed. */
+/**
+ * Counts the permits that these parties release, so that a waiter reads only once enough are free or the limit
+ * changes.
+ */
 function untilFreed(parties: readonly SemaphoreParty[], missing: number): Awaited['isOver'] {
   const left = new Map(parties.map(({ kv, entry }) => [kv.key, entry.permits]))
   return (event) => {

@@ -103,7 +103,7 @@ export const operations = {
 
 type Shown = Sent<z.output<typeof semaphore>>
 
-/** Each semaphore with its limit, its holders and those who wait, in order. */
+/** The output of `althing semaphores`: each semaphore with its limit, holders and waiters. */
 function formatSemaphores(found: readonly Shown[], nowMs: number): string {
   if (found.length === 0) return 'no semaphore is in use\n'
   return textLines(found.flatMap((each) => linesOfSemaphore(each, nowMs)))

@@ -6,7 +6,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { deleteKey, putJson, writtenAt } from '../../core/block/key-operations.ts'
 import { auditKeptMs, recordsIn, requiredText } from '../locks/forced-release.ts'
-import { type LineKind, LineOverview } from '../locks/line-overview.ts'
+import { type QueueKind, QueueOverview } from '../locks/line-overview.ts'
 import { encodeLockEntry } from '../locks/lock-entry.ts'
 import { fenceCompare } from '../../core/block/fencing.ts'
 import { randomId } from '../../core/block/names.ts'
@@ -31,7 +31,7 @@ export interface SetLimitOptions {
   readonly reason: string
 }
 
-const semaphores: LineKind<PermitParty, SemaphoreExplanation> = {
+const semaphores: QueueKind<PermitParty, SemaphoreExplanation> = {
   noun: 'semaphore',
   prefix: semaphoresPrefix,
   releasesPrefix: (name) => `${semaphoreAuditRange(name).key}release/`,
@@ -50,8 +50,8 @@ const semaphores: LineKind<PermitParty, SemaphoreExplanation> = {
   },
 }
 
-/** What an operator sees of the semaphores of a store, and can do about them. */
-export class SemaphoreOverview extends LineOverview<PermitParty, SemaphoreExplanation> {
+/** The operator's view of the semaphores of a store: it explains them, sets limits, and releases permits by force. */
+export class SemaphoreOverview extends QueueOverview<PermitParty, SemaphoreExplanation> {
   constructor(store: Store, world: World) {
     super(store, world, semaphores)
   }
@@ -108,7 +108,7 @@ export class SemaphoreOverview extends LineOverview<PermitParty, SemaphoreExplan
     })
   }
 
-  /** Who held under the former limit, at `revision`, holds on. Those whose keys do not show it, as they never had to wait, are marked, so that everyone can see it. */
+  /** Holders under the former limit keep their permits. Those that never had to wait get the mark that shows this. */
   async #markHolders(name: string, revision: number): Promise<void> {
     const { kvs } = await readWholeRange(this.store, { ...semaphoreRange(name), revision })
     const unmarked = semaphoreState(kvs).parties.filter(
@@ -117,14 +117,14 @@ export class SemaphoreOverview extends LineOverview<PermitParty, SemaphoreExplan
     for (const { kv } of unmarked) if (await this.#heldFromTheStart(name, kv)) await this.#mark(kv)
   }
 
-  /** The others have had to wait, and mark themselves when they take their turn: under the limit of then. */
+  /** Whether the party held at its arrival. One that had to wait marks itself when it takes its turn. */
   async #heldFromTheStart(name: string, { createRevision }: KeyValue): Promise<boolean> {
     try {
       const range = { ...semaphoreRange(name), revision: createRevision }
       const { parties } = semaphoreState((await readWholeRange(this.store, range)).kvs)
       return parties.some(({ kv, holds }) => holds && kv.createRevision === createRevision)
     } catch (error) {
-      // So old that its turn would have been taken long ago.
+      // The party is so old that it would have taken its turn long ago.
       if (isAlthingError(error, 'compacted')) return true
       throw error
     }

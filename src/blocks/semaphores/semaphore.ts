@@ -3,7 +3,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import type { ForceReleaseOptions } from '../locks/forced-release.ts'
-import type { Line } from '../locks/line.ts'
+import type { WaitQueue } from '../locks/line.ts'
 import type { TurnRequest } from '../locks/lock-queue.ts'
 import { entryReads, entryView } from '../locks/place.ts'
 import {
@@ -17,7 +17,7 @@ import {
 } from '../locks/turn-taker.ts'
 import { PermitHandle } from './permit-handle.ts'
 import type { PermitEntry } from './semaphore-entry.ts'
-import { semaphoreLine, stateOf } from './semaphore-line.ts'
+import { semaphoreWaitQueue, stateOf } from './semaphore-line.ts'
 import { maxLimit, SemaphoreOverview, type SetLimitOptions } from './semaphore-overview.ts'
 import type {
   ForcedPermitRelease,
@@ -69,10 +69,7 @@ export class SemaphoreService extends TurnTaker {
     return await this.#acquire(this.#request(name, options, waitOf(options)), name)
   }
 
-  /**
-   * Like {@link acquire}, but returns `null` instead of waiting if the permits are taken or others are
-   * waiting.
-   */
+  /** Like {@link acquire}, but returns `null` instead of waiting if the permits are taken or others are waiting. */
   async tryAcquire(name: string, options: Omit<PermitOptions, 'waitTimeout'> = {}): Promise<Permit | null> {
     const request = this.#request(name, options, 0)
     return await orNullIfTaken(async () =>
@@ -162,7 +159,7 @@ export class SemaphoreService extends TurnTaker {
       if (permits > limit)
         throw invalidArgument('permits', permits, `from 1 to ${limit}, the semaphore's limit`)
     }
-    const request = this.request([semaphoreLine(name, permits, limit)], options, waitTimeoutMs)
+    const request = this.request([semaphoreWaitQueue(name, permits, limit)], options, waitTimeoutMs)
     return { ...request, entry: { ...request.entry, permits, limit } }
   }
 
@@ -180,18 +177,18 @@ export class SemaphoreService extends TurnTaker {
     return new PermitHandle(parts, () => this.forget(holds))
   }
 
-  /** Says no without a trace in the store. */
-  async #isTaken({ entry, lines, signal }: PermitRequest): Promise<boolean> {
+  /** Checks with a read alone whether the caller would have to wait, so that a refusal writes nothing. */
+  async #isTaken({ entry, queues, signal }: PermitRequest): Promise<boolean> {
     if (this.keeper.holders !== undefined) await this.keeper.holders.start(signal)
-    const [line] = lines as readonly [Line]
-    const { replies } = await this.store.txn({ then: entryReads(line) }, { signal })
-    const view = entryView(line, replies)
-    line.admit?.(view)
+    const [queue] = queues as readonly [WaitQueue]
+    const { replies } = await this.store.txn({ then: entryReads(queue) }, { signal })
+    const view = entryView(queue, replies)
+    queue.admit?.(view)
     const { parties, set } = stateOf(view)
     const limit = set?.limit ?? entry.limit
-    const inLine = parties.reduce((sum, party) => sum + party.entry.permits, 0)
-    // What makes no sense is for `acquire` to refuse.
-    return limit !== undefined && entry.permits <= limit && inLine + entry.permits > limit
+    const queuedPermits = parties.reduce((sum, party) => sum + party.entry.permits, 0)
+    // A missing or too small limit is left to `acquire`, which throws the right error.
+    return limit !== undefined && entry.permits <= limit && queuedPermits + entry.permits > limit
   }
 }
 

@@ -4,10 +4,7 @@ import { Tree, treeRequirements } from './tree.ts'
 
 export const tree = {
   services: {
-    tree: {
-      needs: () => treeRequirements,
-      create: (parts) => new Tree(parts),
-    },
+    tree: { needs: () => treeRequirements, create: (parts) => new Tree(parts) },
   },
   permissions: { tree: { write: ['tree/'] } },
   data: { tree: () => treeInventory },

@@ -14,28 +14,32 @@ import {
   treePrefix,
 } from './tree-path.ts'
 
-type Found = readonly [path: string, read: PathRead]
+type NodeWithNotes = readonly [path: string, read: PathRead]
 
 const pathsAtOnce = 50
 
-/** Stats and sequence numbers come from the revisions and versions of keys. This stores them in the notes, which also makes each note newer than its node. */
+/**
+ * Rewrites the tree for a move to another store. Stats and sequence numbers come from the revisions and versions of
+ * keys, which a move changes. So this saves them in each node's notes (its side keys; see `tree-path.ts`), which also
+ * makes each note newer than its node.
+ */
 export async function* moveTree(move: Move): AsyncGenerator<Rewrite> {
-  const page: Found[] = []
+  const page: NodeWithNotes[] = []
   for await (const found of pathsIn(move))
-    if (page.push(found) === pathsAtOnce) yield* notesOf(page.splice(0), move)
-  yield* notesOf(page, move)
+    if (page.push(found) === pathsAtOnce) yield* rewritesOf(page.splice(0), move)
+  yield* rewritesOf(page, move)
 }
 
-/** Nodes and their notes sort alike, so one pass over each pairs them. */
-async function* pathsIn(move: Move): AsyncGenerator<Found> {
+/** Yields each node with its notes. Both sort in the same order, so one pass over each range pairs them. */
+async function* pathsIn(move: Move): AsyncGenerator<NodeWithNotes> {
   const notes = move.keys(prefixRange(`${treePrefix}children/`))
   let next = await notes.next()
-  const read = async (path: string, node: KeyValue | undefined): Promise<Found> => {
+  const read = async (path: string, node: KeyValue | undefined): Promise<NodeWithNotes> => {
     const { key, end } = besideRange(path)
-    const beside: KeyValue[] = []
+    const ownNotes: KeyValue[] = []
     for (; next.done !== true && next.value.key < end; next = await notes.next())
-      if (next.value.key >= key) beside.push(next.value)
-    return [path, pathRead(node, beside, 0)]
+      if (next.value.key >= key) ownNotes.push(next.value)
+    return [path, pathRead(node, ownNotes, 0)]
   }
   const root = await move.keys({ key: nodeKey('/'), end: `${nodeKey('/')}\0` }).next()
   yield await read('/', root.done === true ? undefined : root.value)
@@ -45,7 +49,7 @@ async function* pathsIn(move: Move): AsyncGenerator<Found> {
   }
 }
 
-async function* notesOf(page: readonly Found[], move: Move): AsyncGenerator<Rewrite> {
+async function* rewritesOf(page: readonly NodeWithNotes[], move: Move): AsyncGenerator<Rewrite> {
   const copies = await move.copies(page.flatMap(([path]) => [nodeKey(path), counterKey(path)]))
   for (const [path, read] of page) {
     const node = nodeFrom(path, read)

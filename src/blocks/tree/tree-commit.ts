@@ -1,4 +1,4 @@
-/** Plans on linearizable reads, for callers that have no copy of the store: two rounds for each change. */
+/** Commits changes to the tree in two round trips: read the paths, then write a transaction planned on those reads. */
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import { withTurn } from '../../core/block/with-turn.ts'
 import { isAlthingError, refusal, retryableConflict } from '../../core/contracts/errors.ts'
@@ -19,30 +19,30 @@ import { noNode, TreePlan, type TreeStep } from './tree-plan.ts'
 import { transactionOf } from './tree-transaction.ts'
 import type { TreeResult } from './tree-types.ts'
 
-/** With `leaseMs`, a new node hangs on a lease of its own, which nobody renews. */
+/** With `leaseMs`, a new node gets a lease of its own, which nobody renews. */
 export type CommittedStep = TreeStep & { readonly leaseMs?: number | undefined }
 
-interface TreePlace {
+interface TreeDependencies {
   readonly store: Store
   readonly world: Pick<World, 'clock'>
 }
 
-/** So often may others change what a call has read: then `conflict`, to be tried again. */
+/** How often a call starts over because others changed what it read. Then it throws a retryable `conflict`. */
 const maxAttempts = 200
-const readsOfPath = 3
+const readsPerPath = 3
 
-/** All at one revision. */
+/** Reads each path's node, notes and child count, all at one revision. */
 export async function readPaths(
   store: Store,
   paths: readonly string[],
   options?: ReadOptions,
 ): Promise<{ readonly reads: ReadonlyMap<string, PathRead>; readonly revision: number }> {
   const reads = new Map<string, PathRead>()
-  const pathsAtOnce = Math.floor(limitsOf(store.capabilities).txnOperationsMax / readsOfPath)
+  const pathsAtOnce = Math.floor(limitsOf(store.capabilities).txnOperationsMax / readsPerPath)
   let revision: number | undefined
   for (let from = 0; from < paths.length; from += pathsAtOnce) {
-    const some = paths.slice(from, from + pathsAtOnce)
-    const then = some.flatMap((path): Operation[] => [
+    const batch = paths.slice(from, from + pathsAtOnce)
+    const then = batch.flatMap((path): Operation[] => [
       { op: 'range', key: nodeKey(path), revision },
       { op: 'range', ...stateRange(path), revision },
       { op: 'range', ...childrenRange(path), countOnly: true, revision },
@@ -50,8 +50,8 @@ export async function readPaths(
     const reply = await store.txn({ then }, options)
     revision ??= reply.revision
     const ranges = reply.replies.filter((each) => each.op === 'range')
-    for (const [index, path] of some.entries()) {
-      const [node, beside, children] = ranges.slice(index * readsOfPath, (index + 1) * readsOfPath)
+    for (const [index, path] of batch.entries()) {
+      const [node, beside, children] = ranges.slice(index * readsPerPath, (index + 1) * readsPerPath)
       if (node?.more === true || beside?.more === true)
         throw refusal('too-large', 'these nodes hold too much data for one read; use fewer nodes per call')
       reads.set(path, pathRead(node?.kvs[0], beside?.kvs ?? [], children?.count ?? 0))
@@ -60,17 +60,19 @@ export async function readPaths(
   return { reads, revision: revision ?? 0 }
 }
 
-/** All steps in one transaction, or none. Rejects with the first refusal of a step, and with `too-large` if they do not fit. */
+/**
+ * Commits all steps in one transaction, or none. Throws the first step's refusal, or `too-large` if they do not fit.
+ */
 export function commitSteps(
-  place: TreePlace,
+  dependencies: TreeDependencies,
   steps: readonly CommittedStep[],
   options: WriteOptions = {},
 ): Promise<readonly TreeResult[]> {
-  return withTurn(place.store, (turn) => commitInTurn(place, steps, options, turn))
+  return withTurn(dependencies.store, (turn) => commitInTurn(dependencies, steps, options, turn))
 }
 
 async function commitInTurn(
-  { store, world }: TreePlace,
+  { store, world }: TreeDependencies,
   steps: readonly CommittedStep[],
   { fence, ...options }: WriteOptions,
   turn: (key: string) => Promise<void>,
@@ -78,14 +80,14 @@ async function commitInTurn(
   const named = steps.flatMap(pathsOf)
   let paths = [...new Set(named)]
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
-    // The second attempt commutes with other new children. A conflict after that is over one node or its counter.
+    // The second attempt tolerates other new children. After that, calls compete for one node, so they take turns.
     if (attempt > 1) await untilAborted(turn(`tree ${named[0]}`), options.signal)
     const { reads } = await readPaths(store, paths, options)
     const planOf = (each: readonly TreeStep[]) => {
       const plan = new TreePlan({ read: (path) => reads.get(path), nowMs: Math.round(world.clock.wallMs()) })
       return { plan, made: each.map((step) => plan.apply(step).path) }
     }
-    // Refused steps are refused before any lease is granted for them.
+    // A dry run, so that a refused step throws before any lease is granted.
     planOf(steps)
     const leased = await withLeases(store, steps, reads, options)
     const { plan, made } = planOf(leased.steps)
@@ -98,7 +100,7 @@ async function commitInTurn(
     )
     await revoke(store, reply.succeeded ? leased.former : leased.granted)
     if (reply.succeeded) return made.map((path) => ({ path, revision: reply.revision }))
-    // The name of a sequential node may have been taken by hand: the next round reads it too.
+    // The name of a sequential node may already be taken, so the next attempt reads it too.
     paths = [...new Set([...named, ...made])]
   }
   throw retryableConflict(
@@ -109,11 +111,11 @@ async function commitInTurn(
 
 function pathsOf(step: TreeStep): readonly string[] {
   if (step.op === 'create' && step.sequential === true) return [parentOf(step.path)]
-  const isAlone = step.op === 'set' || step.op === 'setAcl' || step.op === 'check'
-  return isAlone ? [step.path] : [step.path, parentOf(step.path)]
+  const leavesParentAlone = step.op === 'set' || step.op === 'setAcl' || step.op === 'check'
+  return leavesParentAlone ? [step.path] : [step.path, parentOf(step.path)]
 }
 
-/** New data moves a `ttl` node from its lease to a new one. */
+/** Grants the leases that `ttl` nodes need: one at creation, and a new one whenever their data is set. */
 async function withLeases(
   store: Store,
   steps: readonly CommittedStep[],

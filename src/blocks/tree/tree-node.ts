@@ -1,4 +1,7 @@
-/** A node as it is stored, and as it is read. In a stored tree, each note may be missing or outdated. */
+/**
+ * Encodes and decodes tree nodes. A node is one key with its kind and data, a counter of its children, and side keys
+ * called notes (see `tree-path.ts`). Any note may be missing or outdated.
+ */
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { KeyValue, LeaseId } from '../../core/contracts/store.ts'
 import { type Counter as StoredCounter, counterFrom } from '../../core/model/wide-txn.ts'
@@ -8,7 +11,7 @@ import type { NodeKind, NodeStat } from './tree-types.ts'
 export const nodeKinds: readonly NodeKind[] = ['persistent', 'ephemeral', 'container', 'ttl']
 export const noData = new Uint8Array(0)
 
-/** As in ZooKeeper. The tree stores it; the ZooKeeper door checks it. */
+/** An ACL entry as in ZooKeeper. The tree only stores it, and the ZooKeeper API checks it. */
 export interface AclEntry {
   readonly perms: number
   readonly scheme: string
@@ -19,22 +22,22 @@ export interface AclEntry {
 export interface PathRead extends Readonly<Partial<Record<Note | 'counter', KeyValue | undefined>>> {
   readonly node: KeyValue | undefined
   readonly numChildren: number
-  /** When a child last ended with its lease, if the reader knows. */
+  /** The revision at which a child last expired with its lease, if the reader knows it. */
   readonly endedAt?: number | undefined
 }
 
 export interface TreeNode extends Omit<NodeStat, 'cversion' | 'ephemeralOwner' | 'dataLength'> {
   readonly data: Uint8Array | null
-  /** Undefined: open to all. */
+  /** `undefined` means open to all. */
   readonly acl: readonly AclEntry[] | undefined
   readonly ctime: number
   readonly mtime: number
   readonly aversion: number
-  /** How many children it has had, which is the number of the next sequential one. */
+  /** How many children the node has ever had, which is the number of its next sequential child. */
   readonly births: number
   /** A node on a lease has no children. */
   readonly lease: LeaseId
-  /** Of a `ttl` node that hangs on no lease, and is swept away as a container is. */
+  /** Set for a `ttl` node that has no lease. A sweep deletes such a node, as it does a container. */
   readonly ttlMs: number | undefined
 }
 
@@ -48,16 +51,16 @@ export interface FactsNote extends SetNote {
   readonly acl?: readonly AclEntry[] | undefined
   readonly aversion?: number | undefined
   readonly ttlMs?: number | undefined
-  /** Added to the version that its key tells: a transaction writes a key once, however many steps change the node. */
+  /** Added to the version of the node's key. A transaction writes a key once, however many steps change the node. */
   readonly offset?: number | undefined
-  /** Where one `multi` deleted and created it, so that its key lived on. `'here'`: the revision of this note. */
+  /** Set if one `multi` deleted and recreated the node, so its key lived on. `'here'` means this note's revision. */
   readonly czxid?: number | 'here' | undefined
-  /** From before a migration. It holds until the data is set. */
+  /** The `mzxid` from before a move to another store. It applies until the data is set. */
   readonly mzxid?: number | undefined
 }
 
 export interface Counter extends StoredCounter {
-  /** From before a migration. It holds while the key has the version `at`. */
+  /** The `pzxid` from before a move to another store. It applies while the key has the version `at`. */
   readonly pzxid?: number
 }
 
@@ -71,7 +74,7 @@ export function pathRead(
   return read
 }
 
-/** The root is there before it has a key. */
+/** Stands in for the root, which exists before it has a key. */
 const bareRoot: KeyValue = {
   key: '',
   value: new Uint8Array(1),
@@ -110,7 +113,7 @@ export function nodeFrom(path: string, read: PathRead): TreeNode | undefined {
   }
 }
 
-/** Without its zxids. `keyVersion` is that of the node's key. */
+/** Returns the `facts` note of a node, without its zxids. `keyVersion` is the version of the node's key. */
 export function factsOf(path: string, node: TreeNode, keyVersion: number): FactsNote {
   return {
     ctime: node.ctime,
@@ -128,7 +131,7 @@ function versionOfKey(path: string, keyVersion: number): number {
   return path === '/' ? keyVersion : keyVersion - 1
 }
 
-/** Every child that came and is no longer there has gone. So this counts those that ended with a lease too. */
+/** Returns creations plus deletions of children. Deletions are inferred, so children that expired count too. */
 export function cversionOf({ births, numChildren }: TreeNode): number {
   return 2 * Math.max(births, numChildren) - numChildren
 }
@@ -150,7 +153,7 @@ export function statOf(node: TreeNode): NodeStat {
   }
 }
 
-/** Whether it is a container that has had children, or a node past its `ttlMs`, and has no children. */
+/** Whether a sweep may delete the node: it has no children, and is a container that had some or is past its `ttlMs`. */
 export function isSpent(node: TreeNode, nowMs: number): boolean {
   if (node.numChildren > 0) return false
   return node.ttlMs === undefined
@@ -170,7 +173,7 @@ export function encodeNode({ kind, data, ttlMs }: TreeNode): Uint8Array {
   return value
 }
 
-/** The value of the note `left` for a child that went at an earlier revision. Without a value, the note's own revision counts. */
+/** Encodes the `left` note for a child deleted at an earlier revision. An empty note means its own revision. */
 export function encodeLeft(revision: number): Uint8Array {
   return jsonBytes({ revision })
 }

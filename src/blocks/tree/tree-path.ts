@@ -3,12 +3,14 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
 
 /**
- * The keys of a node at depth D (two characters) and PATH, whose names are percent-encoded: with the depth in front the children of a node, and they alone, stand side by side.
+ * Maps tree paths to store keys. D is a node's depth (two characters), and PATH has percent-encoded names. With the
+ * depth in front, one range holds exactly the children of a node.
  *
- * - `/althing/tree/nodes/D/PATH`: the node: its kind, and its data.
- * - `/althing/tree/children/D/PATH`: how many children it has had: there as soon as it has had one.
- * - `/althing/tree/children/D/PATH NOTE`: its {@link Note}s. They follow the counter, so one range reads them all, and a role for the counter covers them.
- * - `/althing/tree/containers/D/PATH`: that it ends by itself when it is empty, for those who clear such nodes away.
+ * - `/althing/tree/nodes/D/PATH`: the node's kind and data.
+ * - `/althing/tree/children/D/PATH`: the counter of its children, which exists once it has had one.
+ * - `/althing/tree/children/D/PATH NOTE`: its {@link Note}s. They follow the counter, so one range reads them all,
+ *   and a permission for the counter covers them.
+ * - `/althing/tree/containers/D/PATH`: marks a node that a sweep deletes once it is empty.
  */
 export const treePrefix: ByteString = '/althing/tree/'
 export const nodesPrefix: ByteString = '/althing/tree/nodes/'
@@ -16,11 +18,11 @@ export const containersPrefix: ByteString = '/althing/tree/containers/'
 const childrenPrefix: ByteString = '/althing/tree/children/'
 
 /**
- * Each note has its own key, so that changes which do not depend on each other do not conflict.
+ * A note is a side key with metadata of a node. Separate keys keep independent changes from conflicting.
  *
- * - `facts`: what is given at creation, and the ACL.
+ * - `facts`: what was given at creation, and the ACL.
  * - `set`: when the data was last set.
- * - `left`: when a child last went.
+ * - `left`: when a child was last deleted.
  * - `steps`: what the last `multi` did here and below, in order.
  */
 export type Note = 'facts' | 'set' | 'left' | 'steps'
@@ -31,11 +33,11 @@ const maxEncodedBytes = 4_000
 const allowed = `'/' or up to ${maxDepth} names, each after a '/', of ${maxEncodedBytes} bytes in all when percent-encoded; no control characters, no '.' and no '..'`
 // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
 const forbidden = /[\u0000-\u001f\u007f\ud800-\udfff]|\/\.{0,2}(?:\/|$)/u
-/** Most paths are like this: nothing is forbidden, and nothing needs encoding. */
+/** Matches the common paths that are valid and need no encoding. */
 const plain = /^(?:\/[\w-][\w.-]*)+$/
 
-/** `D/PATH`; undefined for text that is no path. */
-function placeIfAny(path: string): ByteString | undefined {
+/** Returns `D/PATH`, or `undefined` if the text is not a valid path. */
+function tryEncodePath(path: string): ByteString | undefined {
   if (path === '/') return '00'
   if (typeof path !== 'string' || path.length > maxEncodedBytes) return undefined
   const isPlain = plain.test(path)
@@ -46,12 +48,12 @@ function placeIfAny(path: string): ByteString | undefined {
 }
 
 export function isPath(path: string): boolean {
-  return placeIfAny(path) !== undefined
+  return tryEncodePath(path) !== undefined
 }
 
-/** Throws `invalid-argument`, as do all functions here that make keys. */
+/** Throws `invalid-argument` for an invalid path, as do all functions here that make keys. */
 export function checkPath(path: string): void {
-  placeOf(path)
+  encodePath(path)
 }
 
 export function depthOf(path: string): number {
@@ -66,45 +68,45 @@ export function parentOf(path: string): string {
 }
 
 export function nodeKey(path: string): ByteString {
-  return nodesPrefix + placeOf(path)
+  return nodesPrefix + encodePath(path)
 }
 
 export function counterKey(path: string): ByteString {
-  return childrenPrefix + placeOf(path)
+  return childrenPrefix + encodePath(path)
 }
 
 export function noteKey(path: string, note: Note): ByteString {
   return `${counterKey(path)} ${note}`
 }
 
-/** The counter and the notes. A space sorts before every character of an encoded name. */
+/** The range of a node's counter and notes. A space sorts before every character of an encoded name. */
 export function besideRange(path: string): KeySpan {
   const key = counterKey(path)
   return { key, end: `${key}!` }
 }
 
-/** A {@link besideRange} without the `steps`, which are large, and of use only to watchers. */
+/** A {@link besideRange} without the `steps` note, which is large and which only watchers need. */
 export function stateRange(path: string): KeySpan {
   const key = counterKey(path)
   return { key, end: `${key} steps` }
 }
 
-/** Of a key in a {@link besideRange}. */
+/** Tells what a key in a {@link besideRange} holds. */
 export function noteOf(key: ByteString): Note | 'counter' {
   const space = key.lastIndexOf(' ')
   return space === -1 ? 'counter' : (key.slice(space + 1) as Note)
 }
 
 export function containerKey(path: string): ByteString {
-  return containersPrefix + placeOf(path)
+  return containersPrefix + encodePath(path)
 }
 
-/** The keys of the nodes so many levels below. */
+/** The range of the nodes that are `levels` below `path`. */
 export function childrenRange(path: string, levels = 1): KeySpan {
-  return prefixRange(`${nodesPrefix}${depthText(depthOf(path) + levels)}${placeOf(path).slice(2)}/`)
+  return prefixRange(`${nodesPrefix}${depthText(depthOf(path) + levels)}${encodePath(path).slice(2)}/`)
 }
 
-/** The path of a node or container by its key. */
+/** Returns the path in the key of a node or container. */
 export function pathOf(key: ByteString, prefix: ByteString): string {
   return `/${nameOfSegment(key.slice(prefix.length + 3))}`
 }
@@ -117,13 +119,13 @@ export function isWithin(path: string, top: string): boolean {
   return top === '/' || path === top || path.startsWith(`${top}/`)
 }
 
-function placeOf(path: string): ByteString {
-  const place = placeIfAny(path)
-  if (place === undefined) throw invalidArgument('path', path, allowed)
-  return place
+function encodePath(path: string): ByteString {
+  const encodedPath = tryEncodePath(path)
+  if (encodedPath === undefined) throw invalidArgument('path', path, allowed)
+  return encodedPath
 }
 
-/** `00` to `99`, and then from `a0` on in base 36. */
+/** Encodes a depth in two characters that sort in order: `00` to `99`, then base 36 from `a0` (100 + 260). */
 function depthText(depth: number): string {
   if (depth < 10) return `0${depth}`
   return depth < 100 ? String(depth) : (depth + 260).toString(36)

@@ -15,13 +15,15 @@ interface NewNode {
   readonly ttlMs?: number | undefined
 }
 
-/** A node of another tree, created or overwritten as it is there. Its parent must exist, and does not count it. */
+/** A node imported from another tree, with its stats. Its parent must exist, and does not count it as a birth. */
 export interface RestoredNode extends NewNode {
   readonly ctime: number
   readonly mtime: number
   readonly version: number
   readonly aversion: number
-  /** The number of its next sequential child: `(cversion + numChildren) / 2` of a ZooKeeper's stat. It never goes back. */
+  /**
+   * The number of its next sequential child: `(cversion + numChildren) / 2` of a ZooKeeper stat. It never decreases.
+   */
   readonly births: number
 }
 
@@ -34,19 +36,19 @@ export type TreeStep =
   | ({ readonly op: 'create'; readonly sequential?: boolean | undefined } & NewNode)
   | ({ readonly op: 'restore' } & RestoredNode)
   | ({ readonly op: 'set'; readonly data: Uint8Array | null; readonly lease?: LeaseId } & AtVersion)
-  /** `version` is the `aversion`. */
+  /** Here `version` is the version of the ACL (`aversion`). */
   | ({ readonly op: 'setAcl'; readonly acl: readonly AclEntry[] | undefined } & AtVersion)
   | ({ readonly op: 'delete' | 'check' } & AtVersion)
-  /** Deletes a node that {@link isSpent}; `not-empty` for another. */
+  /** Deletes a node for which {@link isSpent} holds. For another node it throws `not-empty`. */
   | { readonly op: 'expire'; readonly path: string }
 
 export type Permission = 'read' | 'write' | 'create' | 'delete' | 'admin'
 
 export interface TreePlanOptions {
-  /** Undefined: it was not read, and is taken to be missing. */
+  /** Returns `undefined` for a path that was not read, which then counts as missing. */
   readonly read: (path: string) => PathRead | undefined
   readonly nowMs: number
-  /** Throws if the caller may not do this at the node. */
+  /** Throws if the caller lacks this permission at the node. */
   readonly permit?: ((node: TreeNode, permission: Permission) => void) | undefined
 }
 
@@ -62,7 +64,7 @@ export interface NodeChange {
   readonly acl: readonly AclEntry[] | undefined
 }
 
-/** One path: as it was read, as the steps so far have made it, and what they relied on. */
+/** One path in a plan: its node as it was read, as the steps so far have left it, and what those steps relied on. */
 export interface Draft {
   readonly path: string
   readonly read: PathRead
@@ -74,25 +76,29 @@ export interface Draft {
   isNew: boolean
   sets: number
   haveChildrenChanged: boolean
-  /** A step relied on its version. */
+  /** A step relied on the node's version. */
   isPinned: boolean
-  /** A step relied on `births`, or gave it a value. */
+  /** A step relied on the node's `births`, or gave it a value. */
   isNumbered: boolean
-  /** A refusal relied on its having no new child. */
+  /** A refusal relied on the node having no new child. */
   isCounterPinned: boolean
-  /** It was created with a sequence number, and no other step has named it. So any number would do. */
+  /** The node was created with a sequence number, and no other step has named it, so any number would do. */
   takesAnyNumber: boolean
 }
 
 const unread: PathRead = { node: undefined, numChildren: 0 }
+/** Stands for the revision of the planned transaction, which is not known yet. */
 const planned = Number.POSITIVE_INFINITY
 
-/** Steps, one after the other, on what was read of their paths, with ZooKeeper's refusals in its order. Pure; `transactionOf` makes one transaction of it. */
+/**
+ * Applies tree operations (steps) in memory to the nodes that were read, and refuses them as ZooKeeper would, in the
+ * same order. It does no I/O: `transactionOf` turns the finished plan into one store transaction.
+ */
 export class TreePlan {
   readonly drafts = new Map<string, Draft>()
   readonly changes: NodeChange[] = []
   readonly #options: TreePlanOptions
-  /** During an attempt: the drafts that it has touched, as they were before. */
+  /** During `attempt`: each draft that it has touched, with a copy from before. */
   #before: Map<Draft, Draft> | undefined
 
   constructor(options: TreePlanOptions) {
@@ -106,7 +112,7 @@ export class TreePlan {
     return { path, node: draft.node }
   }
 
-  /** If `steps` throws, its steps are undone. What they relied on is still compared, so the refusal holds when the plan is committed. */
+  /** Runs `steps`, and undoes them if it throws. The commit still checks what they relied on, so the refusal holds. */
   attempt<Result>(steps: (plan: TreePlan) => Result): Result {
     const { length } = this.changes
     const before = (this.#before = new Map<Draft, Draft>())
@@ -125,7 +131,7 @@ export class TreePlan {
     }
   }
 
-  /** The node as the steps so far have left it. Throws `not-found`, and what `permit` throws. */
+  /** Returns the node as the steps so far have left it. Throws `not-found`, and whatever `permit` throws. */
   existing(path: string, permission?: Permission): TreeNode {
     const { node } = this.#draft(path)
     if (node === undefined) throw noNode(path)
@@ -133,7 +139,7 @@ export class TreePlan {
     return node
   }
 
-  /** Returns the path where it is not the step's own. */
+  /** For a creation, returns the new node's path, which may include a sequence number. */
   #apply(step: TreeStep): string | void {
     switch (step.op) {
       case 'create':
@@ -156,12 +162,13 @@ export class TreePlan {
 
   #create(step: Extract<TreeStep, { op: 'create' }>): string {
     const parent = parentOf(step.path)
-    const above = this.existing(parent, 'create')
-    const path = step.sequential === true ? step.path + String(above.births).padStart(10, '0') : step.path
+    const parentNode = this.existing(parent, 'create')
+    const path =
+      step.sequential === true ? step.path + String(parentNode.births).padStart(10, '0') : step.path
     if (step.sequential === true) this.#draft(parent).isNumbered = true
     const draft = this.#draft(path)
     if (draft.node !== undefined) throw conflict('node-exists', path, 'it already exists')
-    expectFertile(parent, above)
+    assertMayHaveChildren(parent, parentNode)
     draft.node = newNode(step, this.#options.nowMs)
     draft.isNew = true
     this.#countChild(parent, { births: 1, numChildren: 1 })
@@ -174,13 +181,13 @@ export class TreePlan {
     const draft = this.#draft(path)
     const before = draft.node
     if (before === undefined) {
-      expectFertile(parentOf(path), this.existing(parentOf(path)))
+      assertMayHaveChildren(parentOf(path), this.existing(parentOf(path)))
       this.#countChild(parentOf(path), { births: 0, numChildren: 1 })
       this.#draft(parentOf(path)).isNumbered = true
     }
     const fresh = newNode(step, ctime)
     const { czxid, pzxid, numChildren, births: birthsBefore } = before ?? fresh
-    if (numChildren > 0) expectFertile(path, fresh)
+    if (numChildren > 0) assertMayHaveChildren(path, fresh)
     const births = Math.max(step.births, birthsBefore)
     draft.node = { ...fresh, mtime, version, aversion, czxid, pzxid, numChildren, births }
     draft.isNew = draft.isPinned = true
@@ -302,7 +309,7 @@ function newNode(
   }
 }
 
-function expectFertile(path: string, node: TreeNode): void {
+function assertMayHaveChildren(path: string, node: TreeNode): void {
   if (node.kind === 'ephemeral' || (node.kind === 'ttl' && node.ttlMs === undefined))
     throw conflict('no-children-allowed', path, `${node.kind} nodes cannot have children`)
 }

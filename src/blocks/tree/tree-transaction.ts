@@ -1,8 +1,8 @@
 /**
- * A plan as one transaction. It compares what the steps relied on and no more, so it is right however old its reads were, and it does not fail for changes that
- * do not matter to it.
+ * A {@link TreePlan} as one store transaction. It compares exactly what the steps relied on, so it is correct however
+ * old its reads are, and unrelated changes do not make it fail.
  *
- * Every creation writes the counter of its parent, and every deletion compares the node's own counter: so no child is left without its parent.
+ * Each creation writes its parent's counter, and each deletion compares the node's own, so no child is orphaned.
  */
 import type { ByteString } from '../../core/base/bytes.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
@@ -34,9 +34,9 @@ import type { Draft, NodeChange, TreePlan } from './tree-plan.ts'
 export interface TreeTransaction {
   readonly compare: Compare[]
   readonly then: Operation[]
-  /** The parents whose children the store counts. */
+  /** The parents whose new children the store itself counts and numbers. */
   readonly numberings: ParentNumbering[]
-  /** The planned paths of the nodes whose numbers the store draws. */
+  /** The planned paths of the nodes whose sequence numbers the store assigns. */
   readonly numbered: Set<string>
 }
 
@@ -47,26 +47,27 @@ interface ParentNumbering extends Numbering {
   readonly then: number[]
 }
 
-/** The value of the note `steps`. */
+/** The value of the `steps` note, a side key that tells watchers what a `multi` did and in which order. */
 export interface StepsNote {
   readonly changes: readonly (NodeChange & { readonly isNumbered?: true })[]
-  /** By parent, the count that was planned. The numbered paths are off by as much as the counter of the same revision is. */
+  /** The planned child count of each parent. Numbered paths are off by as much as it differs from the stored count. */
   readonly counts?: Readonly<Record<string, number>> | undefined
 }
 
-/** A longer note goes on in `steps-01` and so on, so that each key fits every store that the tree may move to. */
+/** A longer note continues in `steps-01` and so on, so that each key fits every store that the tree may move to. */
 const stepsPartBytes = 1024 * 1024
 
-interface Manner {
-  /**
-   * Deletions and creations without a number leave the value of the parent's counter alone, so any number of them succeed at once.
-   */
+interface TransactionOptions {
+  /** Whether deletions and unnumbered creations leave the parent's counter value alone, so they do not conflict. */
   readonly commutes: boolean
-  /** It goes as a wide transaction. The store counts new children and numbers them, so creations conflict only by name. */
+  /** Whether the store numbers new children itself (in a wide transaction), so creations conflict only by name. */
   readonly drawsNumbers?: boolean
 }
 
-export function transactionOf(plan: TreePlan, { commutes, drawsNumbers = false }: Manner): TreeTransaction {
+export function transactionOf(
+  plan: TreePlan,
+  { commutes, drawsNumbers = false }: TransactionOptions,
+): TreeTransaction {
   const numberings = drawsNumbers ? numberingsOf(plan) : undefined
   const txn: TreeTransaction = {
     compare: [],
@@ -84,23 +85,23 @@ export function transactionOf(plan: TreePlan, { commutes, drawsNumbers = false }
     if (isSwept(stored) && !isSwept(node)) txn.then.push({ op: 'delete', key: containerKey(path) })
     if (node !== undefined) {
       writeNode(txn, draft, node)
-      const own = numberings?.get(path)
-      if (own === undefined) writeChildren(txn, draft, node, commutes)
-      else own.put = txn.then.push({ ...counterPut(draft, node), previous: true }) - 1
+      const ownNumbering = numberings?.get(path)
+      if (ownNumbering === undefined) writeChildren(txn, draft, node, commutes)
+      else ownNumbering.put = txn.then.push({ ...counterPut(draft, node), previous: true }) - 1
     } else if (stored !== undefined) {
       txn.then.push({ op: 'delete', key: nodeKey(path) }, { op: 'delete', ...besideRange(path) })
     }
-    const above = draft.takesAnyNumber ? numberings?.get(parentOf(path)) : undefined
-    if (above === undefined) continue
+    const parentNumbering = draft.takesAnyNumber ? numberings?.get(parentOf(path)) : undefined
+    if (parentNumbering === undefined) continue
     txn.numbered.add(path)
-    for (let at = compared; at < txn.compare.length; at++) above.compare.push(at)
-    for (let at = written; at < txn.then.length; at++) above.then.push(at)
+    for (let at = compared; at < txn.compare.length; at++) parentNumbering.compare.push(at)
+    for (let at = written; at < txn.then.length; at++) parentNumbering.then.push(at)
   }
   if (plan.changes.length > 1) writeSteps(txn, plan, drawsNumbers)
   return txn
 }
 
-/** By parent. A parent is left out if a step names a child by a number that it has yet to give. */
+/** Returns the numberings by parent. A parent is left out if a step names a child by a number not yet assigned. */
 function numberingsOf({ drafts }: TreePlan): Map<string, ParentNumbering> {
   const numberings = new Map<string, ParentNumbering>()
   for (const { path, node, stored, isNew } of drafts.values())
@@ -118,7 +119,7 @@ function numberingsOf({ drafts }: TreePlan): Map<string, ParentNumbering> {
 function guardNode({ compare }: TreeTransaction, draft: Draft): void {
   const { path, read, stored, isDeleted } = draft
   const key = nodeKey(path)
-  // A node that takes the place of another reckons its version from that of the key.
+  // A node that replaces another computes its version from the key's, so the key must be unchanged.
   if (draft.isPinned || (isDeleted && draft.node !== undefined)) compare.push(isAsRead(key, read.node))
   else if (path !== '/')
     compare.push({ target: 'createRevision', key, op: '=', value: read.node?.createRevision ?? 0 })
@@ -170,7 +171,7 @@ function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commu
     txn.then.push({ op: 'put', key, value: before.value })
     return
   }
-  // A higher version does no harm: those are children without a number, and `at` keeps them counted. No key is below the `at` of its value.
+  // A higher version is harmless: it means unnumbered children, which `at` keeps counted. No version is below `at`.
   if (before !== undefined && commutes && madeFor !== before.version)
     txn.compare.push({ target: 'version', key, op: '>', value: before.version - 1 })
   txn.then.push(counterPut(draft, node))
@@ -181,7 +182,7 @@ function counterPut({ path, read }: Draft, node: TreeNode): Extract<Operation, {
   return { op: 'put', key: counterKey(path), value: encodeCounter(cversionOf(node), node.births, at) }
 }
 
-/** The store tells the events of a revision by key, and one for each key. Watchers find the order of the steps at the highest node that the plan changes. */
+/** Writes the order of the steps to the highest changed node, since the store sorts a revision's events by key. */
 function writeSteps({ then, numbered }: TreeTransaction, plan: TreePlan, isWide: boolean): void {
   let highest: Draft | undefined
   for (const draft of plan.drafts.values()) {

@@ -14,16 +14,11 @@ export type NodeKind = 'persistent' | 'ephemeral' | 'container' | 'ttl'
 export interface CreateOptions {
   /** The kind of node, which determines its lifetime. Default: `'persistent'`. */
   readonly kind?: NodeKind
-  /**
-   * Appends a ten-digit number to the name, which never repeats while the parent exists. Default: `false`.
-   */
+  /** Appends a ten-digit number to the name, which never repeats while the parent exists. Default: `false`. */
   readonly sequential?: boolean
   /** The session that owns the node. Required for `'ephemeral'` nodes, and not allowed for others. */
   readonly session?: TreeSession
-  /**
-   * How long the node lives after its data was last set. Required for `'ttl'` nodes, and not allowed for
-   * others.
-   */
+  /** How long the node lives after its data was last set. Required for `'ttl'` nodes, and not allowed for others. */
   readonly ttl?: Duration
 }
 
@@ -100,10 +95,7 @@ export interface TreeEvent {
   readonly revision: number
 }
 
-/**
- * An event from a recursive watch. `resync` means that events were lost to compaction, so read the tree
- * again.
- */
+/** An event from a recursive watch. `resync` means that events were lost to compaction, so read the tree again. */
 export type TreeChange = TreeEvent | { readonly type: 'resync'; readonly revision: number }
 
 /** The `details.reason` of a `conflict` error from the tree. */

@@ -6,7 +6,7 @@ import { untilClosed } from '../../core/store/until-closed.ts'
 import { childrenRange, isWithin, nodeKey, nodesPrefix, pathOf } from './tree-path.ts'
 import type { TreeChange, TreeEvent, WatchKind } from './tree-types.ts'
 
-/** The first event after `after` that a watch of this kind waits for. Rejects with `compacted` when that may have been forgotten. */
+/** Returns the first event after revision `after` that matches `kind`. Throws `compacted` if it may have been lost. */
 export async function nextEvent(
   store: Store,
   path: string,
@@ -15,23 +15,24 @@ export async function nextEvent(
   signal: AbortSignal,
 ): Promise<TreeEvent> {
   const ended = new AbortController()
-  const both = anySignal([signal, ended.signal])
-  const own = (event: TreeEvent): TreeEvent | undefined => {
+  const eitherSignal = anySignal([signal, ended.signal])
+  const matchNodeEvent = (event: TreeEvent): TreeEvent | undefined => {
     if (event.type === 'deleted' || kind === 'exist') return event
     return kind === 'data' && event.type === 'data-changed' ? event : undefined
   }
-  const below = ({ type, revision }: TreeEvent): TreeEvent | undefined =>
+  const matchChildEvent = ({ type, revision }: TreeEvent): TreeEvent | undefined =>
     type === 'data-changed' ? undefined : { type: 'children-changed', path, revision }
   try {
-    const waits = [firstOf(store, { key: nodeKey(path) }, after, both, own)]
-    if (kind === 'child') waits.push(firstOf(store, childrenRange(path), after, both, below))
+    const waits = [firstOf(store, { key: nodeKey(path) }, after, eitherSignal, matchNodeEvent)]
+    if (kind === 'child')
+      waits.push(firstOf(store, childrenRange(path), after, eitherSignal, matchChildEvent))
     return await Promise.race(waits)
   } finally {
     ended.abort()
   }
 }
 
-/** Every change of a node and of all below it, in order, each once. */
+/** Streams every change of the node `top` and its descendants, once each and in order. */
 export async function* changesBelow(
   store: Store,
   top: string,
@@ -63,7 +64,7 @@ async function firstOf(
   const watch = store.watch({ ...range, fromRevision: after + 1, signal })
   try {
     for await (const batch of watch) {
-      if (batch.kind === 'resync') throw forgotten(batch.revision)
+      if (batch.kind === 'resync') throw compactedError(batch.revision)
       if (batch.kind !== 'events') continue
       for (const event of batch.events) {
         const chosen = choose(treeEvent(event))
@@ -73,7 +74,7 @@ async function firstOf(
   } finally {
     watch.close()
   }
-  // It ends by its signal alone: then another part of the race has been won, or the caller knows why.
+  // Only the signal ends the watch. Then another watch has won the race, or the caller has given up.
   return await new Promise<never>(() => {})
 }
 
@@ -85,12 +86,10 @@ function treeEvent(event: WatchEvent): TreeEvent {
   return { type: version === 1 && path !== '/' ? 'created' : 'data-changed', path, revision: modRevision }
 }
 
-function forgotten(revision: number): AlthingError {
+function compactedError(revision: number): AlthingError {
   return refusal(
     'compacted',
     "the watch's start revision has been compacted; read the node again and watch from there",
-    {
-      revision,
-    },
+    { revision },
   )
 }

@@ -52,7 +52,7 @@ export const treeRequirements: Requirements = {
 /** The default session time to live, and the interval between sweeps of empty containers. */
 export const treeDefaults = { sessionTtl: '10s', sweepMs: 60_000 } as const
 
-/** How many of them fit into one transaction depends on what they do: 20 always fit. */
+/** The upper limit for one `multi`. How many really fit depends on what they do, but 20 always fit. */
 const maxOperations = 128
 const operationNames = ['op', 'path', 'data', 'version', 'kind', 'sequential', 'session', 'ttl']
 
@@ -73,9 +73,7 @@ export class Tree extends Service {
     this.closing.addEventListener('abort', () => this.#sweeping?.cancel())
   }
 
-  /**
-   * Starts a session for ephemeral nodes. If this process crashes, they expire after `ttl` (default: 10 s).
-   */
+  /** Starts a session for ephemeral nodes. If this process crashes, they expire after `ttl` (default: 10 s). */
   async session(
     options: { readonly ttl?: Duration; readonly signal?: AbortSignal } = {},
   ): Promise<TreeSession> {
@@ -178,14 +176,11 @@ export class Tree extends Service {
     options = callOptions(options, ['version', ...writeNames])
     const { version, ...call } = options
     await this.multi([{ op: 'delete', path, ...versionOf(version) }], call)
-    // The node is gone, whether this works or not; the next sweep sees to it.
+    // The node is gone either way. If this fails, the next sweep deletes the empty containers.
     await this.#dropEmptyContainers(parentOf(path)).catch(() => 0)
   }
 
-  /**
-   * Applies operations in order, atomically. Throws `too-large` if they exceed one transaction; 20 always
-   * fit.
-   */
+  /** Applies operations in order, atomically. Throws `too-large` if they exceed one transaction; 20 always fit. */
   async multi(
     operations: readonly TreeOperation[],
     options: WriteOptions = {},
@@ -230,10 +225,7 @@ export class Tree extends Service {
     }
   }
 
-  /**
-   * Streams changes to a node and its descendants after the revision `after` (default: now), until `signal`
-   * fires.
-   */
+  /** Streams changes to a node and its descendants after the revision `after` (default: now), until `signal` fires. */
   changes(
     path: string,
     options: { readonly after?: number; readonly signal?: AbortSignal } = {},
@@ -255,7 +247,7 @@ export class Tree extends Service {
     const range = prefixRange(containersPrefix)
     const { kvs } = await readWholeRange(this.store, { ...range, keysOnly: true }, options)
     let dropped = 0
-    // The deepest first: what is above may be empty after them.
+    // Deepest first, because deleting a container may empty its parent.
     for (const kv of kvs.toReversed())
       dropped += await this.#dropEmptyContainers(pathOf(kv.key, containersPrefix))
     return dropped
@@ -273,7 +265,7 @@ export class Tree extends Service {
     return { node: read === undefined ? undefined : nodeFrom(path, read), revision }
   }
 
-  /** Upwards, as long as there are such. Returns how many. */
+  /** Deletes the node and then its ancestors, as long as each is an empty container. Returns how many it deleted. */
   async #dropEmptyContainers(path: string): Promise<number> {
     let dropped = 0
     for (let at = path; at !== '/'; at = parentOf(at)) {
@@ -283,7 +275,7 @@ export class Tree extends Service {
         await commitSteps({ store: this.store, world: this.world }, [{ op: 'expire', path: at }])
         dropped += 1
       } catch (error) {
-        // Another was faster, or it has a child again.
+        // Another process deleted the container first, or it has a child again.
         if (isAlthingError(error, 'not-found') || isAlthingError(error, 'conflict')) return dropped
         throw error
       }
@@ -356,7 +348,7 @@ function sessionClosed(): AlthingError {
   return refusal('closed', 'the session that owns this ephemeral node was closed')
 }
 
-/** -1 is any version, as in ZooKeeper. */
+/** Treats -1 as any version, as ZooKeeper does. */
 function versionOf(version: number | undefined): { readonly version?: number } {
   return version === undefined || version === -1 ? {} : { version }
 }

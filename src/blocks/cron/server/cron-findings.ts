@@ -10,7 +10,7 @@ import { hungRun } from './hung-run.ts'
 import { stuckSchedules } from '../declared-schedules.ts'
 
 const maxSchedules = 20
-/** The processes that run cron compare all schedules with their code, and log what they find. */
+/** `doctor` compares this many schedules with the code. The processes that run cron compare all, and log the result. */
 const maxCompared = 60
 
 export const plugin = blockMetrics({
@@ -33,7 +33,7 @@ export const plugin = blockMetrics({
     const failed = (await Promise.all(findings)).flat()
     const found = [
       ...failed,
-      ...(schedules.length === 0 ? [] : await unlikeCode({ store, world, timeoutMs })),
+      ...(schedules.length === 0 ? [] : await mismatchesWithCode({ store, world, timeoutMs })),
     ]
     if (schedules.length <= maxSchedules) return found
     const rest = unchecked('the last run of every schedule', `there are more than ${maxSchedules}`)
@@ -41,7 +41,7 @@ export const plugin = blockMetrics({
   },
 })
 
-async function unlikeCode({ store, world, timeoutMs }: Scrape): Promise<Finding[]> {
+async function mismatchesWithCode({ store, world, timeoutMs }: Scrape): Promise<Finding[]> {
   const pages = await Promise.all([
     store.range({ ...prefixRange(schedulesPrefix), limit: maxCompared, skipCount: true }, { timeoutMs }),
     ...[clocksPrefix, declaredPrefix].map((each) => readWholeRange(store, prefixRange(each), { timeoutMs })),

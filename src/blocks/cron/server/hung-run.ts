@@ -1,7 +1,9 @@
 import { commandLine, type StuckWork, stuckAfterMs } from '../../../core/block/stuck-work.ts'
 import type { CronOverview, CronRecord } from '../cron-types.ts'
 
-/** A run reports no progress. So a long one without a timeout counts only once it holds up a later occurrence. */
+/**
+ * Finds a hung run for `doctor`. Runs report no progress, so a long one counts only if it delays a later occurrence.
+ */
 export function hungRun(
   { name, definition, running, waiting }: CronOverview,
   records: readonly CronRecord[],

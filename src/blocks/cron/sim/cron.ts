@@ -18,12 +18,12 @@ const shared = {
   maxRuns: 100,
 } as const
 
-/** Every user takes part in the same schedules: one that runs each occurrence at most once, and one that runs each until it has ended. */
+/** The simulation's workload for cron. Every user registers two schedules: one at-most-once, and one at-least-once. */
 class CronWorkload extends Workload {
   readonly leavesNothingUnder = ['/althing/cron/runs/', '/althing/cron/clocks/']
   readonly #runs: ObservedRun[] = []
   readonly #given = new Set<string>()
-  /** The schedule that runs at least once then sets neither `delivery` nor `attempts`. */
+  /** If true, the at-least-once schedule sets neither `delivery` nor `attempts`. */
   readonly #hasDefaults = this.stage.random('defaults').chance(0.5)
   readonly counts = { begun: 0, ended: 0, missed: 0, again: 0 }
 
@@ -35,7 +35,7 @@ class CronWorkload extends Workload {
     return this.#heldRun(user, 2)
   }
 
-  /** The schedule must be in place again after the start of a process, and its turn come. */
+  /** A new process must first register the schedule, and then wait for its next occurrence. */
   override get takeOverMs(): number {
     return super.takeOverMs + 2 * everyMs
   }
@@ -57,7 +57,7 @@ class CronWorkload extends Workload {
     )
   }
 
-  /** What the schedules' histories have ever said of occurrences that were not run. */
+  /** Every history record that the at-least-once schedule has ever written. */
   #recorded(): CronRecord[] {
     const range = historyRange('at-least-once')
     return this.stage.log.events.revisions.flatMap(({ events }) =>
@@ -94,7 +94,7 @@ class CronWorkload extends Workload {
     this.#runs.push(observed)
     this.counts.begun++
     const what = `${name} ${id}, attempt ${attempt},`
-    // At once, and not only when it is judged: who decides an occurrence again and again hardly comes to an end.
+    // This is checked at once, since a bug that repeats an occurrence forever would never reach the final check.
     if (this.#given.has(what)) user.observations.violated('occurrences-once', `${what} was given twice`)
     this.#given.add(what)
     if (kind === 'missed') this.counts.missed++
@@ -112,7 +112,7 @@ class CronWorkload extends Workload {
     return observed
   }
 
-  /** Resolves when this user has the run of the schedule whose first attempt never ends. */
+  /** Registers a schedule whose runs never end by themselves. Resolves when this user gets the given attempt. */
   async #heldRun(user: User, attempt: number): Promise<void> {
     const cron = new CronService({ ...user, instance: user.name })
     await new Promise<void>((resolve, reject) => {

@@ -1,7 +1,7 @@
 import type { CronRecord } from '../cron-types.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
-/** One run that a user was given. */
+/** One attempt of a cron run, as the simulated handler saw it. */
 export interface ObservedRun {
   readonly schedule: string
   readonly id: string
@@ -9,18 +9,19 @@ export interface ObservedRun {
   readonly token: number
   readonly scheduledMs: number
   readonly by: string
-  /** Its work was done while it was held. */
+  /** True if the handler finished while it still held the run's lease. */
   hasEnded: boolean
 }
 
 /**
- * No attempt at an occurrence is given twice, tokens grow in the order in which runs are given, a schedule that runs at most once makes no second attempt, and of one that runs at least
- * once every occurrence but the last ones has been run to its end, or its history says that it was left out. The schedules are named for their delivery.
+ * Cron's invariants. No attempt starts twice, and tokens increase. The schedule `at-most-once` makes no second
+ * attempt. In the schedule `at-least-once`, every occurrence but the last ones finishes or is recorded as missed or
+ * skipped.
  */
 export function checkOccurrencesOnce(
   runs: readonly ObservedRun[],
   everyMs: number,
-  /** Of the schedule that runs at least once. */
+  /** The history of the schedule `at-least-once`. */
   records: readonly Pick<CronRecord, 'outcome' | 'scheduledMs' | 'count' | 'attempt'>[],
   /** An occurrence may be parked once this attempt has been interrupted. */
   parkedAfter = Infinity,
@@ -28,7 +29,7 @@ export function checkOccurrencesOnce(
   const parked = records.filter(
     ({ outcome, attempt = 0 }) => outcome === 'interrupted' && attempt >= parkedAfter,
   )
-  const excused = new Set([...told(records, everyMs), ...parked.map(({ scheduledMs }) => scheduledMs)])
+  const excused = new Set([...unrunTimes(records, everyMs), ...parked.map(({ scheduledMs }) => scheduledMs)])
   const repeating = runs.filter(({ schedule }) => schedule === 'at-least-once')
   const dropped = droppedRun(repeating, excused)
   if (dropped !== undefined)
@@ -38,7 +39,9 @@ export function checkOccurrencesOnce(
     )
   for (const schedule of new Set(runs.map((run) => run.schedule))) {
     const own = runs.filter((run) => run.schedule === schedule)
-    const problem = twice(own) ?? (schedule === 'at-least-once' ? lost(own, everyMs, excused) : again(own))
+    const problem =
+      findDuplicate(own) ??
+      (schedule === 'at-least-once' ? findLostOccurrence(own, everyMs, excused) : findSecondAttempt(own))
     if (problem !== undefined) return new InvariantViolation('occurrences-once', `${schedule}: ${problem}`)
   }
   return undefined
@@ -52,7 +55,7 @@ function droppedRun(runs: readonly ObservedRun[], excused: ReadonlySet<number>):
   )
 }
 
-function twice(runs: readonly ObservedRun[]): string | undefined {
+function findDuplicate(runs: readonly ObservedRun[]): string | undefined {
   const given = new Map<string, ObservedRun>()
   let newest = 0
   for (const run of runs) {
@@ -66,13 +69,13 @@ function twice(runs: readonly ObservedRun[]): string | undefined {
   return undefined
 }
 
-function again(runs: readonly ObservedRun[]): string | undefined {
+function findSecondAttempt(runs: readonly ObservedRun[]): string | undefined {
   const second = runs.find(({ attempt }) => attempt > 1)
   return second && `${second.id} was run again by ${second.by}`
 }
 
-/** Occurrences that the history says were not run. */
-function told(
+/** The times of the occurrences that the history records as missed or skipped. */
+function unrunTimes(
   records: readonly Pick<CronRecord, 'outcome' | 'scheduledMs' | 'count'>[],
   everyMs: number,
 ): Set<number> {
@@ -84,8 +87,12 @@ function told(
   )
 }
 
-/** Between the first and the last that were run to their end none is left out. */
-function lost(runs: readonly ObservedRun[], everyMs: number, unrun: ReadonlySet<number>): string | undefined {
+/** Finds an occurrence before the last finished one that neither finished nor has a record. */
+function findLostOccurrence(
+  runs: readonly ObservedRun[],
+  everyMs: number,
+  unrun: ReadonlySet<number>,
+): string | undefined {
   const ended = new Set(runs.filter(({ hasEnded }) => hasEnded).map(({ scheduledMs }) => scheduledMs))
   const first = Math.min(...runs.map(({ scheduledMs }) => scheduledMs))
   const last = Math.max(...ended)

@@ -3,10 +3,7 @@ import type { Connection, Listener, PeerKey, World } from '../../../core/contrac
 
 /** A node of an election, and where it listens. */
 export interface ElectionMember {
-  /**
-   * A positive integer that identifies the node. With `bully` and `ring`, the candidate with the highest id
-   * wins.
-   */
+  /** A positive integer that identifies the node. With `bully` and `ring`, the candidate with the highest id wins. */
   readonly id: number
   /** The node's address, as `host:port`. */
   readonly address: string
@@ -27,12 +24,13 @@ interface Addressed {
 
 const maxQueuedBytes = 256 * 1024
 const maxWaiting = 32
-/** Nothing comes back on a connection, so one that a firewall has dropped looks healthy. Each is replaced at this age. */
+/** Connections are one-way, so one that a firewall has dropped looks healthy. Each is replaced at this age. */
 const maxConnectionMs = 5_000
 
 /**
- * Carries messages between the nodes of one election, each at most once and in any order. One that cannot leave is dropped: the machines are built for that. Where
- * the world's network is secured only what shows itself as a node is listened to. With peer keys, only those count.
+ * Carries messages between the nodes of one election, at most once and in any order. The protocols tolerate loss, so
+ * a message that cannot be sent is dropped. It accepts only peers with a peer key, or else nodes of a secured
+ * network.
  */
 export class ElectionTransport<Message extends Addressed> {
   readonly #world: World
@@ -45,7 +43,7 @@ export class ElectionTransport<Message extends Addressed> {
   readonly #dialledMs = new Map<number, number>()
   /** Replaced connections stay open until the next replacement, so that their last frames arrive. */
   readonly #replaced = new Map<number, Connection>()
-  /** Messages for those that are being dialled. */
+  /** The messages for each member to which a connection is being opened. */
   readonly #waiting = new Map<number, Uint8Array[]>()
   readonly #accepted = new Set<Connection>()
   #listener: Listener | undefined
@@ -64,7 +62,7 @@ export class ElectionTransport<Message extends Addressed> {
     this.#receive = receive
   }
 
-  /** Rejects with `unavailable` when the own address is taken. */
+  /** Rejects with `unavailable` if this node's address is in use. */
   async start(): Promise<void> {
     const address = this.#addresses.get(this.#self) ?? ''
     const peerKeys = new Map(this.#peerKeys.map((key) => [key.id, key]))

@@ -22,7 +22,7 @@ export interface LockElectorOptions {
   readonly ttl?: Duration
 }
 
-/** The leased lock of a store (`ElectionService`) behind the contract of all elections. */
+/** An {@link Elector} that uses the store's leased election, `ElectionService`. */
 export class LockElector implements Elector {
   readonly algorithm = 'lock'
   readonly #options: LockElectorOptions
@@ -58,12 +58,7 @@ export class LockElector implements Elector {
     try {
       const { elections, election, node, ttl } = this.#options
       const leadership = await withAnySignal([signal, closing], (either) =>
-        elections.campaign(election, {
-          candidate: node,
-          value: node,
-          signal: either,
-          ttl,
-        }),
+        elections.campaign(election, { candidate: node, value: node, signal: either, ttl }),
       )
       this.#held = leadership
       return new LockTerm(leadership)
@@ -103,7 +98,7 @@ export class LockElector implements Elector {
     try {
       for await (const leader of this.observe()) this.#leader = leader
     } catch {
-      // The store is gone for good: campaigns and observers are told why.
+      // The store has failed for good. Campaigns and observers get that error themselves.
     }
     this.#leader = undefined
   }

@@ -33,14 +33,14 @@ export interface MachineElectorParts<Message extends Addressed> {
   readonly world: World
   readonly algorithm: Exclude<ElectorAlgorithm, 'lock'>
   readonly id: number
-  /** A leader that has been silent for so long may have a successor. */
+  /** After a leader has been silent for this long, the others may have elected a successor. */
   readonly maxSilenceMs: number
   readonly heartbeatMs: number
   readonly machine: ElectionMachine<Message>
   readonly savedState: SavedState | undefined
 }
 
-/** Runs an election machine: performs its effects in order, one after the other, and turns what it says into the contract of {@link Elector}. */
+/** An {@link Elector} that drives a pure election state machine (Bully, ring or Raft), and performs its effects. */
 export class MachineElector<Message extends Addressed> implements Elector {
   readonly #parts: MachineElectorParts<Message>
   readonly #leaders = new Conflated<ElectorLeader | undefined>()
@@ -53,7 +53,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
   #waiting: Deferred<ElectedTerm> | undefined
   #held: MachineTerm | undefined
   #campaigns = 0
-  #end: AlthingError | undefined
+  #endError: AlthingError | undefined
 
   constructor(parts: MachineElectorParts<Message>) {
     this.#parts = parts
@@ -83,10 +83,10 @@ export class MachineElector<Message extends Addressed> implements Elector {
   }
 
   step(event: ElectionEvent<Message>): void {
-    if (this.#end !== undefined) return
+    if (this.#endError !== undefined) return
     const nowMs = this.#parts.world.clock.monotonicMs()
     try {
-      if (this.#held !== undefined && !this.#held.isLeader) this.#stoodStill(nowMs)
+      if (this.#held !== undefined && !this.#held.isLeader) this.#loseAfterPause(nowMs)
       this.#effects.push(...this.#parts.machine.step(event, nowMs))
     } catch (error) {
       this.#fail(asAlthingError(error))
@@ -100,7 +100,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
     assertKnownOptions(options, ['signal'])
     const { signal } = options
     if (signal?.aborted === true) throw abortedError(signal)
-    if (this.#end !== undefined) throw this.#end
+    if (this.#endError !== undefined) throw this.#endError
     if (this.#waiting !== undefined || this.#held !== undefined)
       throw refusal('conflict', 'this node is already a candidate or the leader')
     const waiting = createDeferred<ElectedTerm>()
@@ -112,7 +112,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
       return await untilAborted(waiting.promise, signal)
     } catch (error) {
       if (this.#waiting === waiting) this.#withdraw()
-      // Elected in the very moment of the signal: nobody would ever resign it.
+      // This node won just as the signal fired, and no caller would ever resign that term.
       else void waiting.promise.then((term) => term.resign()).catch(() => {})
       throw error
     }
@@ -134,15 +134,15 @@ export class MachineElector<Message extends Addressed> implements Elector {
   }
 
   async close(): Promise<void> {
-    if (this.#end === undefined) {
-      // Best effort: the others need not wait for this node's silence.
+    if (this.#endError === undefined) {
+      // Announce the withdrawal if possible, so that the others need not wait for a timeout.
       this.#held?.end()
       this.#held = undefined
       this.step({ type: 'setEligible', eligible: false })
       this.#fail(refusal('closed', 'the elector was closed'))
     }
     await this.#transport?.close()
-    // The folder is not free for another while a write to it is under way.
+    // The folder must stay locked while a write to it is in flight.
     await this.#performing
     await this.#parts.savedState?.close()
   }
@@ -151,7 +151,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
     await this.close()
   }
 
-  /** Effects are performed one after the other; those that come while a write is under way wait for it. */
+  /** Performs the queued effects in order. Later effects wait for a disk write. */
   async #perform(): Promise<void> {
     this.#isPerforming = true
     try {
@@ -188,7 +188,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
   }
 
   #takeTerm({ role, term }: ElectionState): void {
-    // Effects that are still to be performed may say otherwise, or the term is not durable yet.
+    // The campaign resolves only when the performed effects and the machine agree, so that the term is durable.
     const waiting = this.#waiting
     if (
       waiting === undefined ||
@@ -206,7 +206,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
       node: this.node,
       term,
       isCurrent: () => world.clock.monotonicMs() < machine.nextDeadlineMs - heartbeatMs + maxSilenceMs,
-      // A node that has lost its term is still a candidate. A later campaign is not this term's to end.
+      // A node that has lost its term is still a candidate. But resigning an old term must not end a later campaign.
       resign: () => {
         if (campaign === this.#campaigns) this.#withdraw()
       },
@@ -220,8 +220,8 @@ export class MachineElector<Message extends Addressed> implements Elector {
     this.step({ type: 'setEligible', eligible: false })
   }
 
-  /** Found before anything else is handled: the others may have a leader by now. */
-  #stoodStill(nowMs: number): void {
+  /** Ends the term after a pause of this process, before any other event. The others may have a new leader by now. */
+  #loseAfterPause(nowMs: number): void {
     const message = `node ${this.node} was paused for so long that the others may have elected another leader`
     this.#held?.lose(new AlthingError('lost', message, { details: { cause: 'event-loop-blocked' } }))
     this.#held = undefined
@@ -230,7 +230,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
 
   #setTimer(): void {
     this.#timer?.cancel()
-    if (this.#end !== undefined) return
+    if (this.#endError !== undefined) return
     const { world, machine } = this.#parts
     const delayMs = machine.nextDeadlineMs - world.clock.monotonicMs()
     if (delayMs === Number.POSITIVE_INFINITY) return
@@ -238,8 +238,8 @@ export class MachineElector<Message extends Addressed> implements Elector {
   }
 
   #fail(error: AlthingError): void {
-    if (this.#end !== undefined) return
-    this.#end = error
+    if (this.#endError !== undefined) return
+    this.#endError = error
     this.#timer?.cancel()
     this.#held?.lose(
       new AlthingError('lost', `this node has stopped taking part in the election: ${error.message}`, {

@@ -5,11 +5,12 @@ import type { ElectedTerm } from './elector-types.ts'
 export interface MachineTermParts {
   readonly node: string
   readonly term: number
-  /** Whether no other can have been elected because of this node's silence. */
+  /** False once this node has been silent for so long that another may have been elected. */
   isCurrent(): boolean
   resign(): void
 }
 
+/** The handle of one term of leadership that a `MachineElector` has won. */
 export class MachineTerm implements ElectedTerm {
   readonly #parts: MachineTermParts
   readonly #lost = new AbortController()
@@ -41,7 +42,7 @@ export class MachineTerm implements ElectedTerm {
     detached(() => this.#lost.abort(reason))
   }
 
-  /** Without a word: by the one who leads. */
+  /** Ends the term without firing `lost`, because the leader itself is closing. */
   end(): void {
     this.#isOver = true
   }

@@ -111,7 +111,7 @@ async function openMachine(
 ): Promise<Elector> {
   const { world, algorithm, election, id, members } = options
   const heartbeatMs = durationArgument('heartbeat', options.heartbeat ?? electionMachineDefaults.heartbeatMs)
-  // The machines differ in their messages only, which each sends to its like.
+  // The machines differ only in their message types, and each talks only to its own kind.
   const machine = createMachine(options, heartbeatMs, state) as ElectionMachine<{ from: number; to: number }>
   const maxSilenceMs = heartbeatsMissedMax * heartbeatMs
   const elector = new MachineElector({ world, algorithm, id, heartbeatMs, maxSilenceMs, machine, savedState })

@@ -2,7 +2,9 @@ import { AlthingError, ifError } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { replaceFile } from '../../../core/contracts/replace-file.ts'
 
-/** The one durable record of an election machine: a file that is replaced as a whole. One process at a time may have the folder. */
+/**
+ * The durable state of an election machine: one file that is replaced atomically, in a folder that one process locks.
+ */
 export class SavedState {
   readonly #world: World
   readonly #folder: string
@@ -13,7 +15,7 @@ export class SavedState {
     this.#folder = folder
   }
 
-  /** What was saved last; `undefined` before the first. Rejects with `conflict` when another process has the folder. */
+  /** Returns the last saved state, if any. Rejects with `conflict` if another process has locked the folder. */
   async open(): Promise<Uint8Array | undefined> {
     const { disk } = this.#world
     await disk.makeDirectory(this.#folder)
@@ -21,7 +23,9 @@ export class SavedState {
     return await disk.read(`${this.#folder}/state`).catch(ifError('not-found'))
   }
 
-  /** Durable when it resolves. After a rejection (`disk-failed`) nothing is known of what the disk holds: the elector must end. */
+  /**
+   * Resolves once the state is durable. After `disk-failed` the file's content is unknown, so the elector must stop.
+   */
   async save(state: Uint8Array): Promise<void> {
     try {
       await replaceFile(this.#world.disk, `${this.#folder}/state`, state)

@@ -27,13 +27,13 @@ const taken = ['conflict', ...losses]
 const electionName = (number: number): string => `election${number}`
 const guarded = (election: string): string => `e/${election}`
 
-/** What an observer was told last. */
+/** The term that an observer saw last. */
 interface Followed {
   readonly election: string
   term: number
 }
 
-/** Candidates stand, lead, proclaim, write under their term, resign, and name their heirs; observers follow. */
+/** The simulation's workload for elections. Users campaign, proclaim, make fenced writes, transfer and resign. */
 class ElectionWorkload extends Workload<Followed> {
   readonly leavesNothingUnder = ['/althing/elections/']
   readonly counts = {
@@ -103,13 +103,13 @@ class ElectionWorkload extends Workload<Followed> {
   async #leadOnce(user: User, service: ElectionService): Promise<void> {
     const { random, configuration, world } = user
     const election = electionName(random.integer(1, configuration.things))
-    const impatience = new AbortController()
-    const timer = world.timers.after(random.pick([1_000, 3_000, 8_000]), () => impatience.abort())
+    const deadline = new AbortController()
+    const timer = world.timers.after(random.pick([1_000, 3_000, 8_000]), () => deadline.abort())
     const campaign = {
       value: `value of ${user.name}`,
       ttl: configuration.ttlMs,
-      signal: impatience.signal,
-      // A name of its own, so that its former life may still be standing.
+      signal: deadline.signal,
+      // With a fixed name, the user's candidacy from before a crash may still exist.
       ...(random.chance(0.5) ? { candidate: user.name.replace('.', '-') } : {}),
     }
     const leadership = await tried(user, () => service.campaign(election, campaign), taken)

@@ -24,7 +24,7 @@ export function checkLeadersInTurn(keys: ElectionKeys, events: EventLog): Invari
   return undefined
 }
 
-/** `before`: the election as it was when the seat was taken. */
+/** `before` has the election's keys as they were just before the leader's key `seat` was created. */
 function problemOf(
   keys: ElectionKeys,
   before: ReadonlyMap<ByteString, KeyValue>,

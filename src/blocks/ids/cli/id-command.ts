@@ -29,7 +29,7 @@ const explainForm = {
   '--offline': 'decode without a store: assume the default layout, and do not look up the generator',
 } as const
 
-/** `althing id new`, `althing id explain ID` */
+/** Adds `althing id new` and `althing id explain ID`. */
 export function registerIdCommand(program: Command): void {
   const id = program.command('id').description('generate or decode unique IDs')
   addCommand(id, 'new', {
@@ -68,7 +68,7 @@ async function generate(options: Typed<typeof newForm>): Promise<readonly string
 }
 
 async function explain({ id, ...options }: Typed<typeof explainForm>): Promise<void> {
-  // Only a number can be a snowflake: the others are told without a store.
+  // Only a number can be a Snowflake ID. The other kinds are decoded without a store.
   const isLocal = options.offline === true || !/^\d+$/.test(id)
   const explanation = isLocal
     ? explainId(id)

@@ -1,6 +1,6 @@
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 
-/** No id of a kind is given twice, whatever crashed, was stopped or had its clock stepped. Twitter, "Snowflake" (2010), without its trust in clocks. */
+/** Checks that no ID of a kind is issued twice, despite crashes, pauses and clock changes. */
 export function checkIdsUnique(
   given: ReadonlyMap<string, readonly bigint[]>,
 ): InvariantViolation | undefined {

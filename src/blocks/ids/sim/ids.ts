@@ -14,12 +14,12 @@ import {
 } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
-/** Fewer worker ids than generators at times, so that they are passed on. */
+/** At times there are more generators than worker IDs, so that worker IDs change hands. */
 const layout = { workerBits: 2, sequenceBits: 6 } as const
 const refusals = ['lost', 'lease-not-found', 'stale-token', 'conflict']
 const policies = ['wait', 'borrow', 'throw'] as const
 
-/** Snowflakes of leased worker ids and ids of segments are given in bursts, through crashes, stops and steps of the clock by hours. */
+/** The simulation's workload for IDs. Users draw Snowflake and segment IDs in bursts, while clocks jump by hours. */
 class IdWorkload extends Workload {
   readonly leavesNothingUnder: readonly string[] = []
   readonly #given = new Map<string, bigint[]>()
@@ -27,7 +27,7 @@ class IdWorkload extends Workload {
 
   async take(user: User): Promise<void> {
     const service = new IdService(partsOf(user))
-    // The one worker id that there is.
+    // This layout has a single worker ID.
     const only = { layout: { workerBits: 0 }, ttl: user.configuration.ttlMs, reserve: '100ms' } as const
     const generator = await insisted(user, () => service.snowflake('succession', only))
     this.#note('succession', await insisted(user, () => generator.nextAsync()))
@@ -76,7 +76,7 @@ class IdWorkload extends Workload {
     this.rounds++
   }
 
-  /** Once clocks went hours ahead and came back, every worker id may be spent for times to come: then there is rightly none, and ids of segments alone go on. */
+  /** After a clock has jumped ahead and back, every worker ID may be used up for hours. Then only segment IDs go on. */
   async #open(open: () => Promise<SnowflakeGenerator>): Promise<SnowflakeGenerator | 'clock-back'> {
     try {
       const generator = await open()

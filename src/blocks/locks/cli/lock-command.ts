@@ -29,10 +29,10 @@ const takes = {
 
 type LockOptions = Typed<typeof takes>
 
-/** A lock, several, or permits of a semaphore. */
+/** One lock, several locks, or permits of a semaphore. */
 type Held = Lock | MultiLock | Awaited<ReturnType<Althing['semaphores']['acquire']>>
 
-/** Exit codes of its own, beside the command's; those of timeout(1) and env(1) where they mean the same. */
+/** The exit codes of `althing lock` itself. They match those of timeout(1) and env(1) where the meaning is the same. */
 export const lockExitCodes = {
   lost: 123,
   notObtained: 124,
@@ -63,14 +63,14 @@ export function registerLockCommand(program: Command): void {
 async function lock(options: LockOptions): Promise<number> {
   const { name, rest: command } = options
   const graceMs = durationMs('--grace', options.grace)
-  const asked = askedFor(options)
+  const request = requestOf(options)
   const signals = new SignalRelay()
   try {
     return await withStore(options, async (althing) => {
       // The command survives a SIGKILL of this process, so that death must not free the lock.
       const holders = openedStores.get(althing.raw)?.parts.keeper?.holders
       if (holders !== undefined) holders.endsWithProcess = false
-      const held = await acquire(althing, name, asked, signals.first)
+      const held = await acquire(althing, name, request, signals.first)
       return runUnder(althing, name, held, command, graceMs, signals)
     })
   } catch (error) {
@@ -84,7 +84,7 @@ async function lock(options: LockOptions): Promise<number> {
   }
 }
 
-interface Asked {
+interface LockRequest {
   readonly turn: { readonly ttl: number; readonly waitTimeout: number; readonly note: string }
   readonly mode: 'read' | 'write'
   readonly also: readonly string[]
@@ -92,8 +92,8 @@ interface Asked {
   readonly isShown: boolean
 }
 
-/** Throws `invalid-argument`, before anything is opened. */
-function askedFor(options: LockOptions): Asked {
+/** Checks the flags before the store is opened. Throws `invalid-argument`. */
+function requestOf(options: LockOptions): LockRequest {
   const { rest: command, also = [], limit, permits, read = false } = options
   const isSemaphore = limit !== undefined || permits !== undefined
   const kinds = [isSemaphore, also.length > 0, read].filter(Boolean)
@@ -111,7 +111,7 @@ function askedFor(options: LockOptions): Asked {
     turn: {
       ttl: durationMs('--ttl', options.ttl),
       waitTimeout: durationMs('--wait', options.wait, 0),
-      // Not half of a character.
+      // The cut must not leave half of a surrogate pair.
       note: command
         .join(' ')
         .slice(0, 256)
@@ -124,9 +124,9 @@ function askedFor(options: LockOptions): Asked {
   }
 }
 
-function acquire(althing: Althing, name: string, asked: Asked, signal: AbortSignal): Promise<Held> {
-  const { also, mode, semaphore, isShown } = asked
-  const turn = { ...asked.turn, signal }
+function acquire(althing: Althing, name: string, request: LockRequest, signal: AbortSignal): Promise<Held> {
+  const { also, mode, semaphore, isShown } = request
+  const turn = { ...request.turn, signal }
   return withSlowProgress<Held>(althing.world.timers, `Waiting for lock ${name}`, isShown, () => {
     if (semaphore !== undefined) return althing.semaphores.acquire(name, { ...turn, ...semaphore })
     if (also.length > 0) return althing.locks.acquireAll([name, ...also], turn)
@@ -164,7 +164,7 @@ async function runUnder(
   }
 }
 
-/** The command, in a process group of its own: what it starts in turn is ended with it. */
+/** Runs the user's command in its own process group, so that a signal also reaches the processes that it starts. */
 class LockedChild {
   /** The exit code to pass on. */
   readonly exited: Promise<number>
@@ -194,20 +194,20 @@ class LockedChild {
     signalGroup(this.#child, signal)
   }
 
-  /** SIGTERM, then SIGKILL to what is left of the group. A stopped group cannot heed the first, and is waked for it. */
+  /** Sends SIGTERM, and SIGKILL after `graceMs`. SIGCONT lets a stopped group handle the first. */
   end(timers: Timers, graceMs: number): void {
     this.signal('SIGTERM')
     this.signal('SIGCONT')
     const timer = timers.after(graceMs, () => this.signal('SIGKILL'))
     void this.exited.then(() => {
       timer.cancel()
-      // What outlives the command itself must not go on without the lock.
+      // Processes that outlive the command must not continue without the lock.
       if (this.#hasExited) this.signal('SIGKILL')
     })
   }
 }
 
-/** Takes the signals that would end this process: before the command runs they end the wait, afterwards they go on to it. */
+/** Catches the signals that would end this process. They end the wait for the lock, and later go to the command. */
 class SignalRelay {
   readonly #abort = new AbortController()
   readonly #signals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP']

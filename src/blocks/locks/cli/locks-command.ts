@@ -35,7 +35,7 @@ export function showOrRelease(table: Table, options: ReleaseOptions): Promise<vo
   return name === undefined ? runOperation(table.list, {}, options) : showOne(table, options)
 }
 
-/** Prints it as a list of one, after `change`. */
+/** Applies `change`, then prints the named lock or semaphore in the format of the list. */
 export function showOne(
   table: Table,
   options: ReleaseOptions,

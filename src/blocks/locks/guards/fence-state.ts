@@ -1,14 +1,15 @@
 import type { FenceStamp } from '../../../core/block/fencing.ts'
 
 /**
- * What a resource outside the store remembers of the holders it has seen, so as to refuse those that came before.
+ * What a guarded resource outside the store remembers, so that it can refuse stale holders.
  *
- * - Of one right for one holder at a time (lock, write lock, leadership) the largest token: {@link exclusive}.
- * - Beside it, of read holds, the largest token: {@link shared}. A reader is stale when a later writer was here; a writer, when a later writer or a later reader was.
- * - Of permits, which several hold at a time and give back in any order, no largest token tells who is stale: so the newest list of those who held (`live`, as of
- *   revision `asOf`) that any of them has shown. Who shows an older list must be on it.
+ * - `exclusive`: the largest token of a write lock or a leadership.
+ * - `shared`: the largest token of a read lock. A reader is stale after a later writer, and a writer after any later
+ *   holder.
+ * - `live`: the newest list of a semaphore's holders that any of them has shown, as of revision `asOf`. Permits are
+ *   released in any order, so no largest token would do. A holder that shows an older list must be in this one.
  *
- * All tokens of a resource must come from one name: those of different names are not in one order that means anything.
+ * All tokens for one resource must come from one lock name, since the order of tokens means nothing across names.
  */
 export interface FenceState {
   readonly exclusive: number
@@ -19,7 +20,7 @@ export interface FenceState {
 
 export const initialFenceState: FenceState = { exclusive: 0, shared: 0, asOf: 0, live: [] }
 
-/** The state after `stamp` was here; undefined when it must be refused. */
+/** Returns the state after admitting `stamp`, or `undefined` if the stamp is stale. */
 export function admit(state: FenceState, stamp: FenceStamp): FenceState | undefined {
   const { token } = stamp
   switch (stamp.kind) {

@@ -4,9 +4,9 @@ import type { FenceStamp } from '../../../core/block/fencing.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { checkStamp, refusedStamp } from './stamp-check.ts'
 
-/** Digits of the largest token, so that names are in the order of tokens. */
+/** File names are padded to the digits of the largest token, so that they sort by token. */
 const tokenDigits = 16
-/** A reader that meets a new writer each time gives up after so many. */
+/** A read gives up if a new writer has replaced the file this many times in a row. */
 const maxReads = 100
 
 export interface GuardedContent {
@@ -24,7 +24,7 @@ export class GuardedFile {
   readonly #world: Pick<World, 'disk' | 'random'>
   readonly #folder: string
   #hasFolder = false
-  /** Writes of this object, one after the other. */
+  /** Serializes the writes of this object. */
   #writing: Promise<unknown> = Promise.resolve()
 
   /**
@@ -86,7 +86,7 @@ export class GuardedFile {
       }
       await disk.rename(temporary, this.#path(name))
     } catch (error) {
-      // By who came later: it removes what was begun before.
+      // A later holder may have removed the temporary file. The error is then `stale-token`.
       await this.#refuseStale(stamp)
       throw error
     }
@@ -95,7 +95,7 @@ export class GuardedFile {
     await this.#refuseStale(stamp)
   }
 
-  /** That the folder is there must be durable before what is in it can be. */
+  /** The folder's own entry must be durable before its files can be. */
   async #makeFolder(): Promise<void> {
     if (this.#hasFolder) return
     const { disk } = this.#world
@@ -121,7 +121,7 @@ export class GuardedFile {
     })
   }
 
-  /** Contents and beginnings of earlier holders. */
+  /** Removes the files of earlier holders, including their unfinished ones. */
   async #removeBelow(token: number): Promise<void> {
     for (const name of await this.#world.disk.list(this.#folder)) {
       const other = tokenOf(name)

@@ -66,10 +66,7 @@ export type FenceVerdict =
   | { readonly isAdmitted: true; readonly stamp: FenceStamp }
   | {
       readonly isAdmitted: false
-      /**
-       * The HTTP status to send: 428 for a missing header, 400 for a malformed one, and 412 for a stale
-       * token.
-       */
+      /** The HTTP status to send: 428 for a missing header, 400 for a malformed one, and 412 for a stale token. */
       readonly status: 400 | 412 | 428
       readonly error: AlthingError
     }

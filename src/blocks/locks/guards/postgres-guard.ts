@@ -57,15 +57,13 @@ export class PostgresGuard {
       throw new AlthingError(
         'internal',
         `PostgreSQL reported ${rowCount} rows when it checked a fencing token, but at most one was expected`,
-        {
-          outcome: 'unknown',
-        },
+        { outcome: 'unknown' },
       )
     }
     throw refusedStamp(resource, stamp)
   }
 
-  /** The rules of `fence-state.ts`. */
+  /** The rules of `admit` in `fence-state.ts`, as one upsert that changes no row if the stamp is stale. */
   #statement(resource: string, stamp: FenceStamp): { readonly text: string; readonly values: unknown[] } {
     const table = this.#table
     const { token } = stamp

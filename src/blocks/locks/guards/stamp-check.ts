@@ -1,12 +1,12 @@
 import { AlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { FenceStamp } from '../../../core/block/fencing.ts'
 
-/** More holders at a time than this do not fit into what is shown to a resource. */
+/** The most holders that a semaphore's fencing stamp can list. */
 export const maxLive = 512
 
 const maxNameChars = 1_024
 
-/** Throws `invalid-argument` unless it is what `hold.stamp`, or the fence of a leadership, is. */
+/** Throws `invalid-argument` unless this is the `stamp` of a lock or permit, or the fence of a leadership. */
 export function checkStamp(stamp: FenceStamp): void {
   const allowed = 'the stamp of a lock or permit, or the fence of a leadership'
   if (typeof stamp !== 'object' || stamp === null || !isToken(stamp.token)) {
@@ -36,7 +36,7 @@ export function isToken(token: unknown): token is number {
   return Number.isSafeInteger(token) && (token as number) > 0
 }
 
-/** A later holder was here before. `what` names the resource in the message. */
+/** The error for a stamp that a later holder has made stale. `what` names the resource in the message. */
 export function refusedStamp(resource: string, { token }: FenceStamp, what = `"${resource}"`): AlthingError {
   return refusal(
     'stale-token',

@@ -17,10 +17,10 @@ import {
 } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
-/** The own place was lost on the way, or the lock while it was used. */
+/** The error codes for a place or a lock that was lost, which faults may cause at any time. */
 const losses = ['lost', 'lease-not-found', 'stale-token']
 
-/** Locks are taken, extended, entered again and written under; some write after they lost them. */
+/** The simulation's workload for locks. Users acquire, extend and re-enter them, and write even after losing them. */
 class LockWorkload extends Workload<Lock> {
   readonly leavesNothingUnder = ['/althing/locks/']
   readonly counts = { extended: 0, reentered: 0, staleRefused: 0, gaveUpWaiting: 0, waited: 0 }
@@ -35,7 +35,7 @@ class LockWorkload extends Workload<Lock> {
     await repeatedly(user, new LockService(partsOf(user)), (service) => this.#holdOnce(user, service))
   }
 
-  /** Whoever is told that it has a lock is the first in its line. */
+  /** Checks that every user who believes it holds a lock is first in that lock's queue. */
   override look(): void {
     for (const [lock, user] of this.present) {
       if (lock.isHeld) this.#mustBeFirst(user, lock)
@@ -72,7 +72,7 @@ class LockWorkload extends Workload<Lock> {
     if (!lock.isHeld || random.chance(0.3)) await this.#writeLate(user, lock)
     user.observations.look()
     for (const each of inner === undefined ? [lock] : [inner, lock]) {
-      // Told or not: the user has done with it, and its lease tells the store in the end.
+      // If the release fails, the lease's expiry frees the lock.
       await succeeded(user, () => each.release(), losses)
     }
     this.rounds++
@@ -88,7 +88,7 @@ class LockWorkload extends Workload<Lock> {
     if (random.chance(0.15))
       return (await tried(user, () => service.tryAcquire(name, options), losses)) ?? undefined
     const waitTimeout = random.pick([500, 2_000, 6_000])
-    const signal = random.chance(0.1) ? { signal: this.#impatience(user) } : {}
+    const signal = random.chance(0.1) ? { signal: this.#randomDeadline(user) } : {}
     const startedMs = user.nowMs()
     const lock = await tried(
       user,
@@ -100,7 +100,7 @@ class LockWorkload extends Workload<Lock> {
     return lock
   }
 
-  #impatience({ world, random }: User): AbortSignal {
+  #randomDeadline({ world, random }: User): AbortSignal {
     const controller = new AbortController()
     world.timers.after(random.integer(1, 1_500), () => controller.abort())
     return controller.signal
@@ -138,7 +138,7 @@ class LockWorkload extends Workload<Lock> {
     await tried(user, () => lock.txn({ then: [putOf(lock, what)] }), losses)
   }
 
-  /** As a program would that knows nothing of its loss: only the store can refuse it. */
+  /** Writes like an application that has not noticed its loss, so that only the store can refuse the write. */
   async #writeLate(user: User, lock: Lock): Promise<void> {
     const isStale = !lock.isHeld
     const then = [putOf(lock, `${user.name}-late`)]

@@ -16,7 +16,7 @@ import { Workload, type WorkloadStage } from '../../../testing/recipe-simulation
 
 const losses = ['lost', 'lease-not-found', 'stale-token']
 
-/** What a user was given: one right, or several that come and go together. */
+/** What a simulated user holds: one lock, some permits, or several locks that were acquired together. */
 export interface Holding {
   readonly token: number
   readonly isHeld: boolean
@@ -26,11 +26,11 @@ export interface Holding {
   release(): Promise<void>
 }
 
-/** One user's access to the recipe. */
-interface Hand {
-  /** Something of it, as chance has it. */
+/** One user's client of the lock or semaphore. */
+interface Client {
+  /** Acquires a random part of it. */
   take(): Promise<Holding>
-  /** All that there is, so that nobody can have anything beside it. */
+  /** Acquires all of it, so that nobody else can hold any part. */
   takeAll(waitTimeout: string): Promise<Holding>
   close(): Promise<void>
 }
@@ -38,10 +38,10 @@ interface Hand {
 export interface SharedKind {
   readonly prefix: string
   readonly rule: TogetherRule
-  open(user: User): Hand
+  open(user: User): Client
 }
 
-/** Rights that some may hold together and others may not: who does at any moment is judged by a rule. */
+/** The simulation's workload for read-write locks, multi-locks and semaphores. A rule says who may hold together. */
 export class SharedRightsWorkload extends Workload<Holding> {
   readonly leavesNothingUnder: readonly string[]
   readonly #kind: SharedKind
@@ -54,14 +54,14 @@ export class SharedRightsWorkload extends Workload<Holding> {
   }
 
   async take(user: User): Promise<void> {
-    const hand = this.#kind.open(user)
-    this.#given(user, await insisted(user, () => hand.takeAll('1m')))
+    const client = this.#kind.open(user)
+    this.#given(user, await insisted(user, () => client.takeAll('1m')))
   }
 
   async use(user: User): Promise<void> {
-    const hand = this.#kind.open(user)
-    const take = (): Promise<Holding> => (user.random.chance(0.1) ? hand.takeAll('4s') : hand.take())
-    await repeatedly(user, hand, async () => {
+    const client = this.#kind.open(user)
+    const take = (): Promise<Holding> => (user.random.chance(0.1) ? client.takeAll('4s') : client.take())
+    await repeatedly(user, client, async () => {
       const holding = await tried(user, take, losses)
       if (holding === undefined) this.counts.gaveUpWaiting++
       else await this.#hold(user, holding)
@@ -100,7 +100,7 @@ export class SharedRightsWorkload extends Workload<Holding> {
   }
 }
 
-/** What the harness asks of a right, by whatever recipe it was given. */
+/** Adapts a lock or permit to `Holding`. */
 export function holdingOf(
   hold: Omit<Holding, 'fences' | 'parts'>,
   fences: readonly Fence[],

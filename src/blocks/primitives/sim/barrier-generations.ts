@@ -8,11 +8,11 @@ export interface WatchedBarrier {
   readonly name: string
   readonly range: KeySpan
   readonly parties: number
-  /** Nobody is let in before all of the former generation have left. */
+  /** Whether the barrier stays shut until all parties of the previous generation have left. */
   readonly isDouble: boolean
 }
 
-/** One user was let through. Times are true. */
+/** One simulated user's passage through a barrier. The times are the simulator's true time. */
 export interface ObservedPassage extends Passage {
   readonly user: string
   readonly barrier: string
@@ -21,8 +21,9 @@ export interface ObservedPassage extends Passage {
 }
 
 /**
- * A barrier opens for exactly as many parties as are waited for, those who have stood longest, all of them there at that revision; whoever passes is one of them, and nobody passes
- * before the last of them has come. Into a double barrier nobody is let before the former generation has left. Mellor-Crummey and Scott, "Algorithms for scalable synchronization" (1991).
+ * Checks that a barrier opens for exactly `parties` parties, the longest waiting ones, all present at that revision.
+ * Only they pass, and none before the last has arrived. A double barrier admits nobody until the previous generation
+ * has left. See Mellor-Crummey and Scott, "Algorithms for scalable synchronization" (1991).
  */
 export function checkBarrierGenerations(
   barrier: WatchedBarrier,
@@ -33,7 +34,7 @@ export function checkBarrierGenerations(
   const problem =
     typeof openings === 'string'
       ? openings
-      : passing(
+      : problemOfPassages(
           passages.filter((each) => each.barrier === barrier.name),
           barrier,
           openings,
@@ -43,40 +44,40 @@ export function checkBarrierGenerations(
     : new InvariantViolation('barrier-generations', `${barrier.name}: ${problem}`)
 }
 
-/** The revisions at which it opened; or what is wrong with one of them. */
+/** Returns the revisions at which the barrier opened, or a description of the first wrong opening. */
 function openingsOf(barrier: WatchedBarrier, events: EventLog): ReadonlySet<number> | string {
-  const standing = new Map<ByteString, KeyValue>()
+  const present = new Map<ByteString, KeyValue>()
   const openings = new Set<number>()
   for (const { revision, events: changes } of events.between(barrier.range, 0, Infinity)) {
     const marked = changes.flatMap((event) => {
       const passage = event.type === 'put' ? passageOf(event.kv) : undefined
       return event.type === 'put' && passage !== undefined ? [{ kv: event.kv, index: passage.index }] : []
     })
-    const problem = marked.length === 0 ? undefined : opening(barrier, marked, standing)
+    const problem = marked.length === 0 ? undefined : problemOfOpening(barrier, marked, present)
     if (problem !== undefined) return `it opened at revision ${revision} ${problem}`
     if (marked.length > 0) openings.add(revision)
-    for (const event of changes) applyEvent(standing, event)
+    for (const event of changes) applyEvent(present, event)
   }
   return openings
 }
 
-function opening(
+function problemOfOpening(
   { parties, isDouble }: WatchedBarrier,
   marked: readonly { readonly kv: KeyValue; readonly index: number }[],
-  standing: ReadonlyMap<ByteString, KeyValue>,
+  present: ReadonlyMap<ByteString, KeyValue>,
 ): string | undefined {
   if (marked.length !== parties) return `for ${marked.length} parties, where ${parties} are waited for`
-  const waiting = [...standing.values()]
+  const waiting = [...present.values()]
     .filter((kv) => passageOf(kv) === undefined)
     .sort((a, b) => a.createRevision - b.createRevision)
   const isInTurn = marked.every(({ kv, index }) => waiting[index]?.key === kv.key)
   if (!isInTurn) return `for others than the first ${parties} of the ${waiting.length} that waited`
-  if (isDouble && waiting.length < standing.size)
-    return `while ${standing.size - waiting.length} of the former generation had not left`
+  if (isDouble && waiting.length < present.size)
+    return `while ${present.size - waiting.length} of the former generation had not left`
   return undefined
 }
 
-function passing(
+function problemOfPassages(
   passages: readonly ObservedPassage[],
   { parties }: WatchedBarrier,
   openings: ReadonlySet<number>,

@@ -12,43 +12,43 @@ import {
 } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
-const losses = ['lost', 'lease-not-found']
-const couple = 2
-/** What a process believes right after a stall, before its timers have fired, nobody can ask it from outside. */
+const leaseErrors = ['lost', 'lease-not-found']
+const roomParties = 2
+/** For this long after a stall, a process's timers may not have fired, so its beliefs are not checked. */
 const wakingMs = 100
 
-/** A user between the two barriers of a double barrier, as it is told. */
+/** A user that believes it is inside the double barrier. */
 interface Inside {
   readonly user: User
   readonly stay: DoubleBarrier
   hasLeft: boolean
 }
 
-/** Users meet at a barrier, and in the room behind a double one, in which they stay for a while. */
+/** Simulated users meet at a plain barrier (the gate), and stay for a while inside a double barrier (the room). */
 class BarrierWorkload extends Workload<Inside> {
   readonly leavesNothingUnder = ['/althing/barriers/', '/althing/double-barriers/']
   readonly #gate = barrierOf('gate', Math.min(this.stage.configuration.users, 3), false)
-  readonly #room = barrierOf('room', couple, true)
+  readonly #room = barrierOf('room', roomParties, true)
   readonly #passages: ObservedPassage[] = []
   readonly counts = { passed: 0, entered: 0, leftTogether: 0, waitedInVain: 0 }
 
   async take(user: User): Promise<void> {
     const barriers = new Barriers(user)
-    const options = { parties: couple, ttl: user.configuration.ttlMs }
-    // Two at once, as a generation of its own: the next one is let in when both have gone.
+    const options = { parties: roomParties, ttl: user.configuration.ttlMs }
+    // Two parties enter as a generation of their own, which the next one must wait for.
     const enter = (): Promise<unknown> => insisted(user, () => barriers.enter('succession', options))
     await Promise.all([enter(), enter()])
   }
 
   async use(user: User): Promise<void> {
     const barriers = new Barriers(user)
-    let inVain = 0
+    let timeoutsInARow = 0
     while (!user.isStopping()) {
-      // Who has waited in vain goes where all go that have.
-      const isAtGate = inVain > 0 || user.random.chance(0.5)
+      // A user whose wait timed out goes to the gate next, so that such users meet there.
+      const isAtGate = timeoutsInARow > 0 || user.random.chance(0.5)
       const hasPassed = await (isAtGate ? this.#pass(user, barriers) : this.#stay(user, barriers))
       if (!hasPassed) this.counts.waitedInVain++
-      inVain = hasPassed ? 0 : inVain + 1
+      timeoutsInARow = hasPassed ? 0 : timeoutsInARow + 1
       await rest(user)
     }
     await barriers.close()
@@ -65,7 +65,7 @@ class BarrierWorkload extends Workload<Inside> {
   async #pass(user: User, barriers: Barriers): Promise<boolean> {
     const cameMs = user.nowMs()
     const { name, parties } = this.#gate
-    const passage = await tried(user, () => barriers.wait(name, this.#options(user, parties)), losses)
+    const passage = await tried(user, () => barriers.wait(name, this.#options(user, parties)), leaseErrors)
     if (passage === undefined) return false
     this.#passed(user, this.#gate, cameMs, passage)
     return true
@@ -74,14 +74,14 @@ class BarrierWorkload extends Workload<Inside> {
   async #stay(user: User, barriers: Barriers): Promise<boolean> {
     const cameMs = user.nowMs()
     const { name, parties } = this.#room
-    const stay = await tried(user, () => barriers.enter(name, this.#options(user, parties)), losses)
+    const stay = await tried(user, () => barriers.enter(name, this.#options(user, parties)), leaseErrors)
     if (stay === undefined) return false
     this.#passed(user, this.#room, cameMs, stay)
     this.counts.entered++
     const inside = this.#goIn(user, stay)
     await useWhile(user, () => !stay.lost.aborted)
     inside.hasLeft = true
-    const isAlone = await succeeded(user, () => stay.leave({ waitTimeout: '12s' }), losses)
+    const isAlone = await succeeded(user, () => stay.leave({ waitTimeout: '12s' }), leaseErrors)
     this.present.delete(inside)
     if (isAlone) this.#allHaveLeft(inside)
     return true
@@ -122,7 +122,7 @@ class BarrierWorkload extends Workload<Inside> {
     if (other !== undefined) this.#violated(inside, `and left it, while ${other.user.name} had not`)
   }
 
-  /** The others who are told that they stay. Who sleeps, or has just woken, is not asked. */
+  /** Returns the other users that believe they are inside, except those that are stalled or have just woken. */
   #others(inside: Inside): Inside[] {
     return [...this.present.keys()].filter(
       (each) => each !== inside && !each.hasLeft && !each.stay.lost.aborted && !this.#isWaking(each),

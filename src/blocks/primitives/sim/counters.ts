@@ -13,8 +13,8 @@ const valueOf = (user: User): AtomicValue<number> => new Atomics(user).value<num
 const parties = 5
 
 /**
- * Users add to one counter, change one atomic value if nobody was faster, and count latches down as parties that may call again: what was acknowledged is in the sum once, what failed
- * for sure is not.
+ * Simulated users add to one counter, compare-and-set one atomic value, and count down latches with retries. Every
+ * acknowledged change must be in the sum exactly once, and no change that certainly failed.
  */
 class CounterWorkload extends Workload {
   readonly leavesNothingUnder: readonly string[] = []
@@ -71,7 +71,7 @@ class CounterWorkload extends Workload {
     await tried(user, () => this.#additions.add(delta, add), ['conflict'])
   }
 
-  /** By one, as chance has it: in a loop, by what it was, or by its revision. */
+  /** Adds one to the value, by a random one of `update`, `compareAndSet` and `setIfRevision`. */
   async #change(user: User, value: AtomicValue<number>): Promise<void> {
     const call = user.random.pick([
       () => value.update((current = 0) => current + 1),
@@ -94,7 +94,7 @@ class CounterWorkload extends Workload {
     )
       return
     for (let i = 1; i <= parties && !user.isStopping(); i++) {
-      // Called again by the same party it counts once.
+      // A repeated call by the same party must count once.
       for (let calls = user.random.integer(1, 2); calls > 0; calls--)
         await tried(user, () => latches.countDown(name, { party: `party${i}` }), ['not-found', 'conflict'])
       const state = await tried(user, () => latches.state(name), ['not-found'])

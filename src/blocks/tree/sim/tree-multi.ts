@@ -4,8 +4,8 @@ import type { EventLog } from '../../../testing/checkers/event-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 /**
- * Two nodes that are only ever set together, to one more than they were, are never seen apart, and no count is left out or made twice: a `multi` is done as a whole, on what it was checked
- * against, or not at all. ZooKeeper, "multi".
+ * Checks that `multi` is atomic. The workload only ever increments the two nodes together, so they must be equal at
+ * every revision, and no count may be skipped or repeated. See ZooKeeper, "multi".
  */
 export function checkTreeMulti(
   pair: readonly [string, string],
@@ -13,21 +13,21 @@ export function checkTreeMulti(
 ): InvariantViolation | undefined {
   const texts = new Map<string, string>()
   const changes = pair.flatMap((path) => events.between({ key: nodeKey(path) }, 0, Infinity))
-  let before = 0
+  let expectedCount = 0
   for (const revision of [...new Set(changes.map((each) => each.revision))].sort((a, b) => a - b)) {
     for (const path of pair) {
       const event = events.newestAt(nodeKey(path), revision)
       texts.set(path, event?.type === 'put' ? textFromBytes(event.kv.value.subarray(1)) : 'nothing')
     }
     const [first, second] = pair.map((path) => texts.get(path))
-    const next = String(before)
+    const next = String(expectedCount)
     const isNext = first === second && first === next
     if (!isNext)
       return new InvariantViolation(
         'tree-multi',
         `a multi-operation was not atomic: at revision ${revision} ${pair.join(' and ')} have ${first} and ${second}, but both must have ${next}`,
       )
-    before += 1
+    expectedCount += 1
   }
   return undefined
 }

@@ -4,14 +4,14 @@ import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 const digits = 10
 
-/** The number of a sequential node; NaN for another. */
+/** Returns the number of a sequential node, or NaN for another node. */
 export function numberOf(path: string): number {
   return Number(nameOf(path).slice(-digits))
 }
 
 /**
- * The numbers of the sequential nodes of a parent grow in the order in which they were created, so none comes twice, whatever was deleted meanwhile. ZooKeeper, "Sequence nodes: unique
- * naming".
+ * Checks that a parent's sequential nodes get increasing numbers in the order of their creation, so that none repeats
+ * even after deletions. See ZooKeeper, "Sequence nodes: unique naming".
  */
 export function checkTreeNumbers(parent: string, events: EventLog): InvariantViolation | undefined {
   let newest = -1

@@ -14,7 +14,7 @@ export interface FiredWatch {
   readonly event: TreeEvent
 }
 
-/** What a recursive watch of the whole tree has told so far. */
+/** The changes that a recursive watch of the whole tree has reported so far. */
 export interface FollowedTree {
   readonly follower: string
   readonly after: number
@@ -24,7 +24,7 @@ export interface FollowedTree {
 const name = 'tree-watches'
 const everything = prefixRange(nodesPrefix)
 
-/** A one-shot watch tells the first change that it waits for after what was read: between the read and the watch nothing is missed. ZooKeeper, "Watches". */
+/** Checks that each one-shot watch reported the first matching change after its read. See ZooKeeper, "Watches". */
 export function checkFiredWatches(
   fired: readonly FiredWatch[],
   events: EventLog,
@@ -37,7 +37,7 @@ export function checkFiredWatches(
   })
 }
 
-/** A recursive watch tells every change in order, each once; or that some are forgotten. */
+/** Checks that each recursive watch reported every change once and in order, or else a `resync`. */
 export function checkFollowedTrees(
   followed: readonly FollowedTree[],
   events: EventLog,
@@ -49,13 +49,13 @@ export function checkFollowedTrees(
 }
 
 function problemOf(after: number, changes: readonly TreeChange[], events: EventLog): string | undefined {
-  let due = shownAfter(after, events)
+  let expected = changesAfter(after, events)
   for (const change of changes) {
     if (change.type === 'resync') {
-      due = shownAfter(change.revision, events)
+      expected = changesAfter(change.revision, events)
       continue
     }
-    const next = due.shift()
+    const next = expected.shift()
     const text = textOf(change)
     if (text !== next) return `was told of ${text}, where ${next ?? 'nothing'} came next`
   }
@@ -73,7 +73,7 @@ function firstRevision(path: string, kind: WatchKind, after: number, events: Eve
   return Math.min(...[...own, ...below].map(eventRevision))
 }
 
-function shownAfter(revision: number, events: EventLog): string[] {
+function changesAfter(revision: number, events: EventLog): string[] {
   return events.between(everything, revision + 1, Infinity).flatMap((each) =>
     each.events.map((event) => {
       const set = event.type === 'put' && event.kv.version === 1 ? 'created' : 'data-changed'

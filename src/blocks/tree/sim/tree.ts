@@ -21,11 +21,11 @@ import {
 } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
-const losses = ['lost', 'lease-not-found']
+const leaseErrors = ['lost', 'lease-not-found']
 const queue = '/queue'
 const pair = ['/pair/left', '/pair/right'] as const
 
-/** A place in the queue: an ephemeral node with a number. */
+/** A place in the lock's queue: an ephemeral sequential node. */
 interface Place {
   readonly path: string
   readonly revision: number
@@ -35,11 +35,14 @@ interface Place {
 
 type Followed = FollowedTree & { readonly changes: TreeChange[] }
 
-/** Users queue with ephemeral sequential nodes for a lock, each watching the one before it, and count on two nodes at once; observers watch the whole tree. */
+/**
+ * Simulated users take a lock by queueing ephemeral sequential nodes, each watching its predecessor. They also
+ * increment two nodes in one `multi`. Observers watch the whole tree.
+ */
 class TreeWorkload extends Workload<Followed> {
   readonly leavesNothingUnder = [childrenRange(queue).key]
   readonly #fired: FiredWatch[] = []
-  /** Of all observers that ever ran. */
+  /** What every observer has seen, including observers that have crashed. */
   readonly #followed: Followed[] = []
   readonly #steps = new Tally()
   readonly counts = { queued: 0, served: 0, refusedWhole: 0 }
@@ -58,7 +61,7 @@ class TreeWorkload extends Workload<Followed> {
     const tree = new Tree(user)
     await insisted(user, () => prepare(tree))
     await repeatedly(user, tree, () =>
-      user.random.chance(0.5) ? this.#serve(user, tree) : this.#count(user, tree),
+      user.random.chance(0.5) ? this.#useLock(user, tree) : this.#count(user, tree),
     )
   }
 
@@ -74,7 +77,7 @@ class TreeWorkload extends Workload<Followed> {
     await following
   }
 
-  /** An ephemeral node stands on the lease of its session, for as long as that is there. */
+  /** Checks that every ephemeral node is attached to a lease. */
   override look(): void {
     const { log, observations } = this.stage
     for (const { key, lease } of log.model.range(childrenRange(queue)).kvs)
@@ -112,10 +115,10 @@ class TreeWorkload extends Workload<Followed> {
     return { ...this.counts, ...seen, steps: this.#steps.sureCount, unknownSteps: this.#steps.unknownCount }
   }
 
-  /** The lock of ZooKeeper's recipes. */
-  async #serve(user: User, tree: Tree): Promise<void> {
+  /** Takes, holds and releases the lock, as in ZooKeeper's lock recipe. */
+  async #useLock(user: User, tree: Tree): Promise<void> {
     const { random, configuration } = user
-    const session = await tried(user, () => tree.session({ ttl: configuration.ttlMs }), losses)
+    const session = await tried(user, () => tree.session({ ttl: configuration.ttlMs }), leaseErrors)
     if (session === undefined) return
     const place = await this.#queueUp(user, tree, session)
     const untilMs = user.nowMs() + random.pick([2_000, 6_000])
@@ -130,22 +133,22 @@ class TreeWorkload extends Workload<Followed> {
     if (place !== undefined) {
       place.hasLeft = true
       if (random.chance(0.5))
-        await succeeded(user, () => tree.delete(place.path), ['not-found', 'conflict', ...losses])
+        await succeeded(user, () => tree.delete(place.path), ['not-found', 'conflict', ...leaseErrors])
     }
-    if (await succeeded(user, () => session.close(), losses)) this.#mustBeGone(user, place)
+    if (await succeeded(user, () => session.close(), leaseErrors)) this.#mustBeGone(user, place)
   }
 
   async #queueUp(user: User, tree: Tree, session: TreeSession): Promise<Place | undefined> {
     const path = `${queue}/n-`
     const create = { op: 'create', path, kind: 'ephemeral', sequential: true, session } as const
-    const made = await tried(user, () => tree.multi([create]), ['conflict', 'closed', ...losses])
+    const made = await tried(user, () => tree.multi([create]), ['conflict', 'closed', ...leaseErrors])
     const [node] = made ?? []
     if (node === undefined) return undefined
     this.counts.queued++
     return { ...node, session, hasLeft: false }
   }
 
-  /** Watches whoever stands right before it. */
+  /** Waits until the place is first in the queue, by watching its predecessor. */
   async #untilFirst(user: User, tree: Tree, place: Place, isOver: () => boolean): Promise<boolean> {
     const number = numberOf(place.path)
     while (place.session.isAlive && !isOver()) {
@@ -169,7 +172,7 @@ class TreeWorkload extends Workload<Followed> {
     if (event !== undefined) this.#fired.push({ watcher: user.name, path, kind, after, event })
   }
 
-  /** Sets both nodes to one more than they were; at times with a part that must fail, and with it the rest. */
+  /** Increments both nodes. Sometimes it first tries that together with a failing check, which must undo it all. */
   async #count(user: User, tree: Tree): Promise<void> {
     const [left, right] = pair
     const state = await tried(user, () => tree.getData(left))
@@ -222,7 +225,7 @@ async function prepare(tree: Tree): Promise<void> {
     await tree.multi(paths.map((path) => ({ op: 'create', path, data }) as const))
   } catch (error) {
     if (!isAlthingError(error, 'conflict')) throw error
-    // Another was faster, or this one at its first try.
+    // Another user created the nodes, or an earlier attempt of this one did.
     await tree.getData(queue)
   }
 }
