@@ -106,11 +106,13 @@ export class JobBatcher {
     const groups = this.#takeGroups()
     this.#needsFlush = this.#waiting.length > 0
     await this.#send(groups, [...this.claimers])
-    while ((this.#sentWaiters[0]?.count ?? Infinity) <= this.#sentCalls) this.#sentWaiters.shift()?.resolve()
+    const waiters = this.#sentWaiters
+    while (waiters[0] !== undefined && waiters[0].count <= this.#sentCalls) waiters.shift()?.resolve()
     this.#isBusy = false
     if (this.#needsFlush) this.schedule()
   }
 
+  /** Removes as many waiting calls as fit into one request, and groups neighbors of the same kind. */
   #takeGroups(): Group[] {
     const groups: Group[] = []
     const changedIds = new Set<string>()
@@ -119,7 +121,8 @@ export class JobBatcher {
     for (const caller of this.#waiting) {
       const { kind, value } = caller.request
       chars += kind === 'step' ? charsOfStep(value) : charsOf(value)
-      if (count === maxCallsPerRequest || (count > 0 && chars > maxCharsPerRequest)) break
+      const isFull = count === maxCallsPerRequest || (count > 0 && chars > maxCharsPerRequest)
+      if (isFull) break
       count += 1
       const last = groups.at(-1)
       // One command may change each job only once.
@@ -154,8 +157,9 @@ export class JobBatcher {
     const haveAllFailed = steps.length > 1 && replies.every(({ refused }) => refused === 'error')
     for (const [i, group] of groups.entries()) {
       const reply = replies[i] as JobStepReply
+      const mayBeOthersFault = haveAllFailed || group.length > 1
       if (reply.refused !== 'error') answer(group, reply)
-      else if (isPermanentRejection(reply.error) && (haveAllFailed || group.length > 1))
+      else if (mayBeOthersFault && isPermanentRejection(reply.error))
         for (const caller of group) await this.#send([[caller]], [])
       else for (const caller of group) caller.reject(reply.error)
     }
@@ -181,6 +185,7 @@ export class JobBatcher {
   }
 }
 
+/** Resolves each caller with its part of the outcome. Only a caller's own step can be refused without an error. */
 function answer(group: Group, outcome: StepOutcome): void {
   if (group[0].request.kind === 'step' || outcome.refused !== undefined) return group[0].resolve(outcome)
   const reply = outcome.replies[0] as Extract<JobReply, { type: 'add' | 'change' }>

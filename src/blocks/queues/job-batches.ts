@@ -88,7 +88,7 @@ export class JobBatches<Payload> {
     this.#waitMs = durationArgument('wait', wait)
     this.#concurrency = wholeNumber('concurrency', concurrency, 1, Math.floor(maxJobs / size))
     this.timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout)
-    if (this.#waitMs >= (this.timeoutMs ?? Infinity))
+    if (this.timeoutMs !== undefined && this.#waitMs >= this.timeoutMs)
       throw invalidArgument('timeout', timeout, `longer than wait, which is ${this.#waitMs} ms`)
   }
 

@@ -1,4 +1,4 @@
-// // Implements `queue.debounce`. A key under `duplicates/` names the job that owns each debounce id. A call replaces
+// Implements `queue.debounce`. A key under `duplicates/` names the job that owns each debounce id. A call replaces
 // that job if it has not started, and otherwise adds a job that runs after it.
 import { detached } from '../../core/base/async-context.ts'
 import { backoffMs } from '../../core/base/backoff.ts'

@@ -1,4 +1,4 @@
-// // Builds the updates that end a job or an attempt: completion, cancellation, failure, and the move to the
+// Builds the updates that end a job or an attempt: completion, cancellation, failure, and the move to the
 // dead-letter queue. Each includes the notices for the job's dependents and its `onEnd` hook. Nothing here writes to
 // the store.
 import { deleteKey, putJson } from '../../core/block/key-operations.ts'
@@ -118,10 +118,11 @@ export function failure(
   const { lossesMax = 0 } = headerIn(job.body)
   const before = noteOf(job)
   const isLoss = failed.reason === 'worker-lost'
-  const losses = (before.losses ?? 0) + Number(isLoss)
+  const losses = (before.losses ?? 0) + (isLoss ? 1 : 0)
   const isUncounted = retryHint.isUncounted === true || (isLoss && losses <= lossesMax)
   const earlier = attemptsOf(job) - 1
-  const backoff = { jitter: link.world.random, doublings: Math.max(0, earlier - Number(isUncounted)) }
+  const doublings = Math.max(0, isUncounted ? earlier - 1 : earlier)
+  const backoff = { jitter: link.world.random, doublings }
   const { attempts: counted, delayMs } = decideRetry(policy, earlier, { ...retryHint, isUncounted }, backoff)
   if (delayMs === undefined) return death(link, { ...job, attempts: counted }, failed)
   // Engines hold back the later jobs of a key only behind a job that has at least one attempt.

@@ -62,6 +62,7 @@ export class JobIntake {
     return added
   }
 
+  /** Returns for each job whether it is new. A call with a fence, signal or timeout gets steps of its own. */
   async addMany(additions: readonly Addition[], options: WriteOptions): Promise<boolean[]> {
     const canShareBatches = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
     const areNew: boolean[] = []
@@ -137,7 +138,8 @@ export class JobIntake {
     this.#isRestricted ||= isConclusive && !mayWriteInbox && mayWriteJobs === true
   }
 
-  /** How many of the first jobs can share a step. In an atomic step, one taken id would reject all of them. */
+  // Returns how many of the first jobs can share a step. A step with a fence or with store writes (`then`) is atomic.
+  // There one taken id would reject all jobs, so a job with a custom id goes alone.
   #stepLength(waiting: readonly Pick<PendingAdd, 'addition'>[], isFenced: boolean): number {
     const maxAtomic = this.#link.maxStepJobs
     let count = 0
@@ -146,7 +148,8 @@ export class JobIntake {
     for (const { addition } of waiting) {
       isAtomic ||= addition.then.length > 0
       hasCustomIds ||= hasCustomId(addition)
-      if (count === maxStepJobs || (isAtomic && (hasCustomIds || count >= maxAtomic))) break
+      const exceedsAtomicStep = isAtomic && (hasCustomIds || count >= maxAtomic)
+      if (count === maxStepJobs || exceedsAtomicStep) break
       count += 1
     }
     return Math.max(1, count)
@@ -180,6 +183,7 @@ export class JobIntake {
     }
     const ids = await this.#addTogether(additions, options)
     for (let i = 0; i < batch.length; i++) if (ids?.[i] !== undefined) batch[i]?.resolve(true)
+    // The other jobs are duplicates, unless the inbox was in the way or their id belongs to a finished job.
     for (const pending of batch.filter((_, i) => ids?.[i] === undefined)) {
       const mayIdBeFree =
         ids === undefined || (batch.length === 1 && (await this.#reusesFinishedId(additions, options)))
@@ -214,6 +218,7 @@ export class JobIntake {
     }
     let outcome = await link.run(step, options)
     if (outcome.refused === 'keys') {
+      // Older jobs wait in the inbox or under `jobs/`, and must enter the queue first.
       await emptyInbox(link, { signal: options.signal, timeoutMs: options.timeoutMs })
       if (additions.some(hasCustomId)) return undefined
       outcome = await link.run({ commands: step.commands, txn: step.txn }, options)

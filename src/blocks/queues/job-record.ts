@@ -1,4 +1,4 @@
-// // A job's stored form. Its body is a header (one line of JSON, fixed when the job is added) followed by its data.
+// A job's stored form. Its body is a header (one line of JSON, fixed when the job is added) followed by its data.
 // Its note is JSON with the details that change from attempt to attempt.
 import type { BackoffRange } from '../../core/base/backoff.ts'
 import { textFromBytes } from '../../core/base/bytes.ts'

@@ -75,6 +75,7 @@ export class JobRunner<Payload> {
     this.#refusals = new RefusalLog(link.world)
   }
 
+  /** Runs the attempt and stores its outcome. `delivery.staged` is set if the handler called `job.complete(tx)`. */
   async run(claim: Claim): Promise<void> {
     const link = this.#link
     const settings = this.#settings

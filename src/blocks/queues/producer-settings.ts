@@ -74,9 +74,8 @@ export class ProducerSettings {
   #publishOnce(own: OwnSettings): Promise<void> | undefined {
     if (this.#workers.has(own.key)) return undefined
     const known = this.#published.get(own.key)
-    const isCurrent =
-      known?.lease?.isValid !== false && own.link.world.clock.monotonicMs() < (known?.againAtMs ?? -Infinity)
-    if (isCurrent) return known?.stored
+    const isFresh = known !== undefined && own.link.world.clock.monotonicMs() < known.againAtMs
+    if (isFresh && known.lease?.isValid !== false) return known.stored
     this.#withdraw(own.key)
     if (this.#published.size >= maxStatements) this.#withdraw(this.#published.keys().next().value as string)
     const published: Published = { link: own.link, stored: undefined, againAtMs: Infinity }

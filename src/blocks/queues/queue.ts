@@ -1,4 +1,4 @@
-// // The `Queue` handle that `queues.open` returns. It checks each call's options and encodes its data. `JobIntake`
+// The `Queue` handle that `queues.open` returns. It checks each call's options and encodes its data. `JobIntake`
 // then adds the jobs, `JobWorker` runs them, `JobResults` waits for them, and `QueueOverview` changes stored jobs.
 import { type Ending, type EndingHook, ownershipIn, type WorkPort } from '../../core/block/owned-work.ts'
 import { awaitingPendingStarts, reachingPendingStarts } from '../../core/block/pending-starts.ts'
@@ -191,6 +191,7 @@ export interface QueueParts {
 
 const queueOptionNames = [...settingNames, 'keepFor', 'schema', 'type', 'maxJobs', 'waitTimeout']
 const maxHoldMs = 30 * 86_400_000
+/** How often `drained()`, and an `add` that waits for room, count the jobs. */
 const pollMs = 50
 /** After counting the jobs, a handle may fill this share of the free places for this long without a new count. */
 const freeShare = 0.1
@@ -258,7 +259,9 @@ export class Queue<Payload = unknown, Result = unknown> {
    */
   async add(data: Payload, options: JobOptions & InTransaction = {}): Promise<AddedJob<Result>> {
     const { signal, timeoutMs, fence, transaction } = options
-    if (signal !== undefined || timeoutMs !== undefined || fence !== undefined || transaction !== undefined) {
+    const needsOwnRequest =
+      signal !== undefined || timeoutMs !== undefined || fence !== undefined || transaction !== undefined
+    if (needsOwnRequest) {
       const entry = { data, ...options, transaction: undefined }
       const [job] = await this.addMany([entry], { signal, timeoutMs, fence, transaction })
       return job as AddedJob<Result>

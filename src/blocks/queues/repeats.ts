@@ -1,4 +1,4 @@
-// // Implements `queue.repeat`. A repeat is a schedule in the store key `repeats/ID`, from which workers add jobs. A
+// Implements `queue.repeat`. A repeat is a schedule in the store key `repeats/ID`, from which workers add jobs. A
 // running process also declares the repeats in its code, so that one which no code sets any more can be reported.
 import { warnOfNoEffect } from '../../core/contracts/known-options.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'

@@ -102,6 +102,7 @@ export class JobWorker<Payload = unknown> {
     this.#settings = settings
     this.#options = options
     this.#concurrency = options.concurrency
+    // To size claims is to choose the prefetch by the handlers' speed. A crash costs prefetched jobs an attempt too.
     const maySizeClaims = (): boolean => settings.current.attempts > 1 && !hasLimits(settings.current)
     const sizesClaims = options.sizesClaims === true && maySizeClaims()
     const recordsLastStarts = sizesClaims || options.prefetch > 0

@@ -1,4 +1,4 @@
-// // Opens the job store of an engine. The wrapper here connects on the first call, and migrates each queue from an
+// Opens the job store of an engine. The wrapper here connects on the first call, and migrates each queue from an
 // older stored format before its first use.
 import { isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
 import type { JobStep, JobStore } from '../../../core/contracts/job-store.ts'
@@ -147,7 +147,8 @@ class LazyJobs implements MigratingJobs {
     if (this.#isClosed) throw refusal('closed', 'the queues are closed')
     try {
       this.#opening ??= this.#store.openJobs?.() ?? Promise.resolve(new StoreJobs(this.#store, this.#world))
-      return (this.#jobs = await this.#opening)
+      this.#jobs = await this.#opening
+      return this.#jobs
     } catch (error) {
       this.#opening = undefined
       throw isAlthingError(error) ? withOutcome(error, 'none') : error

@@ -83,7 +83,8 @@ export class ClaimLoop {
     this.#fetcher = new JobFetcher(this.slots, this.#buffer, this.#reconciler, options)
     this.shift = shifts && new ShiftRunner(this.slots, this.#buffer, this.#fetcher, options)
     const run = (signal: AbortSignal): Promise<void> => this.#run(signal)
-    this.closed = detached(() => (shifts && this.shift?.run(shifts, run)) ?? run(this.closing))
+    const { shift } = this
+    this.closed = detached(() => (shifts && shift ? shift.run(shifts, run) : run(this.closing)))
   }
 
   /** Whether jobs may be waiting for one of this worker's slots. */
@@ -154,7 +155,8 @@ export class ClaimLoop {
       signal.addEventListener('abort', () => this.#abandonJobs(signal.reason), { once: true })
       batcher.claimers.add(fetcher)
       // With a backlog, claim first: the subscriptions and background work below would delay the first job.
-      if (this.#buffer.sizer !== undefined && statusAtJoin.counts.waiting > 0) {
+      const sizesClaims = this.#buffer.sizer !== undefined
+      if (sizesClaims && statusAtJoin.counts.waiting > 0) {
         fetcher.wakeups = undefined
         fetcher.claimAfter(0)
         await batcher.sent()

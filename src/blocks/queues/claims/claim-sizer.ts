@@ -32,14 +32,16 @@ export class ClaimSizer {
     const nowMs = this.#clock.monotonicMs()
     this.#jobs += 1
     this.#busyMs += nowMs - this.#countedAtMs
-    this.#countedAtMs = this.#finishedAtMs = nowMs
+    this.#countedAtMs = nowMs
+    this.#finishedAtMs = nowMs
     if (this.#jobs < maxSample.jobs && this.#busyMs < maxSample.busyMs) return
     this.#jobs /= 2
     this.#busyMs /= 2
   }
 
   reset(): void {
-    this.#jobs = this.#busyMs = 0
+    this.#jobs = 0
+    this.#busyMs = 0
   }
 
   /** Returns how many jobs to prefetch: none unless a job has just finished, since the next ones may be slow. */

@@ -23,6 +23,7 @@ export interface ClaimOwner {
 }
 
 const endTimeoutMs = 60_000
+const endBackoff = { minMs: 50, maxMs: 2_000 }
 
 // A worker's hold on one delivery of a job: the time from the claim until the job's outcome is stored. It writes the
 // job's changes in order. After the delivery has ended, writes reject with `stale-token`.
@@ -81,7 +82,7 @@ export class Claim {
       const writeWithRetries = (): Promise<boolean> =>
         retry(link.world, () => this.#write(decide), {
           timeoutMs: endTimeoutMs + (link.world.maxOutageMs ?? 0),
-          backoff: { minMs: 50, maxMs: 2_000 },
+          backoff: endBackoff,
           mayRepeat: (failure) => this.#mayRetry(failure),
           signal,
         })

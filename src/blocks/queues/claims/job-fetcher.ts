@@ -71,6 +71,7 @@ export class JobFetcher implements Claimer {
     if (this.#failure !== undefined || member?.lease.isValid !== true) return undefined
     const prefetch = this.#updatePrefetch()
     const room = this.#slots.isBlocked || this.#buffer.isReturning ? 0 : Math.max(0, this.#slots.room)
+    // A worker without room claims zero jobs if it must pass an offer on: the engine then picks another worker.
     const shouldClaim = room > 0 ? this.#mayFindJobs || addsJobs : wakeups?.mustPassOn
     if (!shouldClaim) return undefined
     this.#mayFindJobs = false
@@ -84,10 +85,13 @@ export class JobFetcher implements Claimer {
     return wakeups?.wantsOffers === true ? { ...claim, wantsOffers: true } : claim
   }
 
+  /** Buffers and starts the jobs, and plans the next claim. A claim is short if it got fewer than it asked for. */
   claimed(reply: ClaimReply): void {
+    // Holds are stored in the queue's metadata, so a queue without any has no hold.
     if (reply.hasNoMeta) this.#link.holds.foundNone(this.#requestedAtMs)
     const { clock, timers, shifts } = this.#link.world
-    if (shifts !== undefined) {
+    const isServerless = shifts !== undefined
+    if (isServerless) {
       this.#nextClaimAtMs = clock.monotonicMs() + (reply.retryAfterMs ?? Infinity)
       // The call of `work()` is ending, so these jobs go back. It may not poll again, so report them as due.
       if (reply.jobs.length > 0 && shifts.isShort) shifts.due(0)
@@ -129,6 +133,7 @@ export class JobFetcher implements Claimer {
       this.#link.batcher.schedule()
   }
 
+  /** Claims a replacement for a job that has ended. */
   slotFreed(): void {
     if (this.member !== undefined && this.wakeups?.hearsAll === true) this.member.isActive = true
     this.wake()
@@ -138,17 +143,17 @@ export class JobFetcher implements Claimer {
   claimAfter(delayMs: number | undefined): void {
     this.#alarm?.cancel()
     if (delayMs === undefined || this.member === undefined) return
-    if (delayMs > 0)
+    if (delayMs > 0) {
       this.#alarm = forUpkeep(this.#link.world, delayMs).timers.after(Math.min(delayMs, maxAlarmMs), () => {
         this.#hasAlarmRung = true
         // If the worker was paused meanwhile, it passes the due job on to another.
         this.wakeups?.checkForWork()
         this.claimAfter(0)
       })
-    else {
-      this.#failure = undefined
-      this.wake()
+      return
     }
+    this.#failure = undefined
+    this.wake()
   }
 
   /** Claims once, and resolves with the milliseconds until the next claim is due. Rejects if the claim fails. */
@@ -167,7 +172,8 @@ export class JobFetcher implements Claimer {
     if (buffer.sizer === undefined) return buffer.prefetch
     // Under a rate limit, a prefetched job that goes back to the queue would use up a start.
     const mayPrefetch = !this.#isRateLimited && this.#hooks.maySizeClaims?.() !== false
-    return (buffer.prefetch = mayPrefetch ? buffer.sizer.prefetch(this.#slots.concurrency) : 0)
+    buffer.prefetch = mayPrefetch ? buffer.sizer.prefetch(this.#slots.concurrency) : 0
+    return buffer.prefetch
   }
 
   #addToBuffer({ jobs, isRated }: ClaimReply): void {
@@ -177,7 +183,8 @@ export class JobFetcher implements Claimer {
     const startByMs = hasDeadline ? this.#link.world.clock.monotonicMs() + maxBufferedMs : undefined
     if (this.#slots.running.size + buffer.claims.length === 0) buffer.sizer?.becameBusy()
     for (const job of jobs) {
-      if (job.worker !== this.member?.name) void this.#reconciler.giveBack(job)
+      const isOfEndedMembership = job.worker !== this.member?.name
+      if (isOfEndedMembership) void this.#reconciler.giveBack(job)
       else buffer.claims.push(new Claim(this.#slots, job, isRated, startByMs))
     }
     if (buffer.isReturning) buffer.returnAll()

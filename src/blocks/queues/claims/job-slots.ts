@@ -52,7 +52,8 @@ export class JobSlots implements ClaimOwner {
 
   /** How many more jobs the worker may hold, running or buffered. Negative if it holds too many. */
   get room(): number {
-    const isHalted = this.concurrency === 0 || this.isSuspended || this.link.world.shifts?.isShort === true
+    const isServerlessCallEnding = this.link.world.shifts?.isShort === true
+    const isHalted = this.concurrency === 0 || this.isSuspended || isServerlessCallEnding
     const capacity = isHalted ? 0 : this.concurrency + this.#buffer.prefetch
     return capacity - this.running.size - this.#buffer.claims.length
   }
@@ -67,7 +68,8 @@ export class JobSlots implements ClaimOwner {
     const buffer = this.#buffer
     const { clock, shifts } = this.link.world
     while (buffer.claims.length > 0 && this.running.size < this.concurrency && !this.isBlocked) {
-      if (this.isSuspended || this.#options.member()?.lease.isValid !== true || this.#isSliceOver()) return
+      const hasLease = this.#options.member()?.lease.isValid === true
+      if (this.isSuspended || !hasLease || this.#isSliceOver()) return
       const { startByMs } = buffer.claims[0] as Claim
       // A handler may have blocked the thread, and with it the buffer's timer.
       if (startByMs !== undefined && clock.monotonicMs() > startByMs) return buffer.returnAll()
@@ -142,6 +144,7 @@ export class JobSlots implements ClaimOwner {
     this.unfinished = new Set(this.unfinished)
   }
 
+  /** Whether jobs have been starting for `timeSliceMs` in this turn of the event loop. The next turn starts more. */
   #isSliceOver(): boolean {
     if (this.#buffer.prefetch === 0) return false
     const { clock, timers } = this.link.world

@@ -42,7 +42,9 @@ const ticksPerIdlePoll = 10
 /** Before a chore, a worker waits this long for each older worker, up to `seniorWorkers` of them. */
 const staggerMs = 100
 const seniorWorkers = 5
+const pageSize = 500
 const maxLoggedIds = 20
+/** If the wall clock and the monotonic clock drift this far apart in one tick, the wall clock was set. */
 const clockStepMs = 500
 /** Every worker sees each report of the queue's rates, so a larger fleet gets them less often. */
 const reportMsPerMember = 250
@@ -160,7 +162,7 @@ export class Membership {
     const end = async (job: StoredJob): Promise<unknown> => await link.update(await recover(job))
     // If a job changes meanwhile, its update fails, and the next poll finds it again.
     this.isActive = true
-    for await (const jobs of link.pages({ state: 'active', worker, limit: 500 }))
+    for await (const jobs of link.pages({ state: 'active', worker, limit: pageSize }))
       await Promise.all(jobs.map(end))
   }
 
@@ -182,7 +184,8 @@ export class Membership {
     const { link, program, ownSettings } = this.#parts
     const nowMs = link.world.clock.monotonicMs()
     const perSecond = this.#meter.sample(nowMs, totals)
-    if (this.#members[0] !== this.name) return
+    const isOldest = this.#members[0] === this.name
+    if (!isOldest) return
     if (Object.values(perSecond).some((rate) => rate > 0)) this.isActive = true
     if (!this.#meter.isNews(perSecond) || nowMs < this.#reportAtMs) return
     const key = link.keys.of('members', this.name)

@@ -6,6 +6,7 @@ import type { Membership } from './membership.ts'
 
 /** How long each backup worker waits after a notice, before it checks that the work was taken. */
 const backupDelaysMs = [50, 250]
+const backupCount = backupDelaysMs.length
 
 interface IdleWorker {
   wake(): void
@@ -40,26 +41,26 @@ export class Wakeups {
   }
 
   get wantsOffers(): boolean {
-    return this.#member.count > backupDelaysMs.length
+    return this.#member.count > backupCount
   }
 
   get hearsAll(): boolean {
-    return this.#idlePlace === undefined || this.#member.rank < backupDelaysMs.length
+    return this.#idlePlace === undefined || this.#member.rank < backupCount
   }
 
   /** Whether the worker must claim even without a free slot, so that the engine offers the work to another. */
   get mustPassOn(): boolean {
-    return (
-      this.#idlePlace !== undefined &&
-      (this.#isCheckDue || (this.#isOffered && this.#idlePlace !== 'unlisted'))
-    )
+    if (this.#idlePlace === undefined) return false
+    const hasOpenOffer = this.#isOffered && this.#idlePlace !== 'unlisted'
+    return this.#isCheckDue || hasOpenOffer
   }
 
   /** Call this when the worker sends a claim, which answers all earlier notices. */
   claiming(): void {
     this.#backupTimer?.cancel()
     this.#backupTimer = undefined
-    this.#isOffered = this.#isCheckDue = false
+    this.#isOffered = false
+    this.#isCheckDue = false
   }
 
   claimed({ idle }: ClaimReply): void {
@@ -70,7 +71,7 @@ export class Wakeups {
 
   membersChanged(countBefore: number): void {
     this.#subscribe()
-    const wantedOffers = countBefore > backupDelaysMs.length
+    const wantedOffers = countBefore > backupCount
     if (this.wantsOffers !== wantedOffers) this.#worker.wake()
   }
 
@@ -93,7 +94,8 @@ export class Wakeups {
     if (!needsAll) {
       this.#stopAll?.()
       this.#backupTimer?.cancel()
-      this.#stopAll = this.#backupTimer = undefined
+      this.#stopAll = undefined
+      this.#backupTimer = undefined
     }
     if (!needsOwn) {
       this.#stopOwn?.()
@@ -101,12 +103,13 @@ export class Wakeups {
     }
   }
 
+  /** `work` means that jobs may be ready, and `taken` that a job was taken away from its worker. */
   #onQueueNotice(notice: QueueNotice, isInitial = false): void {
     this.#member.isActive = true
     if (notice === 'taken') this.#worker.checkForLoss(isInitial)
-    const delayMs = this.#idlePlace && backupDelaysMs[this.#member.rank]
-    if (delayMs !== undefined)
-      this.#backupTimer ??= this.#link.world.timers.after(delayMs, () => this.checkForWork())
+    const backupDelayMs = this.#idlePlace === undefined ? undefined : backupDelaysMs[this.#member.rank]
+    if (backupDelayMs !== undefined)
+      this.#backupTimer ??= this.#link.world.timers.after(backupDelayMs, () => this.checkForWork())
     else if (notice === 'work') this.#worker.wake()
   }
 

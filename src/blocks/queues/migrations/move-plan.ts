@@ -46,7 +46,8 @@ function orphaned(job: StoredJob): StoredJob {
   const losses = (noteOf(job).losses ?? 0) + 1
   const failure = { ...workerLost, worker: job.worker }
   const isUncounted = losses <= (headerIn(job.body).lossesMax ?? 0)
-  return { ...job, attempts: job.attempts - Number(isUncounted), note: noteText({ failure, losses }) }
+  const attempts = isUncounted ? job.attempts - 1 : job.attempts
+  return { ...job, attempts, note: noteText({ failure, losses }) }
 }
 
 function addition(keys: QueueKeys, entry: OldEntry, job: StoredJob, nowMs: number): Move {

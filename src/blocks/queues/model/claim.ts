@@ -1,4 +1,4 @@
-// // The queue model's `claim` command: it makes due jobs wait, and starts the next ones within the queue's limits. A
+// The queue model's `claim` command: it makes due jobs wait, and starts the next ones within the queue's limits. A
 // line is a sorted index of jobs (`line.ts`), and a lane is the state of one job key (`lanes.ts`).
 import type { ClaimedJob, ClaimReply, JobCommand } from '../../../core/contracts/job-store.ts'
 import type { Line } from './line.ts'
@@ -15,7 +15,7 @@ export function claim(
   { worker, most, wantsOffers }: JobCommand & { type: 'claim' },
 ): ClaimReply {
   const reply = startJobs(queue, worker, most)
-  // A claim does not create its queue.
+  // A tick of 0 means that the queue does not exist, and a claim does not create it.
   if (wantsOffers !== true || queue.head.tick === 0) return reply
   const idle = queue.idle.set(worker, reply.jobs.length < most)
   queue.isPassedOn ||= idle === 'unlisted'
@@ -74,6 +74,7 @@ function promoteOne(queue: QueueState): boolean {
     queue.passOver(due.line, due.place)
     return true
   }
+  // Jobs start by ascending `order`. So the next tick puts a job last, and its negative puts it first.
   let { order } = job
   if (job.flags & flags.backWhenDue) order = ++queue.head.tick
   if (job.flags & flags.frontWhenDue) order = -++queue.head.tick
@@ -108,6 +109,7 @@ function nextJob(queue: QueueState): Job | 'none' | 'held-back' | 'missing' {
   let line = draft.line(lines.plain)
   let entry = line.first()
   const turn = head.lanes === 0 ? undefined : draft.line(lines.turns).first()
+  // Keys take turns. The jobs without a key share one turn, `head.turn`, within their priority (`firstPart`).
   if (turn !== undefined && (entry === undefined || turn[0] < firstPart(entry[0]) + sortable(head.turn))) {
     const [place, key] = turn
     if (!lanes.mayStart(key)) {

@@ -43,7 +43,8 @@ export class Lanes {
     this.#move(lines.resting, rest, lane.rest, key)
     const isNeeded = lane.active + lane.retrying > 0 || (lane.turn ?? lane.rest) !== undefined
     const after = isNeeded ? JSON.stringify(lane) : undefined
-    this.#head.lanes += Number(isNeeded) - Number(before !== undefined)
+    if (before === undefined && after !== undefined) this.#head.lanes += 1
+    if (before !== undefined && after === undefined) this.#head.lanes -= 1
     if (after !== before) this.#draft.set(laneKey(key), after)
   }
 

@@ -74,6 +74,7 @@ export class Line {
   read(from: string, end: string, count: number, isDescending: boolean): Entry[] {
     const [edge] = end === lastPlace ? [] : this.#keys.stored(this.#name, end, lastPlace, 1)
     const boundsEnd = edge === undefined ? end : `${edge[0]}\0`
+    // Guess how many pages hold `count` entries, plus a partial page at each end. Read more if the guess was low.
     for (let limit = 2 + Math.ceil(count / 16); ; limit *= 4) {
       const pages = this.#keys.stored(this.#name, from, boundsEnd, limit, isDescending)
       const entries = pages

@@ -32,6 +32,7 @@ export class LeaderClock {
     const nowMs = this.#clock.monotonicMs()
     if (this.#samples.at(-1)?.revision === revision) return
     if (this.#samples.push({ revision, atMs: nowMs }) <= maxSamples) return
+    // Thin out the samples: keep one for each step of about 1% in age.
     const ages = this.#samples.map(({ atMs }) => Math.floor(100 * Math.log1p(nowMs - atMs)))
     this.#samples = this.#samples.filter((_, i) => ages[i] !== ages[i + 1])
   }

@@ -143,8 +143,8 @@ function withoutOffers(step: JobStep): JobStep {
 function repliesIn(answer: unknown, runs: readonly (readonly SentStep[])[]): JobStepReply[][] {
   const [answers, claimed, bodies] = answer as [StepAnswer[], ClaimedJson, string[]]
   if (Array.isArray(claimed)) claimed.push(bodies)
-  let at = 0
-  return runs.map((steps) => steps.map((step) => step.replyOf(answers[at++] as StepAnswer, claimed)))
+  const inOrder = answers.values()
+  return runs.map((steps) => steps.map((step) => step.replyOf(inOrder.next().value as StepAnswer, claimed)))
 }
 
 function stepsJson(steps: readonly SentStep[], queues: readonly string[]): object[] {

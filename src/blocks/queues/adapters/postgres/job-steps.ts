@@ -102,15 +102,20 @@ export class SentStep {
       if (refused === 'keys' || refused === 'job' || refused === 'compare') return { refused }
       return { refused: 'error', error: refusalError(refused, lease ?? limit) }
     }
-    let nextAnswer = 0
+    // The database answers once for each command, but an add was sent in parts, and each part has an answer.
+    const answers = answer.values()
     const replies = this.#step.commands.map((command, i): JobReply => {
-      if (command.type !== 'add') return replyOf(command, answer[nextAnswer++], claimed)
-      const ids = (this.#parts[i] ?? []).flatMap((part) => addedIds(part, answer[nextAnswer++] as string[]))
+      if (command.type !== 'add') return replyOf(command, answers.next().value, claimed)
+      const ids = (this.#parts[i] ?? []).flatMap((part) => addedIds(part, answers.next().value as string[]))
       return { type: 'add', ids }
     })
     return { replies }
   }
 }
+
+const entryOverheadBytes = 64
+/** In UTF-8. Text that fits even at this rate need not be measured. */
+const maxBytesPerChar = 3
 
 const idsOf = (command: JobCommand): (string | undefined)[] => entriesOf(command).map(({ id }) => id)
 
@@ -121,8 +126,8 @@ export function checkedBytes(queue: string, entries: readonly (JobToAdd | JobCha
   for (const { id = '', body = '', note = '' } of entries) {
     if (id.length > maxId) throw tooLarge('the id of a job', id.length, 'bytes', maxId)
     const length = body.length + note.length
-    sum += length + 64
-    if (3 * length <= limits.valueBytesMax) continue
+    sum += length + entryOverheadBytes
+    if (maxBytesPerChar * length <= limits.valueBytesMax) continue
     const bytes = Math.max(Buffer.byteLength(body), Buffer.byteLength(note))
     if (bytes > limits.valueBytesMax) throw tooLarge('a job', bytes, 'bytes', limits.valueBytesMax)
   }

@@ -63,10 +63,10 @@ export class RedisJobs implements JobStore {
     const encoded = steps.map((step) => stepArgs(step, this.#options.reserveShare))
     const sent = encoded.filter((each) => Array.isArray(each))
     const raw = await this.#runs.submit([String(sent.length), ...flattened(sent, (args) => args)], options)
-    let next = 0
+    const answers = raw.values()
     // A step that could not be encoded was not sent, and gets its error.
     return encoded.map((args, i) =>
-      Array.isArray(args) ? this.#replyOf(steps[i], raw[next++]) : { refused: 'error', error: args },
+      Array.isArray(args) ? this.#replyOf(steps[i], answers.next().value) : { refused: 'error', error: args },
     )
   }
 

@@ -1,4 +1,4 @@
-// // The contracts between the queue model (`../../model`) and the store that holds its keys. The model is pure: one
+// The contracts between the queue model (`../../model`) and the store that holds its keys. The model is pure: one
 // evaluation reads a view of the keys, and returns the transaction to commit.
 import { textFromBytes } from '../../../../core/base/bytes.ts'
 import type { CallOptions, Compare, KeyValue, Operation, Store } from '../../../../core/contracts/store.ts'

@@ -97,16 +97,21 @@ function decode(body: unknown): JobStepReply[] {
   return (body as JobStepReply[]).map(withError)
 }
 
+const entryOverheadBytes = 128
+/** Shorter text is not worth measuring in UTF-8. */
+const minMeasuredChars = 64
+
 /** Estimates the size of the request. */
 function bytesOf(steps: readonly JobStep[]): number {
-  const sizeOf = (text = ''): number => (text.length < 64 ? text.length : Buffer.byteLength(text))
+  const sizeOf = (text = ''): number =>
+    text.length < minMeasuredChars ? text.length : Buffer.byteLength(text)
   let bytes = 0
   for (const { commands, txn } of steps) {
     for (const each of txn?.then ?? []) bytes += each.key.length + (each.op === 'put' ? each.value.length : 0)
     for (const command of commands) {
       if (command.type === 'emit') bytes += sizeOf(command.event)
       for (const { id, body, note, event } of entriesOf(command))
-        bytes += 128 + sizeOf(id) + sizeOf(body) + sizeOf(note) + sizeOf(event)
+        bytes += entryOverheadBytes + sizeOf(id) + sizeOf(body) + sizeOf(note) + sizeOf(event)
     }
   }
   return bytes

@@ -103,6 +103,7 @@ export class HostBackend implements Backend {
   async #yieldTo(tickets: readonly string[], options: CallOptions): Promise<void> {
     const { model } = this.#host
     const { revision } = model
+    // A ticket was served if it is gone, or if its client has drawn it again since.
     const isServed = (): boolean =>
       tickets.every((key) => (model.get(key)?.createRevision ?? Infinity) > revision)
     if (!(await pollUntil(this.#world, isServed, { everyMs: 1, timeoutMs: maxTurn.ms })))

@@ -8,6 +8,7 @@ import { readRemotely } from './remote-view.ts'
 
 /** A client that keeps its turn for this long, and for this many round trips, is taken to be stalled or dead. */
 export const maxTurn = { ms: 200, looks: 10 }
+const maxPollMs = 50
 const maxTickets = 8
 const headKey = /^\/althing\/queues\/[^/]+\/head$/
 
@@ -73,8 +74,10 @@ export class RemoteBackend implements Backend {
       const { createRevision: revision, key } = drawn[0] as KeyValue
       if (revision !== turn.revision) turn = { revision, sinceMs: clock.monotonicMs(), looks: 0 }
       const waitedMs = clock.monotonicMs() - turn.sinceMs
-      writes = waitedMs > maxTurn.ms && turn.looks > maxTurn.looks ? [deleteKey(key)] : []
-      await pause(this.#world, Math.min(50, 2 * ahead - 1 + waitedMs / 8))
+      const isOldestStalled = waitedMs > maxTurn.ms && turn.looks > maxTurn.looks
+      writes = isOldestStalled ? [deleteKey(key)] : []
+      // Poll less often the more tickets are ahead, and the longer the current turn has lasted.
+      await pause(this.#world, Math.min(maxPollMs, 2 * ahead - 1 + waitedMs / 8))
     }
   }
 }

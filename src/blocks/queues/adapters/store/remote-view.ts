@@ -69,7 +69,9 @@ class RemoteView implements KeyView {
       const found = kvs.filter(({ key }) => key >= from)
       if (!more || found.length >= limit) return found.slice(0, limit)
     }
-    const fetchLimit = limit > 2 ** 30 ? 0 : Math.max(limit, minScan)
+    // The store reads without a limit if that is 0.
+    const isUnlimited = limit > 2 ** 30
+    const fetchLimit = isUnlimited ? 0 : Math.max(limit, minScan)
     this.#missing.set(`${from}\u0100${end}`, { key: from, end, order, limit: fetchLimit, skipCount: true })
     return []
   }

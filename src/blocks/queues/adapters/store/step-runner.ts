@@ -44,7 +44,8 @@ const stepErrors = [
 ]
 
 // Runs job store calls on the queue model, and commits their steps in order, one transaction at a time. Calls that
-// arrive meanwhile share the next transaction. A large call may span several.
+// arrive meanwhile share the next transaction. A large call may span several. A call with a stamp (its caller's id
+// and sequence number) leaves a receipt of its progress, from which a repeat of the call continues.
 export class StepRunner {
   readonly clock: QueueClock
   readonly #world: JobWorld
@@ -88,6 +89,7 @@ export class StepRunner {
     })
   }
 
+  /** Commits one transaction after another, until no call is left. */
   async #drain(): Promise<void> {
     this.#isRunning = true
     while (this.#calls.size > 0) {
@@ -120,6 +122,7 @@ export class StepRunner {
     this.#isRunning = false
   }
 
+  /** Runs as many calls on the model as fit into one transaction. The backend repeats this after a conflict. */
   #evaluate(view: KeyView, calls: readonly Call[]): Round {
     const readTime = this.clock.reader(this.#isEngine || calls.some(({ steps }) => steps.some(hasClaim)))
     const plan = new CommitPlan(view, readTime, this.#backend.limits, this.#maxSteps, this.#last)
@@ -163,7 +166,8 @@ export class StepRunner {
     const firstUnfinished = [...this.#inFlight.keys()].find(
       ({ progress, steps }) => progress.steps.length < steps.length,
     )
-    if (firstUnfinished === undefined || error.outcome === 'unknown' || !stepErrors.includes(error.code)) {
+    const mayBeOneStep = error.outcome !== 'unknown' && stepErrors.includes(error.code)
+    if (firstUnfinished === undefined || !mayBeOneStep) {
       for (const call of firstUnfinished === undefined ? calls : this.#inFlight.keys()) {
         this.#calls.delete(call)
         call.settle.reject(withOutcome(error, call.hasWritten ? 'unknown' : (error.outcome ?? 'none')))

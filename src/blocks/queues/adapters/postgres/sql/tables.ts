@@ -1,4 +1,4 @@
-// // The tables of PostgreSQL's job store. A line is the sorted jobs of one queue in one state, and its head is where
+// The tables of PostgreSQL's job store. A line is the sorted jobs of one queue in one state, and its head is where
 // a scan of it starts. A lane is the jobs of one key. A queue's tick is the counter behind its versions and
 // positions.
 import { grantLikeKeys, oftenVacuumed } from '../../../../../engines/postgres/sql/block-terms.ts'
