@@ -40,10 +40,10 @@ interface SharedStore {
   users: number
 }
 
-/** Queues and workers that name the same address have one store. The last of them to close closes it. */
-const shared = new Map<unknown, SharedStore>()
+/** Queues and workers with the same address share one store. The last of them to close closes it. */
+const sharedStores = new Map<unknown, SharedStore>()
 
-/** The store of one queue, worker or the like. */
+/** The store that one BullMQ object uses: either the `Althing` that it was given, or a shared one for its address. */
 export class Connection {
   readonly #given: Althing | undefined
   readonly #target: Target
@@ -56,14 +56,14 @@ export class Connection {
     this.#key = 'client' in this.#target ? this.#target.client : JSON.stringify(this.#target)
   }
 
-  /** Opens it at the first call, and again where that has failed. */
+  /** Opens the store at the first call, and again if that has failed. */
   async open(): Promise<Althing> {
     if (this.#given !== undefined) return this.#given
     const used = this.#used ?? this.#share()
     try {
       return await used.althing
     } catch (error) {
-      if (shared.get(this.#key) === used) shared.delete(this.#key)
+      if (sharedStores.get(this.#key) === used) sharedStores.delete(this.#key)
       if (this.#used === used) this.#used = undefined
       throw error
     }
@@ -75,13 +75,13 @@ export class Connection {
     if (used === undefined) return
     used.users -= 1
     if (used.users > 0) return
-    if (shared.get(this.#key) === used) shared.delete(this.#key)
+    if (sharedStores.get(this.#key) === used) sharedStores.delete(this.#key)
     await (await used.althing).close()
   }
 
   #share(): SharedStore {
-    const used = shared.get(this.#key) ?? { althing: openTarget(this.#target), users: 0 }
-    shared.set(this.#key, used)
+    const used = sharedStores.get(this.#key) ?? { althing: openTarget(this.#target), users: 0 }
+    sharedStores.set(this.#key, used)
     used.users += 1
     this.#used = used
     return used

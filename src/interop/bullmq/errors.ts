@@ -9,10 +9,7 @@ export class UnrecoverableError extends Error {
   }
 }
 
-/**
- * Throw this from a processor after `job.moveToDelayed()`, so that the worker neither completes nor fails the
- * job.
- */
+/** Throw this from a processor after `job.moveToDelayed()`, so that the worker neither completes nor fails the job. */
 export class DelayedError extends Error {
   override readonly name = 'DelayedError'
 
@@ -21,10 +18,7 @@ export class DelayedError extends Error {
   }
 }
 
-/**
- * Throw this from a processor after `job.moveToWait()`, so that the worker neither completes nor fails the
- * job.
- */
+/** Throw this from a processor after `job.moveToWait()`, so that the worker neither completes nor fails the job. */
 export class WaitingError extends Error {
   override readonly name = 'WaitingError'
 
@@ -45,10 +39,7 @@ export class WaitingChildrenError extends Error {
   }
 }
 
-/**
- * Throw this from a processor after `queue.rateLimit()`. The job returns to the queue without using up an
- * attempt.
- */
+/** Throw this from a processor after `queue.rateLimit()`. The job returns to the queue without using up an attempt. */
 export class RateLimitError extends Error {
   override readonly name = 'RateLimitError'
 
@@ -81,7 +72,7 @@ export const jobErrors = {
     ),
 }
 
-/** An `invalid-argument` with the message that BullMQ has for it. */
+/** Returns an `invalid-argument` error with BullMQ's own message for the mistake. */
 export function badOption(field: string, value: unknown, message: string): Error {
   return refusal('invalid-argument', message, { field, value })
 }

@@ -27,14 +27,11 @@ export interface FlowOpts {
 }
 
 interface Plan extends FlowOpts {
-  /** Parents come before their children. */
+  /** The jobs to add, with parents before their children. */
   readonly jobs: Map<Job, NewJob>
 }
 
-/**
- * Adds trees of dependent jobs across queues. A call is atomic if it fits in one of the engine's
- * transactions.
- */
+/** Adds trees of dependent jobs across queues. A call is atomic if it fits in one of the engine's transactions. */
 export class FlowProducer extends QueueBase {
   constructor(options: QueueBaseOptions) {
     super('flows', options)
@@ -92,17 +89,12 @@ export class FlowProducer extends QueueBase {
     const home = otherQueue(this, queueName, flow.prefix)
     return traced(home, { operation: 'addNode' }, async (trace) => {
       const data = await home.data()
-      const given = withDefaults(plan.queuesOptions?.[queueName]?.defaultJobOptions ?? {}, {
-        ...flow.opts,
-        parent,
-      })
+      const defaults = plan.queuesOptions?.[queueName]?.defaultJobOptions ?? {}
+      const given = withDefaults(defaults, { ...flow.opts, parent })
       const opts = trace?.passOn(given) ?? given
+      const message = 'Deduplication options cannot be used on flow nodes with children'
       if (opts.deduplication && children.length > 0)
-        throw badOption(
-          'deduplication',
-          opts.deduplication,
-          'Deduplication options cannot be used on flow nodes with children',
-        )
+        throw badOption('deduplication', opts.deduplication, message)
       const added = newJob(data, { name, data: flow.data, opts })
       const id = added.id || data.ids.v7()
       const job = new Job(home, name, flow.data, opts, id)

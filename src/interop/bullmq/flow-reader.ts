@@ -1,3 +1,4 @@
+// Reads a BullMQ flow: a job together with the tree of its children.
 import type { DependenciesOpts, DependencyKind } from './storage/job-dependencies.ts'
 import { partsOf, placeOf, queueOf } from './storage/job-place.ts'
 import { QueueData } from './storage/queue-data.ts'
@@ -18,7 +19,7 @@ export interface NodeOpts {
   readonly maxChildren?: number
 }
 
-/** Another queue on the same connection. */
+/** Returns a handle for another queue on the same connection. */
 export function otherQueue(home: JobHome, name: string, prefix = home.opts.prefix ?? 'bull'): JobHome {
   const qualifiedName = `${prefix}:${name}`
   const data = async (): Promise<QueueData> =>
@@ -45,7 +46,7 @@ export async function readFlow(home: JobHome, node: NodeOpts): Promise<JobNode |
   return keys.length === 0 ? { job } : { job, children: found.filter((child) => child !== undefined) }
 }
 
-/** Bull Board draws flows with BullMQ's own `FlowProducer`, which reads them through this. */
+/** Returns the backend through which BullMQ's own `FlowProducer` reads flows. Bull Board draws them that way. */
 export function flowBackend(home: JobHome): object {
   const jobOf = (id: string): Job => new Job(home, '', {}, {}, id)
   return {

@@ -1,4 +1,4 @@
-/** BullMQ's classes on Althing's queues: most programs change an import, and say where the jobs are. */
+/** BullMQ's API on Althing's queues. Most programs only change their import and their `connection`. */
 export type { ConnectionOptions, RedisAddress } from './connection.ts'
 export type { JobState } from './storage/entry.ts'
 export type { DependenciesOpts } from './storage/job-dependencies.ts'

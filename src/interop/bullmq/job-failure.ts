@@ -19,7 +19,7 @@ const maxTextChars = 8_000
 const maxTracesChars = 64_000
 const maxDelayMs = 100 * 365 * 86_400_000
 
-/** What a failed attempt stores, and whether another follows. */
+/** Decides what a failed attempt stores, and whether a retry follows, by BullMQ's rules. */
 export async function failureOf(
   world: World,
   job: Job,
@@ -32,17 +32,15 @@ export async function failureOf(
   try {
     if (!isRejected && job.attemptsMade + 1 < (job.opts.attempts ?? 0))
       delayMs = Math.min((await backoffMs(world, job, error, strategy)) || 0, maxDelayMs)
-  } catch (wrong) {
-    logUserError(world, 'error', 'the custom backoff strategy threw; the job fails without a retry', wrong, {
-      queue: job.queueName,
-      job: job.id,
-    })
-    message += `; ${errorText(wrong)}`
+  } catch (strategyError) {
+    const text = 'the custom backoff strategy threw; the job fails without a retry'
+    logUserError(world, 'error', text, strategyError, { queue: job.queueName, job: job.id })
+    message += `; ${errorText(strategyError)}`
   }
   const stack = world.isSimulated === true ? undefined : error.stack?.slice(0, maxTextChars)
   const stacktrace = job.stacktrace.concat(stack ?? [])
-  const most = Math.max(0, job.opts.stackTraceLimit ?? Infinity)
-  while (stacktrace.length > most || stacktrace.join('').length > maxTracesChars) stacktrace.shift()
+  const maxTraces = Math.max(0, job.opts.stackTraceLimit ?? Infinity)
+  while (stacktrace.length > maxTraces || stacktrace.join('').length > maxTracesChars) stacktrace.shift()
   return { failure: { reason: isRejected ? 'rejected' : 'failed', message, stack }, stacktrace, delayMs }
 }
 

@@ -12,7 +12,7 @@ export type JobProgress = string | boolean | number | object
 /** A job with its data, result, failure and stack traces as JSON texts. */
 export type JobJson = Record<string, Any>
 
-/** The properties of a job, as of the moment it was read. */
+/** The data properties of BullMQ's `Job`, as of the moment it was read. `Job` adds the methods. */
 export class JobFields<DataType, ReturnType, NameType extends string> {
   id: string
   readonly name: NameType
@@ -42,7 +42,7 @@ export class JobFields<DataType, ReturnType, NameType extends string> {
   parent: { readonly id: string; readonly queueKey: string } | undefined
   parentKey: string | undefined
   readonly deduplicationId: string | undefined
-  /** The id of the scheduler that added it. */
+  /** The id of the job scheduler that added this job. */
   repeatJobKey: string | undefined
   token: string | undefined
   readonly queueName: string

@@ -1,3 +1,4 @@
+// BullMQ's job options, and their checks. The error messages are BullMQ's own.
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { keySegment } from '../../core/block/names.ts'
@@ -35,10 +36,7 @@ export interface DefaultJobOptions {
   readonly attempts?: number
   /** The delay between attempts: milliseconds, or a strategy. Default: no delay. */
   readonly backoff?: number | BackoffOptions
-  /**
-   * Removes the job when it completes (`true`), or limits how many completed jobs are kept. Default: keep
-   * all.
-   */
+  /** Removes the job when it completes (`true`), or limits how many completed jobs are kept. Default: keep all. */
   readonly removeOnComplete?: boolean | number | KeepJobs
   /** Removes the job when it fails (`true`), or limits how many failed jobs are kept. Default: keep all. */
   readonly removeOnFail?: boolean | number | KeepJobs
@@ -87,14 +85,11 @@ export interface JobsOptions extends DefaultJobOptions {
   readonly telemetry?: { readonly metadata?: string | undefined; readonly omitContext?: boolean }
   /** The repeat options of the job scheduler that created this job. The scheduler sets them. */
   readonly repeat?: RepeatOptions
-  /**
-   * The time for which a job scheduler planned this job, in milliseconds since the Unix epoch. The scheduler
-   * sets it.
-   */
+  /** The time for which a job scheduler planned this job, in Unix milliseconds. The scheduler sets it. */
   readonly prevMillis?: number
 }
 
-/** What a child's failure does to its parent, with the short names of `job.parent`. */
+/** The options for what a child's failure does to its parent, each with its short name in `job.parent`. */
 export const failurePolicies = [
   ['removeDependencyOnFailure', 'rdof'],
   ['failParentOnFailure', 'fpof'],
@@ -102,7 +97,7 @@ export const failurePolicies = [
   ['ignoreDependencyOnFailure', 'idof'],
 ] as const
 
-const known = [
+const optionNames = [
   ...['timestamp', 'priority', 'delay', 'attempts', 'backoff', 'removeOnComplete', 'removeOnFail', 'lifo'],
   ...['keepLogs', 'sizeLimit', 'stackTraceLimit', 'jobId', 'deduplication', 'parent', 'telemetry'],
   ...['repeat', 'prevMillis', ...failurePolicies.map(([name]) => name)],
@@ -112,15 +107,11 @@ export const PRIORITY_LIMIT = 2 ** 21 - 1
 
 export function checkJobOptions(options: JobsOptions & { readonly debounce?: unknown }): void {
   const { jobId, priority, attempts, deduplication, repeat, debounce, parent } = options
-  if (debounce !== undefined)
-    throw badOption(
-      'debounce',
-      debounce,
-      'Debounce option has been removed. Use deduplication option instead',
-    )
+  const debounceMessage = 'Debounce option has been removed. Use deduplication option instead'
+  if (debounce !== undefined) throw badOption('debounce', debounce, debounceMessage)
   if (repeat !== undefined && repeat.count === undefined)
     throw lacking('the option repeat of a job', 'use queue.upsertJobScheduler()')
-  warnOfUnknownOption(options, known)
+  warnOfUnknownOption(options, optionNames)
   wholeNumber('attempts', attempts ?? 0, 0)
   checkPriority(priority ?? 0)
   if (jobId) checkJobId(String(jobId as string | number))
@@ -145,7 +136,7 @@ export function checkPriority(priority: number): void {
   if (!Number.isInteger(priority)) throw badOption('priority', priority, 'Priority should not be float')
 }
 
-/** Returns whole milliseconds. */
+/** Checks a time, and rounds it up to whole milliseconds. */
 export function checkMs(field: string, ms: number): number {
   if (!Number.isFinite(ms)) throw invalidArgument(field, ms, 'a time in milliseconds')
   return Math.max(0, Math.ceil(ms))
@@ -162,7 +153,7 @@ export function backoffOf({ backoff }: JobsOptions): BackoffOptions | undefined 
   return typeof backoff === 'number' ? { type: 'fixed', delay: backoff } : backoff
 }
 
-/** Which ended jobs stay. */
+/** Converts `removeOnComplete` or `removeOnFail` to the limits on the finished jobs that are kept. */
 export function keptBy(option: JobsOptions['removeOnComplete']): KeepJobs {
   if (typeof option === 'number') return option < 0 ? {} : { count: option }
   return option === true ? { count: 0 } : option || {}

@@ -21,9 +21,10 @@ export interface FinishedEvents {
   recentEnd?(jobId: string): JobEnd | undefined
 }
 
-/** The event of a job that removed itself may still be in flight. */
+/** How long to wait for the event of a job that has removed itself, which may still be in flight. */
 const lateEventMs = 1_000
 
+/** Implements `job.waitUntilFinished`: it listens for the job's end, and reads the job in case it has ended. */
 export async function resultOf(
   home: JobHome,
   { id, name }: Job,
@@ -32,7 +33,7 @@ export async function resultOf(
 ): Promise<unknown> {
   const data = await home.data()
   const { promise, resolve, reject } = createDeferred<JobEnd>()
-  const look = async (): Promise<void> => {
+  const checkStoredJob = async (): Promise<void> => {
     await events.waitUntilReady()
     const entry = await data.find(id)
     if (entry?.state === 'completed') resolve({ returnvalue: entry.note.result ?? null })
@@ -43,19 +44,19 @@ export async function resultOf(
     await settledWithin(data.world, promise, lateEventMs)
     throw jobErrors.missing(`${home.qualifiedName}:${id}`, 'isFinished')
   }
-  const late = `Job wait ${name} timed out before finishing, no finish notification arrived after ${ttl}ms (id=${id})`
+  const timeoutMessage = `Job wait ${name} timed out before finishing, no finish notification arrived after ${ttl}ms (id=${id})`
   const timer = ttl
-    ? data.world.timers.after(ttl, () => reject(new AlthingError('timeout', late)), true)
+    ? data.world.timers.after(ttl, () => reject(new AlthingError('timeout', timeoutMessage)), true)
     : undefined
-  const names = [`completed:${id}`, `failed:${id}`]
-  for (const each of names) events.on(each, resolve)
-  look().catch(reject)
+  const eventNames = [`completed:${id}`, `failed:${id}`]
+  for (const eventName of eventNames) events.on(eventName, resolve)
+  checkStoredJob().catch(reject)
   try {
     const { returnvalue, failedReason } = await promise
     if (failedReason !== undefined) throw new Error(failedReason)
     return returnvalue
   } finally {
     timer?.cancel()
-    for (const each of names) events.off(each, resolve)
+    for (const eventName of eventNames) events.off(eventName, resolve)
   }
 }

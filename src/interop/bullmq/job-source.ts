@@ -24,10 +24,11 @@ import { Job } from './job.ts'
 import type { QueueBase } from './queue-base.ts'
 import { workerNameMark, type WorkerOptions } from './worker-options.ts'
 
+/** Receives the claimed jobs: a `Worker`, or its `ManualFetcher`. */
 export interface JobSink {
-  /** The job keeps its slot until this resolves or the job's end is sent. */
+  /** Runs a job. The job keeps its slot until this resolves, or until its outcome is sent. */
   work(job: Job, hold: Hold): Promise<void>
-  /** No more jobs are ready. */
+  /** Called when no more jobs are ready. */
   onShort(reply: ClaimReply): void
   onError(error: unknown): void
 }
@@ -45,9 +46,9 @@ export class JobSource {
   readonly #worker: QueueBase<WorkerOptions>
   readonly #data: QueueData
   readonly #sink: JobSink
-  /** An idle worker's claim may share its call with `queue.add()`, which must return before the job starts. */
-  #turn: Promise<void> | undefined
-  /** The limiter of the running workers. */
+  /** Delays jobs by one turn. A claim may share its request with `queue.add()`, which must return first. */
+  #nextTurn: Promise<void> | undefined
+  /** The strictest `limiter` of all running workers. */
   #limiter: RateLimit | undefined
   #limiting: Chore | undefined
   #onStatus: ((status: QueueStatus) => void) | undefined
@@ -60,7 +61,7 @@ export class JobSource {
     this.#data = data
     this.#sink = sink
     this.loop = new ClaimLoop({
-      // Stalled jobs are found equally soon under every setting.
+      // `maxOutage` must not extend the lease, so that stalled jobs are found equally soon under every setting.
       isTtlGiven: true,
       link,
       keeper: works.keeper,
@@ -75,7 +76,7 @@ export class JobSource {
       ),
       recover: async (job) => {
         if (!worker.opts.skipStalledCheck && !this.loop.closing.aborted) await this.#stall(job)
-        // Nothing is left for the loop to change.
+        // This change never applies, because nothing is left for the loop to do.
         return { change: { id: job.id, ifState: [] } }
       },
       ownSettings: () => ({ limiter }),
@@ -83,7 +84,7 @@ export class JobSource {
       onJoin: (member) => this.#join(member),
       onStatus: (status) => this.#onStatus?.(status),
       onShortClaim: (reply) => {
-        this.#turn = undefined
+        this.#nextTurn = undefined
         sink.onShort(reply)
       },
       onError: (error) => sink.onError(error),
@@ -92,7 +93,7 @@ export class JobSource {
     void this.loop.closed.then(this.joined.resolve)
   }
 
-  /** The job stalls unless its lock is extended in time. */
+  /** Makes the job stall unless its lock is extended in time. */
   expire(hold: Hold): void {
     hold.onExpiry = () => {
       const lose = (): void => hold.claim.lost.abort(new Error('the lock of the job has expired'))
@@ -101,7 +102,7 @@ export class JobSource {
     hold.extend(this.#worker.opts.lockDuration ?? this.#data.works.ttlMs)
   }
 
-  /** A worker without a limiter must not lift that of the others. */
+  /** Merges the limiters of all workers. A worker without one must not lift that of the others. */
   #seeLimiters(statements: readonly StoredStatement[]): void {
     const stated = statements.map(({ program, kv }) => ({
       program,
@@ -132,7 +133,7 @@ export class JobSource {
       await sweepSchedulers(data, settings?.repeatStrategy)
     })
     const converting = member.chore(() => sweepOldLayout(data))
-    // The previous release may still store its schedulers as repeats.
+    // Processes of release 0.7 may still store their schedulers as native repeats.
     void converting.follow(data.link.keys.range('repeats'))
     const nativeUpkeep = startUpkeep(data.link, member, () => ({}))
     let dueMs = -Infinity
@@ -150,7 +151,7 @@ export class JobSource {
       converting.request()
       markedMs = Math.floor(status.nowMs)
       if (markedMs - Number(status.meta[bullWorkerMeta] ?? -Infinity) >= markMs) marking.request()
-      // Completed jobs stay as long as their options say.
+      // Hide the completed jobs from the native trim, since they stay as long as their options say.
       nativeUpkeep({ ...status, counts: { ...status.counts, completed: 0 } })
     }
     this.joined.resolve()
@@ -159,10 +160,10 @@ export class JobSource {
   async #work(claim: Claim): Promise<void> {
     const hold = new Hold(this.loop.slots, claim)
     const job = Job.fromEntry(this.#worker, Entry.of(this.#data.name, claim.job), hold)
-    const registers = [this.holds, this.#data.holds]
+    const registries = [this.holds, this.#data.holds]
     job.token = tokenOf(claim.job)
     job.processedBy = this.#worker.opts.name
-    for (const holds of registers) holds.set(job.id, hold)
+    for (const holds of registries) holds.set(job.id, hold)
     claim.lost.listen((reason) => {
       hold.release()
       if (hold.hasMoved) return
@@ -170,7 +171,7 @@ export class JobSource {
       hold.cancelling.abort(reason)
     })
     try {
-      await (this.#turn ??= new Promise((resolve) => this.#data.world.timers.immediate(resolve)))
+      await (this.#nextTurn ??= new Promise((resolve) => this.#data.world.timers.immediate(resolve)))
       if (job.repeatJobKey !== undefined) await this.#scheduleNext(job.repeatJobKey, job.id)
       if (this.#worker.opts.skipLockRenewal) this.expire(hold)
       if (claim.isHeld) await this.#sink.work(job, hold)
@@ -178,11 +179,11 @@ export class JobSource {
       this.#sink.onError(error)
     } finally {
       hold.release()
-      for (const holds of registers) if (holds.get(job.id) === hold) holds.delete(job.id)
+      for (const holds of registries) if (holds.get(job.id) === hold) holds.delete(job.id)
     }
   }
 
-  /** If this fails, the job still runs and the sweep adds the next one. */
+  /** Adds a scheduler's next job. If this fails, the current job still runs, and the sweep adds the next one. */
   async #scheduleNext(id: string, jobId: string): Promise<void> {
     const { editor, name: queue } = this.#data
     const strategy = this.#worker.opts.settings?.repeatStrategy

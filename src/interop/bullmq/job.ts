@@ -129,13 +129,8 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     entry: Entry,
     hold?: Hold,
   ): Job<T, R, N> {
-    const job = new this<T, R, N>(
-      home,
-      (entry.header.type ?? '') as N,
-      undefined as T,
-      entry.bull.opts,
-      entry.id,
-    )
+    const name = (entry.header.type ?? '') as N
+    const job = new this<T, R, N>(home, name, undefined as T, entry.bull.opts, entry.id)
     job.#hold = hold
     return job.read(entry)
   }
@@ -167,9 +162,8 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
 
   /** Appends a line to the job's log, and returns the number of lines. */
   async log(row: string): Promise<number> {
-    return await addLog(await this.#home.data(), this.id, row, this.opts.keepLogs, {
-      lane: sharedLane(this.opts),
-    })
+    const lane = sharedLane(this.opts)
+    return await addLog(await this.#home.data(), this.id, row, this.opts.keepLogs, { lane })
   }
 
   /** Deletes the job's log, except for the last `keepLogs` lines (default 0). */
@@ -240,10 +234,8 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
   /** Frees the job's deduplication id. */
   async removeDeduplicationKey(): Promise<boolean> {
     const { deduplicationId } = this
-    return (
-      deduplicationId !== undefined &&
-      (await this.#run((edit, { queue, id }) => freeId(edit, queue, deduplicationId, id)))
-    )
+    if (deduplicationId === undefined) return false
+    return await this.#run((edit, { queue, id }) => freeId(edit, queue, deduplicationId, id))
   }
 
   /** Moves a failed or completed job back to the queue to run again. */
@@ -285,10 +277,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     this.priority = priority
   }
 
-  /**
-   * Extends the job's lock by `duration` milliseconds. Returns 1 if the caller holds the job, and otherwise
-   * 0.
-   */
+  /** Extends the job's lock by `duration` milliseconds. Returns 1 if the caller holds the job, and otherwise 0. */
   async extendLock(token: string, duration: number): Promise<number> {
     const data = await this.#home.data()
     const entry = await data.find(this.id)
@@ -300,7 +289,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
   /** Delays an active job until `timestamp`. The processor must then throw a `DelayedError`. */
   async moveToDelayed(timestamp: number, token?: string): Promise<void> {
     checkMs('timestamp', timestamp)
-    await this.#leave('moveToDelayed', token, 'delayed', (entry, { nowMs }) => {
+    await this.#leaveActive('moveToDelayed', token, 'delayed', (entry, { nowMs }) => {
       this.delay = Math.max(0, timestamp - nowMs)
       refund(entry).toDelayed(nowMs + this.delay, this.delay)
     })
@@ -311,7 +300,9 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
    * remaining rate-limit time in milliseconds.
    */
   async moveToWait(token?: string): Promise<number> {
-    await this.#leave('moveJobFromActiveToWait', token, 'waiting', (entry) => refund(entry).toWaiting(true))
+    await this.#leaveActive('moveJobFromActiveToWait', token, 'waiting', (entry) =>
+      refund(entry).toWaiting(true),
+    )
     return (await (await this.#home.data()).link.status()).heldForMs
   }
 
@@ -324,14 +315,12 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     { child }: { readonly child?: JobsOptions['parent'] } = {},
   ): Promise<boolean> {
     const only = child && { queue: queueOf(child.queue), id: child.id }
-    return this.#leave('moveToWaitingChildren', token, 'waiting-children', (entry, edit) =>
+    return this.#leaveActive('moveToWaitingChildren', token, 'waiting-children', (entry, edit) =>
       awaitChildren(edit, entry, only),
     )
   }
 
-  /**
-   * Completes an active job. Unlike BullMQ, it never fetches the next job, and resolves with an empty array.
-   */
+  /** Completes an active job. Unlike BullMQ, it never fetches the next job, and resolves with an empty array. */
   moveToCompleted(returnValue: ReturnType, token: string, _fetchNext = true): Promise<Any> {
     return this.#traced('complete', async () => {
       const data = await this.#home.data()
@@ -340,12 +329,12 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
       const { nowMs } = data
       let trimmed = Promise.resolve(false)
       const move: Change<void> = (entry, edit) => complete(edit, entry, result, kept.count !== 0)
-      await this.#leave('moveToFinished', token, 'completed', move, () => {
+      await this.#leaveActive('moveToFinished', token, 'completed', move, () => {
         if (needsTrim(kept)) trimmed = data.trims.completed.keepWithEnd(kept)
       })
       this.returnvalue = returnValue
       this.attemptsMade += 1
-      await this.#ended(data, 'completed', (await trimmed) ? {} : kept, nowMs)
+      await this.#afterFinish(data, 'completed', (await trimmed) ? {} : kept, nowMs)
       return []
     })
   }
@@ -362,13 +351,13 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     if (delayMs === 0) data.promoteDueJobs()
     const [call, state] = failedMoves[operation]
     await this.#traced(operation, () =>
-      this.#leave(call, token, state, (entry, edit) => fail(edit, entry, failed, kept.count !== 0)),
+      this.#leaveActive(call, token, state, (entry, edit) => fail(edit, entry, failed, kept.count !== 0)),
     )
     this.failedReason = failed.failure.message
     this.stacktrace = failed.stacktrace
     this.attemptsMade += 1
     if (delayMs > 0) this.delay = delayMs
-    if (delayMs < 0) await this.#ended(data, 'failed', kept, nowMs)
+    if (delayMs < 0) await this.#afterFinish(data, 'failed', kept, nowMs)
     return []
   }
 
@@ -405,10 +394,8 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
   }
 
   async #outcomes<T>(outcome: 'processed' | 'ignored'): Promise<Record<string, T>> {
-    return Object.fromEntries(await this.#run((edit, place) => outcomesOf(edit, place, outcome))) as Record<
-      string,
-      T
-    >
+    const outcomes = await this.#run((edit, place) => outcomesOf(edit, place, outcome))
+    return Object.fromEntries(outcomes) as Record<string, T>
   }
 
   async #run<T>(work: (edit: Edit, place: JobPlace) => Promise<T>): Promise<T> {
@@ -433,8 +420,8 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     if (error !== undefined) throw error
   }
 
-  /** Takes the job out of the state `active`. False if `move` has left it there. */
-  async #leave(
+  /** Takes the job out of the state `active`. Resolves with false if `move` has left it there. */
+  async #leaveActive(
     call: string,
     token: string | undefined,
     state: string,
@@ -449,7 +436,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
       const { note, stored } = entry
       note.processedOn = stored?.atMs
       note.processedBy = this.processedBy
-      // Without `ifDelivery`, the worker hears that its job was taken.
+      // Without `ifDelivery`, the worker would be notified that its job was taken away.
       await move(entry.set({ ifDelivery: hold && stored?.delivery }), edit)
       return entry.state !== 'active'
     }
@@ -464,8 +451,13 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return hasLeft
   }
 
-  /** The end is stored, so a failure here is not the job's. */
-  async #ended(data: QueueData, state: 'completed' | 'failed', kept: KeepJobs, atMs: number): Promise<void> {
+  /** Updates the metrics and trims old jobs. The outcome is already stored, so a failure here does not fail the job. */
+  async #afterFinish(
+    data: QueueData,
+    state: 'completed' | 'failed',
+    kept: KeepJobs,
+    atMs: number,
+  ): Promise<void> {
     const maxPoints = this.#home.opts.metrics?.maxDataPoints
     this.finishedOn = atMs
     try {
@@ -489,16 +481,13 @@ const failedMoves = {
   retry: ['retryJob', 'retried'],
 } as const
 
-/** Checks and encodes a job. One that other records name needs its id beforehand, and so gets a UUID. */
+/** Checks and encodes a job. If other records will name it, it needs its id beforehand, and so gets a UUID. */
 export function newJob(queue: QueueData, { name, data = {}, opts = {} }: BulkJob<unknown>): NewJob {
   checkJobOptions(opts)
   const text = queue.json('data', data)
   if (opts.sizeLimit && Buffer.byteLength(text) > opts.sizeLimit)
     throw refusal('too-large', `The size of job ${name} exceeds the limit ${opts.sizeLimit} bytes`)
-  const id = opts.jobId
-    ? String(opts.jobId as string | number)
-    : sharedLane(opts) === undefined
-      ? ''
-      : queue.ids.v7()
+  let id = opts.jobId ? String(opts.jobId as string | number) : ''
+  if (!opts.jobId && sharedLane(opts) !== undefined) id = queue.ids.v7()
   return { queue: queue.name, id, name, data: text, opts }
 }

@@ -1,6 +1,6 @@
 import { AlthingError } from '../../core/contracts/errors.ts'
 
-/** What BullMQ has and Althing has not: it is refused, never left out in silence. */
+/** Returns the error for a BullMQ feature that Althing lacks. Such a feature is refused, never silently ignored. */
 export function lacking(what: string, instead?: string): AlthingError {
   const hint = instead === undefined ? '' : `; ${instead}`
   return new AlthingError('invalid-argument', `althing/bullmq does not support ${what}${hint}`, {
@@ -9,7 +9,7 @@ export function lacking(what: string, instead?: string): AlthingError {
   })
 }
 
-/** Gives a class the methods that BullMQ has there: each throws, and says its name. */
+/** Gives a class the BullMQ methods that Althing lacks. Each throws an error with its name. */
 export function refuseMethods(type: { readonly prototype: object }, names: string): void {
   for (const name of names.split(' '))
     Object.defineProperty(type.prototype, name, {

@@ -11,13 +11,13 @@ interface Request extends Deferred<Job | undefined> {
   readonly isBlocking: boolean
 }
 
-/** Serves `getNextJob`. Its loop has a slot for each waiting caller and each job that it has given out. */
+/** Implements `worker.getNextJob`. Its claim loop has a slot for each waiting caller, and for each job handed out. */
 export class ManualFetcher implements JobSink {
   readonly source: JobSource
   readonly #worker: QueueBase<WorkerOptions>
   readonly #data: QueueData
   readonly #requests = new Set<Request>()
-  #given = 0
+  #handedOut = 0
 
   constructor(worker: QueueBase<WorkerOptions>, data: QueueData) {
     this.#worker = worker
@@ -41,7 +41,7 @@ export class ManualFetcher implements JobSink {
     if (request === undefined) return void (await job.moveToWait())
     const { token } = request
     this.#requests.delete(request)
-    this.#given += 1
+    this.#handedOut += 1
     try {
       // With the token in the store, any process can end the job.
       await this.#data.editJob(job.id, 'getNextJob', (entry) => {
@@ -55,16 +55,15 @@ export class ManualFetcher implements JobSink {
     } catch (error) {
       request.reject(error)
     } finally {
-      this.#given -= 1
+      this.#handedOut -= 1
       this.#resize()
     }
   }
 
   onShort(): void {
-    // Jobs that are claimed but not given out yet go to the first callers.
-    this.#dismiss(
-      [...this.#requests].slice(this.source.holds.size - this.#given).filter(({ isBlocking }) => !isBlocking),
-    )
+    // Non-blocking callers get nothing, except the first ones: they get the jobs that are claimed but not handed out.
+    const unserved = [...this.#requests].slice(this.source.holds.size - this.#handedOut)
+    this.#dismiss(unserved.filter(({ isBlocking }) => !isBlocking))
   }
 
   onError(error: unknown): void {
@@ -77,6 +76,6 @@ export class ManualFetcher implements JobSink {
   }
 
   #resize(): void {
-    this.source.loop.setConcurrency(this.#given + this.#requests.size)
+    this.source.loop.setConcurrency(this.#handedOut + this.#requests.size)
   }
 }

@@ -30,14 +30,8 @@ export interface QueueBaseOptions {
 const commonOptions = [
   ...['connection', 'prefix', 'telemetry', 'defaultJobOptions', 'settings'],
   // These tune BullMQ's use of Redis, and need no counterpart.
-  ...[
-    'skipVersionCheck',
-    'skipWaitingForReady',
-    'skipMetasUpdate',
-    'blockingConnection',
-    'blockingTimeout',
-    'streams',
-  ],
+  ...['skipVersionCheck', 'skipWaitingForReady', 'skipMetasUpdate'],
+  ...['blockingConnection', 'blockingTimeout', 'streams'],
   // @nestjs/bullmq passes its own options on.
   ...['name', 'configKey', 'processors', 'sharedConnection', 'forceDisconnectOnShutdown', 'extraOptions'],
 ]
@@ -90,14 +84,9 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
       return super.emit(event, ...values)
     } catch (error) {
       const world = this.#world ?? { logger: new NodeLogger() }
-      if (event === 'error')
-        logUserError(
-          world,
-          'warn',
-          "a BullMQ queue or worker emitted an error that nothing handled; add an 'error' listener",
-          error,
-          { queue: this.name },
-        )
+      const message =
+        "a BullMQ queue or worker emitted an error that nothing handled; add an 'error' listener"
+      if (event === 'error') logUserError(world, 'warn', message, error, { queue: this.name })
       else this.report(error)
       return event !== 'error'
     }
@@ -120,8 +109,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
   }
 
   /**
-   * Closes this object. The last user of a connection closes it too, unless you passed an open `Althing`.
-   * Idempotent.
+   * Closes this object. The last user of a connection closes it too, unless you passed an open `Althing`. Idempotent.
    */
   close(): Promise<void> {
     this.closing ??= this.#close()
@@ -138,7 +126,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
     await this.close()
   }
 
-  /** Of subclasses: what ends before the store is closed. */
+  /** Subclasses stop their work here, before the store is closed. */
   protected async end(): Promise<void> {}
 
   protected get hasQueue(): boolean {
@@ -149,7 +137,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
     return this.#closing.signal
   }
 
-  /** @internal Opens the store, however long that takes. */
+  /** @internal Opens the store, and retries for as long as it is unavailable. */
   protected async dataWhenever(): Promise<QueueData> {
     for (;;) {
       try {
@@ -162,7 +150,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
     }
   }
 
-  /** For an error that no caller waits for. */
+  /** Emits an error that no caller waits for. */
   protected report(error: unknown): void {
     if (!this.closingSignal.aborted) this.emit('error', error)
   }
@@ -174,7 +162,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
     return this.hasQueue ? await data.ready() : data
   }
 
-  /** As with a connection to a Redis, the process lives until this is closed, on every engine. */
+  /** Keeps the process alive until this object is closed, as BullMQ's connection to Redis does. */
   async #keepAlive(world: World): Promise<void> {
     while (!this.closingSignal.aborted) await pause(forUpkeep(world), keepAliveMs, this.closingSignal, true)
   }

@@ -56,17 +56,13 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
   async #run(): Promise<void> {
     const data = await this.dataWhenever()
     const signal = this.closingSignal
+    const missedMessage = `events of queue ${this.name} were missed, because they were discarded before this listener read them`
     while (!signal.aborted) {
       try {
         for await (const batch of data.link.jobs.events(data.link.queue, { after: this.#position, signal })) {
-          if (batch.kind === 'events') await this.#tellAll(data, batch.events)
+          if (batch.kind === 'events') await this.#emitAll(data, batch.events)
           else this.#position = batch.position
-          if (batch.kind === 'missed')
-            this.report(
-              new Error(
-                `events of queue ${this.name} were missed, because they were discarded before this listener read them`,
-              ),
-            )
+          if (batch.kind === 'missed') this.report(new Error(missedMessage))
           this.#watching.resolve()
         }
       } catch (error) {
@@ -78,16 +74,16 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
     }
   }
 
-  async #tellAll(data: QueueData, events: readonly StoredJobEvent[]): Promise<void> {
+  async #emitAll(data: QueueData, events: readonly StoredJobEvent[]): Promise<void> {
     let hasEnd = false
     for (const event of events) {
       const { id, text, position } = event
       const jobId = decodeURIComponent(id)
       if (event.from === undefined) this.#recentEnds.delete(jobId)
-      const told = text.startsWith(eventsMark)
+      const bullEvents = text.startsWith(eventsMark)
         ? (valueIn(text.slice(1)) as BullEvent[])
-        : await implied(data, event)
-      for (const [name, given] of told) {
+        : await impliedEvents(data, event)
+      for (const [name, given] of bullEvents) {
         const fields: { jobId?: string } & JobEnd = id === '' ? { ...given } : { jobId, ...given }
         const isEnd = name === 'completed' || name === 'failed'
         if (isEnd && event.to === 'removed' && text.length <= maxRecent.chars) this.#remember(jobId, fields)
@@ -121,8 +117,8 @@ export class QueueEventsProducer extends QueueBase {
   }
 }
 
-/** BullMQ's events for claims, completions, and the changes that native queues make. */
-async function implied(
+/** Derives BullMQ's events from a stored event that lists none: a claim, a completion, or a native queue's change. */
+async function impliedEvents(
   data: QueueData,
   { id, from, to, text }: StoredJobEvent,
 ): Promise<readonly BullEvent[]> {

@@ -143,11 +143,11 @@ export class QueueGetters<
   async getCountsPerPriority(priorities: readonly number[]): Promise<Record<string, number>> {
     const { link } = await this.data()
     const counts: Record<string, number> = {}
-    for (const each of priorities) {
-      const query = { state: 'waiting', priority: { min: -each, max: -each }, limit: 1_000 } as const
-      let count = each === 0 ? await this.getWaitingCount() : 0
-      if (each !== 0) for await (const jobs of link.pages(query)) count += jobs.length
-      counts[each] = count
+    for (const priority of priorities) {
+      const query = { state: 'waiting', priority: { min: -priority, max: -priority }, limit: 1_000 } as const
+      let count = priority === 0 ? await this.getWaitingCount() : 0
+      if (priority !== 0) for await (const jobs of link.pages(query)) count += jobs.length
+      counts[priority] = count
     }
     return counts
   }
@@ -225,7 +225,7 @@ export class QueueGetters<
   /** Returns whether the queue has reached its global concurrency limit. */
   async isMaxed(): Promise<boolean> {
     const { counts, limits } = await (await this.data()).link.status()
-    return counts.active >= (limits.concurrency ?? Infinity)
+    return limits.concurrency !== undefined && counts.active >= limits.concurrency
   }
 
   /** Returns the global concurrency limit, or `null` if none is set. */
@@ -279,20 +279,15 @@ export class QueueGetters<
     const lines: string[] = []
     const family = (name: string, type: string, help: string, samples: readonly [object, number][]): void => {
       lines.push(`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`)
-      for (const [own, value] of samples) {
-        const pairs = Object.entries({ queue: this.name, ...own, ...labels })
-        lines.push(
-          `${name}{${pairs.map(([label, text]) => `${label}="${escaped(text)}"`).join(', ')}} ${value}`,
-        )
+      for (const [sampleLabels, value] of samples) {
+        const pairs = Object.entries({ queue: this.name, ...sampleLabels, ...labels })
+        const labelText = pairs.map(([label, text]) => `${label}="${escaped(text)}"`).join(', ')
+        lines.push(`${name}{${labelText}} ${value}`)
       }
     }
     const counts = Object.entries(await this.getJobCounts())
-    family(
-      'bullmq_job_count',
-      'gauge',
-      'Number of jobs in the queue by state',
-      counts.map(([state, count]) => [{ state }, count]),
-    )
+    const byState = counts.map(([state, count]): [object, number] => [{ state }, count])
+    family('bullmq_job_count', 'gauge', 'Number of jobs in the queue by state', byState)
     for (const type of ['completed', 'failed'] as const) {
       const { meta } = await this.getMetrics(type)
       family(`bullmq_job_${type}_total`, 'counter', `Total number of ${type} jobs`, [[{}, meta.count]])

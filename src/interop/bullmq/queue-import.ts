@@ -10,14 +10,14 @@ import { QueueData } from './storage/queue-data.ts'
 import { type RedisJob, RedisQueue, type Source, sources } from './redis-queue.ts'
 
 export interface QueueImportOptions {
-  /** Of the Redis: `redis://HOST:PORT`. */
+  /** The URL of BullMQ's Redis, such as `redis://HOST:PORT`. */
   readonly from: string
   readonly queue: string
-  /** The queue here. Default: of the same name. */
+  /** The name of the Althing queue. Default: the same as in BullMQ. */
   readonly to?: string | undefined
-  /** What the keys of BullMQ begin with. Default `bull`. */
+  /** The prefix of BullMQ's keys. Default `bull`. */
   readonly prefix?: string | undefined
-  /** Change nothing, and tell what would be done. */
+  /** Changes nothing, and reports what would be moved. */
   readonly dryRun?: boolean | undefined
   /** Called with the number of jobs moved so far. */
   progressed?(jobs: number): void
@@ -25,19 +25,19 @@ export interface QueueImportOptions {
 
 export interface QueueImportReport {
   readonly moved: Readonly<Record<'waiting' | 'prioritized' | 'delayed', number>>
-  /** Still with BullMQ. `tied`: waiting jobs of flows and schedulers. `unfit`: too large, or with an id that is too long. */
+  /** The jobs left in BullMQ. `tied` ones wait in flows or schedulers. `unfit` ones, or their ids, are too large. */
   readonly left: Readonly<Record<'active' | 'completed' | 'failed' | 'schedulers' | 'tied' | 'unfit', number>>
 }
 
-/** At a time: more would be kept from all workers for longer where the import is interrupted. */
+/** Jobs per batch. If the import is interrupted, one batch is hidden from all workers until it is run again. */
 const maxBatch = 100
 
 const maxHeaderBytes = 64 * 1024
 
-/** An import that was killed has its lock until the lease ends. */
+/** How long to wait for the lock, which a killed import holds until its lease ends. */
 const waitTimeout = '1m'
 
-/** As BullMQ shortens the names of options. */
+/** The short names under which BullMQ stores some options. */
 const shortNames: Readonly<Record<string, string>> = {
   de: 'deduplication',
   fpof: 'failParentOnFailure',
@@ -47,10 +47,9 @@ const shortNames: Readonly<Record<string, string>> = {
   rdof: 'removeDependencyOnFailure',
 }
 
-/**
- * Moves the jobs of a BullMQ queue that have not begun. Each is taken out of the reach of BullMQ's workers, stored here together with a mark that it came, deleted there, and then
- * loses the mark: so an import that was interrupted goes on where it was, and no job is lost or doubled.
- */
+// Moves the jobs of a BullMQ queue that have not started. Each job is hidden from BullMQ's workers, stored here
+// together with a mark, and deleted in Redis. Then the mark is removed. So an interrupted import continues where it
+// stopped, and no job is lost or duplicated.
 export async function importQueue(althing: Althing, options: QueueImportOptions): Promise<QueueImportReport> {
   const { from, queue, to = queue, prefix = 'bull', dryRun = false } = options
   const run = async (): Promise<QueueImportReport> => {
@@ -63,7 +62,7 @@ export async function importQueue(althing: Althing, options: QueueImportOptions)
       redis.close()
     }
   }
-  // Of two imports at a time, one could take a job for new that the other has just brought.
+  // Without the lock, one import could mistake a job that another has just moved for a new one.
   return dryRun
     ? await run()
     : await althing.locks.with(`queue-import/${to}`, { ttl: '5s', waitTimeout }, run)
@@ -112,7 +111,7 @@ function stateOf(source: Source): 'waiting' | 'prioritized' | 'delayed' {
 
 class ImportTarget {
   readonly #data: QueueData
-  /** Which queue of BullMQ the marks are about. */
+  /** The BullMQ queue that the marks refer to. */
   readonly #source: string
 
   constructor(althing: Althing, queue: string, source: string) {
@@ -120,12 +119,12 @@ class ImportTarget {
     this.#source = source
   }
 
-  /** Of the data of a job: beside it stand its options. */
+  /** The size limit for a job's data, which leaves room for its options. */
   get bytesMax(): number {
     return limitsOf(this.#data.link.store.capabilities).valueBytesMax - maxHeaderBytes
   }
 
-  /** Adds those that are not here yet. */
+  /** Adds the jobs that have no mark yet, each together with its mark. */
   async add(jobs: readonly RedisJob[]): Promise<void> {
     const { editor, name } = await this.#data.ready()
     const known = await this.#marked()
@@ -139,11 +138,8 @@ class ImportTarget {
         const entry = entryOf(name, job)
         edit.write(this.#markOf(job.id), true)
         if (edit.include(entry) === entry) continue
-        if (!isNumber(job.id))
-          throw refusal(
-            'conflict',
-            `queue ${name} already has a different job with the id ${job.id}: import into another queue`,
-          )
+        const message = `queue ${name} already has a different job with the id ${job.id}: import into another queue`
+        if (!isNumber(job.id)) throw refusal('conflict', message)
         // Both queues count from 1, so an equal number is no duplicate.
         edit.include(entryOf(name, { ...job, id: this.#data.ids.v7() }))
       }
@@ -151,9 +147,9 @@ class ImportTarget {
     })
   }
 
-  /** Removes the marks of jobs that BullMQ has no more; `there` are those that it still has. */
-  async forget(there: readonly string[] = []): Promise<void> {
-    const old = [...(await this.#marked())].filter((id) => !there.includes(id))
+  /** Removes the marks of the jobs that are gone from Redis. `stillInRedis` are the ids of the others. */
+  async forget(stillInRedis: readonly string[] = []): Promise<void> {
+    const old = [...(await this.#marked())].filter((id) => !stillInRedis.includes(id))
     for (let at = 0; at < old.length; at += maxBatch)
       await this.#data.link.store.txn({
         then: old.slice(at, at + maxBatch).map((id) => ({ op: 'delete', key: this.#markOf(id) })),
@@ -176,13 +172,9 @@ function entryOf(queue: string, { id, fields }: RedisJob): Entry {
   const given = Object.entries(JSON.parse(fields['opts'] ?? '{}') as JobsOptions)
   const opts: JobsOptions = Object.fromEntries(given.map(([key, value]) => [shortNames[key] ?? key, value]))
   const timestamp = Number(fields['timestamp'])
-  // The jobs come in their order, also those with `lifo`.
-  const place = {
-    priority: Number(priority),
-    timestamp,
-    delay: Number(althingDueMs) - timestamp,
-    lifo: false,
-  }
+  // The jobs arrive in queue order, so `lifo` must not reorder them.
+  const delay = Number(althingDueMs) - timestamp
+  const place = { priority: Number(priority), timestamp, delay, lifo: false }
   const entry = newEntry({ queue, id, name, data, opts: { ...opts, ...place } }, timestamp)
   entry.set({ attempts: Number(atm) }).setBody({ opts })
   if (failedReason !== undefined) entry.note.failure = { reason: 'failed', message: failedReason }

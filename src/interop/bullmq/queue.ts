@@ -78,12 +78,8 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
    */
   add(name: NameType, data: DataType, opts?: JobsOptions): Promise<Job<DataType, ResultType, NameType>> {
     return traced(this, { operation: 'add', target: `${this.name}.${name}` }, async (trace) => {
-      const job = await Job.create<DataType, ResultType, NameType>(
-        this,
-        name,
-        data,
-        this.#optionsOf(opts, trace),
-      )
+      const options = this.#optionsOf(opts, trace)
+      const job = await Job.create<DataType, ResultType, NameType>(this, name, data, options)
       trace?.set({ 'job.name': name, 'job.id': job.id })
       this.emit('waiting', job)
       return job

@@ -2,11 +2,11 @@ import { checkOptions } from '../../engines/redis/options.ts'
 import { loadRedisLibrary, type RedisClient } from '../../engines/redis/library.ts'
 import { redisError } from '../../engines/redis/redis-errors.ts'
 
-/** Where BullMQ keeps jobs that have not begun. Before version 6 there was a list for those of a paused queue. */
+/** The keys in which BullMQ keeps jobs that have not started. Before version 6, a paused queue had its own list. */
 export const sources = ['wait', 'paused', 'prioritized', 'delayed'] as const
 export type Source = (typeof sources)[number]
 
-/** A job as BullMQ has it in its hash. */
+/** A job with the fields of its hash in BullMQ's Redis. */
 export interface RedisJob {
   readonly id: string
   readonly fields: Readonly<Record<string, string>>
@@ -14,28 +14,27 @@ export interface RedisJob {
 
 export interface TakeRequest {
   readonly source: Source
-  /** Jobs to pass over, from the first on. */
+  /** How many of the first jobs to skip. */
   readonly skip: number
   readonly most: number
-  /** Of the data of a job: a larger one stays. */
+  /** The size limit for a job's data. A larger job stays in BullMQ. */
   readonly bytesMax: number
-  /** Only count. */
+  /** Only counts the jobs. */
   readonly isDryRun: boolean
 }
 
 export interface Taken {
-  /** Jobs that were looked at. */
+  /** How many jobs were examined. */
   readonly seen: number
-  /** Of flows and schedulers: they stay. */
+  /** How many of them belong to flows and schedulers, and so stay. */
   readonly tied: number
-  /** Too large, or with an id that is too long: they stay. */
+  /** How many of them are too large or have too long an id, and so stay. */
   readonly unfit: number
 }
 
-/**
- * Moves up to ARGV[4] jobs, the first first, from where workers find them to a list where they do not. ARGV: prefix of the keys, source, jobs to pass over, how many, bytes of data, whether only to count. A job that belongs
- * to others stays: a child or parent of a flow, and the next job of a scheduler. When a delayed job is due stands in its place only, so it is noted with the job.
- */
+// Moves the oldest jobs from a source to the list KEYS[1], where BullMQ's workers do not find them. The children and
+// parents of flows, and the next job of a scheduler, stay. A delayed job's due time exists only as its score, so it
+// is copied into the job's hash. ARGV: key prefix, source, jobs to skip, jobs to take, most bytes of data, dry run.
 const takeScript = `
 local prefix, source, skip, most = ARGV[1], ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
 local key, isList = prefix .. source, source == 'wait' or source == 'paused'
@@ -60,7 +59,7 @@ for i = 1, #ids do
 end
 return { #ids, tied, unfit }`
 
-/** A queue of BullMQ in its Redis. */
+/** Reads and removes the jobs of a real BullMQ queue in its Redis, for `queue-import.ts`. */
 export class RedisQueue {
   readonly #client: RedisClient
   readonly #prefix: string
@@ -72,7 +71,7 @@ export class RedisQueue {
     this.#taken = `${prefix}althing`
   }
 
-  /** `prefix` is that of BullMQ, by default `bull`. */
+  /** `prefix` is BullMQ's key prefix, by default `bull`. */
   static async open(url: string, prefix: string, queue: string): Promise<RedisQueue> {
     const { source } = checkOptions({ url })
     const { Redis } = await loadRedisLibrary()
@@ -90,7 +89,7 @@ export class RedisQueue {
     return new RedisQueue(client, `${prefix}:${queue}:`)
   }
 
-  /** Takes jobs out of the reach of BullMQ's workers, so that they are at work in one place only. */
+  /** Hides jobs from BullMQ's workers, so that no job runs on both sides. */
   async take({ source, skip, most, bytesMax, isDryRun }: TakeRequest): Promise<Taken> {
     const args = [this.#prefix, source, String(skip), String(most), String(bytesMax), isDryRun ? '1' : '0']
     const reply = await this.#call('EVAL', takeScript, '1', this.#taken, ...args)
@@ -98,7 +97,7 @@ export class RedisQueue {
     return { seen, tied, unfit }
   }
 
-  /** The jobs that were taken and are not deleted yet. */
+  /** Returns the jobs that were taken and are not deleted yet. */
   async taken(): Promise<readonly RedisJob[]> {
     const ids = (await this.#call('LRANGE', this.#taken, '0', '-1')) as Buffer[]
     return await Promise.all(
@@ -114,14 +113,14 @@ export class RedisQueue {
   async delete(ids: readonly string[]): Promise<void> {
     await Promise.all(
       ids.map(async (id) => {
-        // Without its place in the list the hash would be found by nobody: it goes first.
+        // The hash goes first, because nothing could find it once it has left the list.
         await this.#call('DEL', `${this.#prefix}${id}`, `${this.#prefix}${id}:logs`)
         await this.#call('LREM', this.#taken, '1', id)
       }),
     )
   }
 
-  /** What an import leaves there. */
+  /** Counts the jobs and schedulers that an import leaves in BullMQ. */
   async rest(): Promise<Readonly<Record<'active' | 'completed' | 'failed' | 'schedulers', number>>> {
     const count = async (command: string, kind: string): Promise<number> =>
       (await this.#call(command, `${this.#prefix}${kind}`)) as number

@@ -1,13 +1,14 @@
+// Converts BullMQ's `connection` option to the URL or client with which Althing opens its store.
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { warnOfNoEffect } from '../../core/contracts/known-options.ts'
 import type { RedisClient, RedisOptions } from '../../engines/redis/library.ts'
 import type { Any } from './any.ts'
 import { lacking } from './lacking.ts'
 
-/** A URL for `open()` with the ioredis options that it cannot hold, or the client of a Cluster. */
+/** A URL for `open()`, plus the ioredis options that a URL cannot hold. Or the client of a Redis Cluster. */
 export type Target = { readonly url: string; readonly more?: RedisOptions } | { readonly client: RedisClient }
 
-/** These say how to reach the server. Althing retries, pipelines and times out by its own rules. */
+/** The ioredis options that say how to reach the server. Althing retries, pipelines and times out by its own rules. */
 const passedOn = [
   ...['family', 'path', 'keepAlive', 'noDelay', 'connectionName', 'natMap', 'Connector', 'disableClientInfo'],
   ...['sentinels', 'name', 'sentinelUsername', 'sentinelPassword', 'sentinelTLS', 'enableTLSForSentinelMode'],
@@ -31,13 +32,10 @@ export function targetOf(connection: string | Record<string, Any>): Target {
     warnOfNoEffect(connection, ['connectTimeout', 'commandTimeout', 'socketTimeout'], why)
     return ofOptions(connection)
   }
+  const advice = `${allowed}: for this client, write 'redis://HOST:PORT'`
   if (!('isOpen' in connection && 'options' in connection))
-    throw invalidArgument(
-      'connection',
-      'a client of Redis',
-      `${allowed}: for this client, write 'redis://HOST:PORT'`,
-    )
-  // node-redis
+    throw invalidArgument('connection', 'a client of Redis', advice)
+  // This is a client of node-redis.
   const { username, password, database: db, socket } = options ?? {}
   const { host, port, path, family, tls, reconnectStrategy: _, ...secure } = socket ?? {}
   if (options?.url && host === undefined && path === undefined) return ofOptions({ url: options.url })
@@ -52,39 +50,34 @@ function ofOptions(options: Record<string, Any>): Target {
   const { tls, keyPrefix, sentinels } = options
   if (keyPrefix) throw lacking('the option keyPrefix of connection', "use the queue's prefix, as in BullMQ")
   if (sentinels && !options['name']) throw lacking('the option sentinels of connection without name')
-  const whole = urlOf(options)
-  if (!/^(redis|valkey)/.test(whole)) return { url: whole }
-  const isSecure = /^(rediss|valkeys):/.test(whole)
+  const fullUrl = urlOf(options)
+  if (!/^(redis|valkey)/.test(fullUrl)) return { url: fullUrl }
+  const isSecure = /^(rediss|valkeys):/.test(fullUrl)
   const more = Object.entries(options).filter(
     ([name, value]) => passedOn.includes(name) && (value ?? undefined) !== undefined,
   )
   if (isSecure && Object.keys(tls || {}).length > 0) more.push(['tls', tls])
   if (sentinels) more.push(['followsSentinels', true])
-  return more.length === 0 ? { url: whole } : { url: whole, more: Object.fromEntries(more) }
+  return more.length === 0 ? { url: fullUrl } : { url: fullUrl, more: Object.fromEntries(more) }
 }
 
 function urlOf(options: Record<string, Any>): string {
   if (options['url']) return completedUrl(options)
   const { host = '127.0.0.1', port = 6379, username, password, db = 0, tls } = options
-  const user =
-    (password ?? undefined) === undefined
-      ? ''
-      : `${encodeURIComponent(username ?? '')}:${encodeURIComponent(password)}@`
+  const hasPassword = password !== undefined && password !== null
+  const user = hasPassword ? `${encodeURIComponent(username ?? '')}:${encodeURIComponent(password)}@` : ''
   return `${tls ? 'rediss' : 'redis'}://${user}${host.includes(':') ? `[${host}]` : host}:${port}/${db}`
 }
 
-/** As in ioredis, the options fill in what the URL leaves out. A second place for the database is refused, since it selects the data. */
+/** As in ioredis, options fill in what the URL leaves out. A separate `db` is refused, since it selects the data. */
 function completedUrl({ url, username, password, db, tls }: Record<string, Any>): string {
   if (!/^(redis|valkey)s?:/.test(url) || !(password || db || tls) || !URL.canParse(url)) return url as string
-  const whole = new URL(url)
-  if (db && whole.pathname.length <= 1)
-    throw lacking(
-      'the option db beside connection.url',
-      'put the database into the URL, as in redis://HOST/2',
-    )
-  if (password && whole.password === '') {
-    whole.username ||= encodeURIComponent(username ?? '')
-    whole.password = encodeURIComponent(password)
+  const fullUrl = new URL(url)
+  const advice = 'put the database into the URL, as in redis://HOST/2'
+  if (db && fullUrl.pathname.length <= 1) throw lacking('the option db beside connection.url', advice)
+  if (password && fullUrl.password === '') {
+    fullUrl.username ||= encodeURIComponent(username ?? '')
+    fullUrl.password = encodeURIComponent(password)
   }
-  return tls ? whole.href.replace(/^(redis|valkey):/, '$1s:') : whole.href
+  return tls ? fullUrl.href.replace(/^(redis|valkey):/, '$1s:') : fullUrl.href
 }

@@ -1,3 +1,4 @@
+// Checks the repeat options of BullMQ's job schedulers, and computes their times.
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { cronTimes } from '../../blocks/cron/cron-times.ts'
@@ -26,10 +27,7 @@ export interface RepeatOptions {
   readonly offset?: number | undefined
 }
 
-/**
- * Computes a repeatable job's next run time after `millis`, in milliseconds since 1970. Return `undefined` to
- * stop repeating.
- */
+/** Computes a repeatable job's next run time after `millis`, in Unix milliseconds. `undefined` stops repeating. */
 export type RepeatStrategy = (
   millis: number,
   opts: RepeatOptions,
@@ -54,12 +52,8 @@ export function checkedRepeat(options: RepeatOptions, nowMs: number): Repeat {
   if (!pattern && !every) throw refuse('Either .pattern or .every options must be')
   if (immediately && startDate !== undefined) throw refuse('Both .immediately and .startDate options are')
   if (options.offset) wholeNumber('offset', options.offset, 0)
-  return {
-    ...options,
-    startDate,
-    endDate,
-    every: every ? wholeNumber('every', Math.round(every), 1) : undefined,
-  }
+  const everyMs = every ? wholeNumber('every', Math.round(every), 1) : undefined
+  return { ...options, startDate, endDate, every: everyMs }
 }
 
 /** The default {@link RepeatStrategy}. */
@@ -71,7 +65,7 @@ export function getNextMillis(millis: number, options: RepeatOptions): number | 
   return nextMs <= (msOf(options, 'endDate') ?? Number.MAX_SAFE_INTEGER) ? nextMs : undefined
 }
 
-/** An interval keeps its phase, and skips the times that it has missed. */
+/** Returns the next time of an interval, which keeps its phase and skips the times that it has missed. */
 export function nextInterval(
   every: number,
   { startDate, offset }: Repeat,

@@ -1,4 +1,5 @@
-// The option `telemetry`, as `bullmq-otel` implements it. Names of spans, attributes and instruments are BullMQ's.
+// Implements BullMQ's `telemetry` option, for providers such as `bullmq-otel`. The names of spans, attributes and
+// instruments are BullMQ's.
 import type { Any } from './any.ts'
 import type { JobsOptions } from './job-options.ts'
 
@@ -48,7 +49,7 @@ export interface Telemetry {
 export interface Trace {
   set(attributes: Attributes): void
   event(name: string, attributes: Attributes): void
-  /** The options of a job that continues this trace. */
+  /** Returns the options for a job that continues this trace. */
   passOn(options: JobsOptions): JobsOptions
 }
 
@@ -59,7 +60,7 @@ export interface Traced {
 
 export interface SpanStart {
   readonly operation: string
-  /** Default: the name of the queue. */
+  /** The span's subject. Default: the name of the queue. */
   readonly target?: string
   readonly metadata?: string | undefined
   readonly attributes?: Attributes

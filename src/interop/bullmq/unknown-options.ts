@@ -1,6 +1,6 @@
 import { refuseFence, unknownIn, warnOnce } from '../../core/contracts/known-options.ts'
 
-/** BullMQ ignores an option that it does not know, so this only warns, once for each name. It refuses a `fence`. */
+/** Warns once for each unknown option, since BullMQ ignores those. Only an unsupported `fence` throws. */
 export function warnOfUnknownOption(options: object, known: readonly string[]): void {
   const field = unknownIn(options, known)
   if (field === undefined) return

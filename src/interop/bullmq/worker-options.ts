@@ -70,16 +70,12 @@ export const workerOptionNames = [
   ...['useWorkerThreads', 'workerForkOptions', 'workerThreadsOptions'],
 ]
 
-/** Stands between the process and the worker's name in the list of a queue's workers. */
+/** Separates the process's name from the worker's in the record that lists the worker. */
 export const workerNameMark = ', worker '
 
 export function checkedWorkerOptions(options: WorkerOptions): WorkerOptions {
   if (!options?.connection) throw badOption('connection', undefined, 'Worker requires a connection')
-  const check = (
-    field: keyof WorkerOptions,
-    isAllowed: (value: number) => boolean,
-    allowed: string,
-  ): void => {
+  const check = (field: keyof WorkerOptions, isAllowed: (value: number) => boolean, allowed: string) => {
     const value = options[field]
     if (value !== undefined && (typeof value !== 'number' || !isAllowed(value)))
       throw badOption(field, value, `${field} must be ${allowed}`)

@@ -102,7 +102,7 @@ export class Worker<
 
   set concurrency(concurrency: number) {
     this.#concurrency = checkedConcurrency(concurrency)
-    this.#allow()
+    this.#applyConcurrency()
   }
 
   /** Resolves once the connection is ready. */
@@ -120,7 +120,7 @@ export class Worker<
     const run = (this.#run = createDeferred())
     try {
       await this.#opened
-      this.#allow()
+      this.#applyConcurrency()
       await run.promise
     } finally {
       if (this.#run === run) this.#stop()
@@ -141,7 +141,7 @@ export class Worker<
   async pause(doNotWaitActive = false): Promise<void> {
     if (this.#isPaused) return
     this.#isPaused = true
-    this.#allow()
+    this.#applyConcurrency()
     const stopped = Promise.resolve(this.#source?.loop.slots.idle()).then(
       () => this.#isPaused && this.#stop(),
     )
@@ -155,7 +155,7 @@ export class Worker<
     if (this.#isPaused || mayStart) {
       this.#isPaused = false
       if (mayStart) this.run().catch((error: unknown) => this.report(error))
-      this.#allow()
+      this.#applyConcurrency()
       this.emit('resumed')
     }
     return Promise.resolve()
@@ -226,7 +226,7 @@ export class Worker<
     else
       this.#source = new JobSource(this, data, {
         work: (job, hold) => this.#work(job, hold),
-        onShort: ({ jobs }) => void (jobs.length === 0 && this.#tellDrained()),
+        onShort: ({ jobs }) => void (jobs.length === 0 && this.#emitDrained()),
         onError: (error) => this.report(error),
       })
     void this.#source?.loop.closed.then(() => this.#stop())
@@ -240,20 +240,20 @@ export class Worker<
     this.#run = undefined
   }
 
-  #allow(): void {
+  #applyConcurrency(): void {
     const isTaking = this.isRunning() && !this.#isPaused && this.closing === undefined
     this.#source?.loop.setConcurrency(isTaking ? this.#concurrency : 0)
   }
 
   async #work(job: Job, hold: Hold): Promise<void> {
     this.#isDrained = false
-    // The claim shared its call with the end of the job before, whose event comes first.
+    // This job was claimed in the request that ended the previous one, whose event must come first.
     if (this.#concurrency === 1) await this.#lastEnd
     this.emit('active', job, 'waiting')
     await this.#process(job, job.token as string, hold)
   }
 
-  async #tellDrained(): Promise<void> {
+  async #emitDrained(): Promise<void> {
     if (this.#isDrained) return
     this.#isDrained = true
     await this.#lastEnd
@@ -271,7 +271,7 @@ export class Worker<
       const attempt = { job, token, hold, trace }
       let ending: Promise<void>
       try {
-        ending = this.#complete(attempt, await this.#call(attempt))
+        ending = this.#complete(attempt, await this.#callProcessor(attempt))
       } catch (thrown) {
         ending = this.#fail(attempt, thrown)
       }
@@ -285,7 +285,7 @@ export class Worker<
     })
   }
 
-  #call({ job, token, hold }: Attempt): unknown {
+  #callProcessor({ job, token, hold }: Attempt): unknown {
     if (job.deferredFailure !== undefined) throw new UnrecoverableError(job.deferredFailure)
     if (job.attemptsStarted > (this.opts.maxStartedAttempts || Infinity))
       throw new UnrecoverableError('job started more than allowable limit')
@@ -307,11 +307,9 @@ export class Worker<
       await job.moveToCompleted(result, token, false)
     } catch (error) {
       if (!this.#isOver(attempt)) this.report(error)
-      // Another attempt would return as much.
-      return await this.#fail(
-        attempt,
-        isAlthingError(error, 'too-large') ? new UnrecoverableError(error.message) : error,
-      )
+      // A result that is too large is final, because another attempt would return as much.
+      const failure = isAlthingError(error, 'too-large') ? new UnrecoverableError(error.message) : error
+      return await this.#fail(attempt, failure)
     }
     this.emit('completed', job, result, 'active')
     trace?.event('job completed', { 'job.result': exactJson(result) })
@@ -329,18 +327,12 @@ export class Worker<
     if (hold !== undefined && isAbortOf(hold.cancelling.signal, thrown)) return
     const { world } = await this.data()
     const subject = { queue: this.name, job: job.id, attempt: job.attemptsMade }
+    const retryMessage = 'a job attempt failed; the job will be retried after its backoff'
     if (job.finishedOn) logUserError(world, 'error', 'a job failed and will not be retried', error, subject)
-    else
-      logUserError(
-        world,
-        'warn',
-        'a job attempt failed; the job will be retried after its backoff',
-        error,
-        subject,
-      )
+    else logUserError(world, 'warn', retryMessage, error, subject)
   }
 
-  /** The processor has moved the job itself, or the worker was closed by force. */
+  /** Whether nothing is left to store: the processor has moved the job itself, or the worker was closed by force. */
   #isOver({ hold }: Attempt): boolean {
     return hold !== undefined && (hold.hasMoved || this.#source?.loop.closing.aborted === true)
   }

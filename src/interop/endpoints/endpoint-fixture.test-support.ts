@@ -66,7 +66,7 @@ export class EndpointFixture implements AsyncDisposable {
     this.#options = options
   }
 
-  /** `host:port` of a door, also while its node is stopped. */
+  /** `host:port` of an endpoint, even while its node is stopped. */
   address(endpoint: EndpointName, index = 0): string {
     const address = this.#options[index]?.endpoints?.[endpoint]
     if (address === undefined) throw new Error(`node ${index} has no door ${endpoint}`)

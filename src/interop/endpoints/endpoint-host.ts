@@ -17,9 +17,9 @@ import type { EndpointStore } from './endpoint-store.ts'
 import { declaredAdapters } from '../../blocks/declared-adapters.ts'
 import type { TakeBackupOptions, TakenBackup } from '../../server/backup/backup-types.ts'
 
-/** A server of another system's protocol on a node. */
+/** A node's server for another system's protocol, such as etcd's. */
 export interface EndpointServer {
-  /** `host:port`, as bound. */
+  /** The `host:port` that it is bound to. */
   readonly address: string
   /** Ends its connections so that clients move to another node, and keep their sessions and leases. Idempotent. */
   close(): Promise<void>
@@ -33,11 +33,11 @@ export interface EndpointHostOptions {
   /** Backs up the data of all blocks, for etcd's snapshot call. */
   readonly takeBackup: (options: TakeBackupOptions) => AsyncGenerator<Uint8Array[], TakenBackup, undefined>
   readonly tls?: EndpointTls
-  /** Serves other machines although access control is off. */
+  /** Allows connections from other machines although access control is off. */
   readonly isInsecure?: boolean
 }
 
-/** The default store as one caller may use it. */
+/** The default store, with one caller's permissions. */
 export interface CallerStore {
   readonly store: EndpointStore
   /** Idempotent. */
@@ -48,13 +48,13 @@ export interface CallerStore {
 const warningEveryMs = 1_000
 const maxElectionMs = 5_000
 
-/** What each front door of a node gets: how callers connect, who they are, and the store in their name. */
+/** Gives one endpoint of a node (its etcd or ZooKeeper API) its listener, sign-in, and a store for each caller. */
 export class EndpointHost {
   readonly world: World
   readonly node: ClusterNode
   readonly clusterId: string
   readonly takeBackup: EndpointHostOptions['takeBackup']
-  /** With the rights of the node: only for what a door keeps for itself. */
+  /** A store with the node's own permissions, only for the data that the endpoint keeps for itself. */
   readonly own: ClusterStore
   readonly #name: EndpointName
   readonly #options: EndpointHostOptions
@@ -76,7 +76,7 @@ export class EndpointHost {
     this.#stopReviews = this.node.access.onChange(() => this.#listener?.review())
   }
 
-  /** Absent until the door listens. */
+  /** Absent until the endpoint listens. */
   get status(): EndpointStatus | undefined {
     if (this.#listener === undefined) return undefined
     const { address, clients } = this.#listener
@@ -84,10 +84,8 @@ export class EndpointHost {
     return { name: this.#name, address: advertisedEndpoint(address, this.node.advertised), hasTls, clients }
   }
 
-  /**
-   * Where clients reach the door `name` of a member (default: this node), also while that member is down. `undefined`: it has no such door, or has
-   * not said so yet.
-   */
+  // Returns where clients reach a member's endpoint (default: this node's), also while that member is down. Returns
+  // `undefined` if the member has no such endpoint, or has not announced it yet.
   advertised(
     name: EndpointName,
     member = this.node.id,
@@ -96,7 +94,7 @@ export class EndpointHost {
     return this.node.endpointsOf(member).find((endpoint) => endpoint.name === name)
   }
 
-  /** `accept` gets each connection once it is secured. Rejects with `unavailable` when the address is taken. */
+  /** Starts listening. `accept` gets each connection once it is secured. A taken address rejects with `unavailable`. */
   async listen(
     address: string,
     accept: (socket: Socket, origin: CallerOrigin) => void,
@@ -117,23 +115,24 @@ export class EndpointHost {
     return this.#listener
   }
 
-  /** Rejects with `unauthenticated`, `permission-denied`, `overloaded` or `unavailable`. Nobody signs in as a node. */
+  // Signs a caller in, never as a node. Rejects with `unauthenticated`, `permission-denied`, `overloaded` or
+  // `unavailable`.
   signIn({ token, user, password }: Credentials, origin: CallerOrigin): Promise<PrincipalRef> {
-    return this.#overElection(() => this.node.access.authenticate({ token, user, password }, origin))
+    return this.#retryDuringElection(() => this.node.access.authenticate({ token, user, password }, origin))
   }
 
-  /** Resolves once this node's copy has all that was acknowledged before. Rejects with `unavailable`. */
+  /** Resolves once this node's replica has every write that was acknowledged before. Rejects with `unavailable`. */
   caughtUp(): Promise<void> {
-    return this.#overElection(() => this.node.access.caughtUp())
+    return this.#retryDuringElection(() => this.node.access.caughtUp())
   }
 
-  /** The nodes check each of its calls against the caller's rights. Throws `overloaded`. */
+  /** Returns a store whose calls the nodes check against the caller's permissions. Throws `overloaded`. */
   take(principal: PrincipalRef): CallerStore {
     // `NodeStores` opens only clients of the cluster.
     return this.#stores.take(principal) as CallerStore & ReturnType<CallerStores['take']>
   }
 
-  /** Takes one request from the caller's rate limit at this door, which is beside that of our own protocol. Throws `overloaded`. */
+  /** Counts a request against the caller's rate limit, which is separate for each protocol. Throws `overloaded`. */
   count(principal: PrincipalRef, origin: CallerOrigin, bytes: number): void {
     const { access } = this.node
     if (access.limits.isUnlimited) return
@@ -141,7 +140,7 @@ export class EndpointHost {
     access.limits.take(`${name} (${this.#name})`, bytes)
   }
 
-  /** For the metrics. `method` and `outcome` are the protocol's own names, never a caller's text. `startedMs` is by the monotonic clock. */
+  /** Records a request in the metrics. `method` and `outcome` are never a caller's text. `startedMs` is monotonic. */
   answered(method: string, outcome: string, startedMs: number): void {
     const seconds = (this.world.clock.monotonicMs() - startedMs) / 1_000
     this.#options.meter.answered(this.#name, method, outcome, seconds)
@@ -152,18 +151,14 @@ export class EndpointHost {
     await Promise.all([this.own.close(), this.#stores.close()])
   }
 
-  /** A client that moves here from a dead leader arrives during the election, and some clients take a failed sign-in for final. */
-  #overElection<T>(attempt: () => Promise<T>): Promise<T> {
-    const mayRepeat = (error: unknown): boolean =>
-      isAlthingError(error, 'unavailable') && !this.node.isClosing
-    return retry(this.world, attempt, {
-      timeoutMs: maxElectionMs,
-      backoff: { minMs: 10, maxMs: 100 },
-      mayRepeat,
-    })
+  /** Retries during an election. Clients of a dead leader arrive then, and some treat a failed sign-in as final. */
+  #retryDuringElection<T>(attempt: () => Promise<T>): Promise<T> {
+    const mayRepeat = (error: unknown) => isAlthingError(error, 'unavailable') && !this.node.isClosing
+    const backoff = { minMs: 10, maxMs: 100 }
+    return retry(this.world, attempt, { timeoutMs: maxElectionMs, backoff, mayRepeat })
   }
 
-  /** Decided for the whole connection, so it also holds for what a protocol answers before anybody signs in. */
+  /** Returns why a connection is refused, if it is. This also covers what a protocol answers before any sign-in. */
   #objection({ identity }: CallerOrigin, needsAccessControl: boolean): string | undefined {
     if (this.node.access.isEnabled) return undefined
     if (needsAccessControl)
@@ -179,10 +174,7 @@ export class EndpointHost {
     const nowMs = this.world.clock.monotonicMs()
     if (nowMs - this.#warnedMs < warningEveryMs) return
     this.#warnedMs = nowMs
-    this.world.logger.log('warn', 'an etcd or ZooKeeper endpoint refused a connection', {
-      endpoint,
-      remoteAddress: from,
-      reason,
-    })
+    const fields = { endpoint, remoteAddress: from, reason }
+    this.world.logger.log('warn', 'an etcd or ZooKeeper endpoint refused a connection', fields)
   }
 }

@@ -20,35 +20,35 @@ export interface EndpointListenerOptions {
   readonly tls?: EndpointTls
   /** The protocols that TLS announces, such as `h2`. */
   readonly alpn?: string | readonly string[]
-  /** Default 10,000, handshakes included. */
+  /** The maximum number of connections, including those in a handshake. Default 10,000. */
   readonly connectionsMax?: number
-  /** Why this caller may not be connected now; `undefined`: it may. */
+  /** Returns why this caller may not be connected now, or `undefined` if it may. */
   objection(origin: CallerOrigin): string | undefined
-  /** While it is false, new connections are closed at once. */
+  /** While this returns false, new connections are closed at once. */
   takesClients(): boolean
-  /** `isDenied`: because of who the caller is, and not for lack of room. */
+  /** Reports a refused connection. `isDenied` means that the reason is the caller's identity, not a lack of room. */
   refused(remoteAddress: string, reason: string, isDenied: boolean): void
   accept(socket: Socket, origin: CallerOrigin): void
 }
 
-/** After so long without a byte the system asks whether the other machine is still there. */
+/** After this long without a byte, TCP keep-alive checks that the other machine is still there. */
 const keepAliveMs = 30_000
 const handshakeHint = "does the client use TLS, and trust this node's certificate?"
 
-/** The socket of a front door: it secures and bounds connections, and closes those that may not be there. */
+/** The listening socket of an etcd or ZooKeeper endpoint. It adds TLS, limits connections, and refuses denied ones. */
 export class EndpointListener {
   readonly #options: EndpointListenerOptions
   readonly #server: Server
-  /** Makes the handshakes; it listens on nothing itself. */
+  /** Performs the TLS handshakes. It does not listen itself. */
   readonly #tls: TlsServer | undefined
-  /** All connections, below their TLS. */
+  /** The TCP sockets of all connections. */
   readonly #sockets = new Set<Socket>()
-  /** By remote address. */
+  /** The remote addresses whose handshake is in flight. */
   readonly #handshakes = new Set<string>()
   readonly #accepted = new Map<Socket, CallerOrigin>()
   #address = ''
 
-  /** Rejects with `unavailable` when the address is taken, and with `invalid-argument` when the certificate cannot be used. */
+  /** Rejects with `unavailable` if the address is taken, and with `invalid-argument` for an unusable certificate. */
   static async start(options: EndpointListenerOptions): Promise<EndpointListener> {
     const { host, port } = parseAddress(options.address, 'listen')
     const listener = new EndpointListener(options)
@@ -64,17 +64,17 @@ export class EndpointListener {
     this.#server = createServer(settings, (socket) => this.#connected(socket))
   }
 
-  /** `host:port`, as bound. */
+  /** The `host:port` that it is bound to. */
   get address(): string {
     return this.#address
   }
 
-  /** Connections that were accepted and are open. */
+  /** The number of open connections that were accepted. */
   get clients(): number {
     return this.#accepted.size
   }
 
-  /** Closes the connections to which there is an objection by now. */
+  /** Checks all connections again, and closes those that are no longer allowed. */
   review(): void {
     for (const [socket, origin] of this.#accepted) {
       const objection = this.#options.objection(origin)
@@ -96,7 +96,7 @@ export class EndpointListener {
       ALPNProtocols: alpn === undefined ? undefined : [alpn].flat(),
       handshakeTimeout: maxHandshakeMs,
       requestCert: tls.caFile !== undefined,
-      // Judged after the handshake, where a client may be allowed to have none.
+      // The certificate is checked after the handshake, since a client may be allowed to have none.
       rejectUnauthorized: false,
     }
     const server = new ServerCertificate('the etcd and ZooKeeper endpoints', tls, logger).serve((pems) =>
@@ -112,8 +112,8 @@ export class EndpointListener {
 
   #connected(socket: Socket): void {
     socket.on('error', () => socket.destroy())
-    const shortage = this.#shortage()
-    if (shortage !== undefined) return this.#refuse(socket, shortage, false)
+    const problem = this.#capacityProblem()
+    if (problem !== undefined) return this.#refuse(socket, problem, false)
     const name = nameOf(socket)
     this.#sockets.add(socket)
     socket.on('close', () => {
@@ -125,7 +125,7 @@ export class EndpointListener {
     this.#tls.emit('connection', socket)
   }
 
-  #shortage(): string | undefined {
+  #capacityProblem(): string | undefined {
     const { connectionsMax = 10_000, takesClients } = this.#options
     if (!takesClients()) return 'this node is being drained'
     if (this.#sockets.size >= connectionsMax) return `the limit of ${connectionsMax} connections is reached`
@@ -137,12 +137,12 @@ export class EndpointListener {
   #secured(socket: TLSSocket, { caFile, clientCertificates }: EndpointTls): void {
     this.#handshakes.delete(nameOf(socket))
     socket.on('error', () => socket.destroy())
-    // The name was checked once, and must not change.
+    // The certificate's name is checked once, and must not change.
     socket.disableRenegotiation()
-    // No certificate is a node's here.
-    const shown = caFile === undefined ? undefined : shownIdentity(socket, clientCertificates, new Set())
-    if (typeof shown === 'string') this.#refuse(socket, shown, true)
-    else this.#admit(socket, shown)
+    // The empty set means that no certificate counts as a node's here.
+    const identity = caFile === undefined ? undefined : shownIdentity(socket, clientCertificates, new Set())
+    if (typeof identity === 'string') this.#refuse(socket, identity, true)
+    else this.#admit(socket, identity)
   }
 
   #admit(socket: Socket, identity: ConnectionIdentity | undefined): void {

@@ -3,15 +3,13 @@ import { type EndpointName, endpointNames } from '../../cluster/node/node-status
 import type { EndpointAddresses, NodePlace } from '../../server/cluster-note.ts'
 import { freePorts } from '../../server/free-ports.ts'
 
-/** The doors that are wanted on this machine, each with the port of the first node. The other nodes take the next ports. */
+/** The endpoints to open on this machine, each with the port of the first node. Other nodes take the next ports. */
 export type EndpointPorts = Readonly<Partial<Record<EndpointName, number | 'any'>>>
 
 const usualPorts = { etcd: 2379, zookeeper: 2181 } as const
 
-/**
- * The addresses of the wanted doors, for each node of a cluster on this machine. `former` has an entry for each node: with `'any'` it keeps the
- * address that it had.
- */
+// Chooses the endpoint addresses for each node of a cluster on this machine. `former` has an entry for each node.
+// With `'any'`, a node keeps the address that it had.
 export async function localEndpoints(
   wanted: EndpointPorts,
   former: readonly (EndpointAddresses & Pick<NodePlace, 'address' | 'http'>)[],
@@ -33,7 +31,7 @@ export async function localEndpoints(
   return nodes
 }
 
-/** A port that a node has been given looks free until that node listens. */
+/** Finds free ports other than those given to these nodes, which look free until the nodes listen. */
 async function freePortsBeside(
   nodes: readonly object[],
   count: number,

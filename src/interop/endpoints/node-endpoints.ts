@@ -4,18 +4,14 @@ import type { EndpointAddresses } from '../../server/cluster-note.ts'
 
 export type EndpointName = keyof EndpointAddresses
 
-/** Each is loaded only where it is asked for. */
-const starters: Record<
-  EndpointName,
-  (endpointHost: EndpointHost, listen: string) => Promise<EndpointServer>
-> = {
-  etcd: async (endpointHost, listen) =>
-    (await import('../etcd/etcd-endpoint.ts')).startEtcdEndpoint(endpointHost, listen),
-  zookeeper: async (endpointHost, listen) =>
-    (await import('../zookeeper/zookeeper-endpoint.ts')).startZooKeeperEndpoint(endpointHost, listen),
+/** Each protocol's code is loaded only if its endpoint is configured. */
+const starters: Record<EndpointName, (host: EndpointHost, listen: string) => Promise<EndpointServer>> = {
+  etcd: async (host, listen) => (await import('../etcd/etcd-endpoint.ts')).startEtcdEndpoint(host, listen),
+  zookeeper: async (host, listen) =>
+    (await import('../zookeeper/zookeeper-endpoint.ts')).startZooKeeperEndpoint(host, listen),
 }
 
-/** The front doors of one node. */
+/** Starts and closes the etcd and ZooKeeper endpoints of one node. */
 export class NodeEndpoints {
   readonly #endpointHosts: EndpointHost[] = []
   readonly #endpoints = new Map<EndpointName, EndpointServer>()
@@ -38,7 +34,7 @@ export class NodeEndpoints {
     }
   }
 
-  /** As bound. */
+  /** The addresses that the endpoints are bound to. */
   get addresses(): EndpointAddresses {
     return Object.fromEntries([...this.#endpoints].map(([name, endpoint]) => [name, endpoint.address]))
   }

@@ -11,7 +11,7 @@ import {
 } from '../../core/contracts/protobuf.ts'
 import { keyValue, method, responseHeader } from '../../engines/etcd/messages.ts'
 
-/* The methods of etcd that only the door serves: Lock, Election, Cluster, Maintenance and Auth. */
+// The gRPC messages of etcd's Lock, Election, Cluster, Maintenance and Auth services, which only our server needs.
 
 const header = one(1, responseHeader)
 const nothing = message({})
@@ -55,7 +55,7 @@ export const electionMethods = {
   resign: method('Election/Resign', message({ leader: one(1, leaderKey) }), done, elections),
 }
 
-/** The id of a member is that of its node, so a number holds it. */
+/** A member's id is its node's id, so it fits into a number. */
 const id = one(1, int)
 export const member = message({
   id,

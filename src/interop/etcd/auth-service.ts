@@ -23,14 +23,14 @@ import { type Handler, unary } from './service.ts'
 
 const rootUser = 'root'
 
-/** etcd lets every user have leases. They are of use only with keys, so the right comes with `write`. */
+/** etcd lets every user have leases. They are useful only with keys, so that permission comes with `write`. */
 const rightsByType: Readonly<Record<number, readonly Right[]>> = {
   [permissionType.read]: ['read'],
   [permissionType.write]: ['write', 'lease'],
   [permissionType.readWrite]: ['read', 'write', 'lease'],
 }
 
-/** etcd's users, roles and permissions are those of our access control. */
+/** etcd's Auth service. Its users, roles and permissions are those of Althing's own access control. */
 export function authService(callers: EtcdCallers): readonly Handler[] {
   return [
     unary(
@@ -77,11 +77,8 @@ const userHandlers: readonly Handler[] = [
   change(methods.userDelete, 'access.user.remove', ({ name }, operator, call) => {
     userOf(call, name)
     if (name === rootUser) assertDisabled(call)
-    return operator.operate(
-      'access.user.remove',
-      { name },
-      { 'not-found': 'userNotFound', conflict: 'invalidAuthManagement' },
-    )
+    const refusals = { 'not-found': 'userNotFound', conflict: 'invalidAuthManagement' } as const
+    return operator.operate('access.user.remove', { name }, refusals)
   }),
   change(methods.userChangePassword, 'access.user.password', ({ name, password }, operator, call) => {
     userOf(call, name)
@@ -95,15 +92,12 @@ const userHandlers: readonly Handler[] = [
   change(methods.userRevokeRole, 'access.user.revoke', ({ name, role }, operator, call) => {
     if (!userOf(call, name).roles.includes(role)) throw etcdError('roleNotGranted')
     if (name === rootUser && role === rootRole) assertDisabled(call)
-    return operator.operate(
-      'access.user.revoke',
-      { name, role },
-      { 'not-found': 'roleNotGranted', conflict: 'invalidAuthManagement' },
-    )
+    const refusals = { 'not-found': 'roleNotGranted', conflict: 'invalidAuthManagement' } as const
+    return operator.operate('access.user.revoke', { name, role }, refusals)
   }),
 ]
 
-/** Scripts for etcd add the role `root` and grant it keys. Ours is built in and has all rights, so that is done already. */
+/** Scripts for etcd add the role `root` and grant it keys. Here it is built in, so those calls are skipped. */
 const roleHandlers: readonly Handler[] = [
   change(methods.roleAdd, 'access.role.add', async ({ name }, operator) => {
     if (name === '') throw etcdError('roleEmpty')
@@ -120,11 +114,8 @@ const roleHandlers: readonly Handler[] = [
   }),
   change(methods.roleDelete, 'access.role.remove', ({ name }, operator, call) => {
     grantsOf(call, name)
-    return operator.operate(
-      'access.role.remove',
-      { name },
-      { 'not-found': 'roleNotFound', conflict: 'invalidAuthManagement' },
-    )
+    const refusals = { 'not-found': 'roleNotFound', conflict: 'invalidAuthManagement' } as const
+    return operator.operate('access.role.remove', { name }, refusals)
   }),
   change(methods.roleGrantPermission, 'access.role.grant', async ({ name, permission }, operator, call) => {
     grantsOf(call, name)
@@ -132,11 +123,12 @@ const roleHandlers: readonly Handler[] = [
     if (name !== rootRole)
       await operator.operate('access.role.grant', { name, grant }, { 'not-found': 'roleNotFound' })
   }),
-  change(methods.roleRevokePermission, 'access.role.revoke', ({ name, ...asked }, operator, call) => {
-    const { key, end } = grantedRangeOf(asked)
-    // A grant that was made with our own API may begin at the zero byte.
+  change(methods.roleRevokePermission, 'access.role.revoke', ({ name, ...requested }, operator, call) => {
+    const { key, end } = grantedRangeOf(requested)
+    // A grant that was made with Althing's own API may begin at the zero byte.
     const grant = grantsOf(call, name).find(
-      (each) => each.group === undefined && each.end === end && (each.key === key || each.key === asked.key),
+      (each) =>
+        each.group === undefined && each.end === end && (each.key === key || each.key === requested.key),
     )
     if (grant === undefined) throw etcdError('permissionNotGranted')
     const argument = { name, grant: { key: grant.key, ...(end !== undefined && { end }) } }
@@ -147,15 +139,15 @@ const roleHandlers: readonly Handler[] = [
   }),
 ]
 
-/** Answers once this node's copy has the change, so the caller's next request here is judged by it. */
+/** Handles an admin's change. It answers once this node's replica has it, so the caller's next request sees it. */
 function change<Request>(
   method: ServedMethod<Request, { readonly header?: ResponseHeader }>,
-  what: string,
+  auditName: string,
   make: (request: Request, operator: Operator, call: EtcdCall) => Promise<unknown>,
 ): Handler {
   return unary(method, async (request, call) => {
-    await make(request, await Operator.admit(call, what), call)
-    // The change is made, whether or not this node can learn of it now.
+    await make(request, await Operator.admit(call, auditName), call)
+    // The change is committed, even if this node cannot catch up now.
     await call.endpoint.endpointHost.node.access.caughtUp().catch(() => {})
     return { header: call.header() }
   })
@@ -171,7 +163,7 @@ function namesUnder(call: EtcdCall, prefix: string): string[] {
     .map(({ key }) => key.slice(prefix.length))
 }
 
-/** Throws when there is none. */
+/** Throws if there is no such user. */
 function userOf(call: EtcdCall, name: string): UserRecord {
   const user = recordsOf(call).get<UserRecord>(usersPrefix + name)
   if (user === undefined) throw etcdError('userNotFound')
@@ -190,23 +182,23 @@ function assertDisabled(call: EtcdCall): void {
   if (call.endpoint.endpointHost.node.access.isEnabled) throw etcdError('invalidAuthManagement')
 }
 
-function grantOf(asked: Received<typeof permission> | undefined): Grant {
-  if (asked === undefined) throw etcdError('permissionNotGiven')
-  const rights = rightsByType[asked.type]
-  if (rights === undefined) throw invalidArgument('permType', asked.type, 'READ, WRITE or READWRITE')
-  const range = grantedRangeOf(asked)
+function grantOf(requested: Received<typeof permission> | undefined): Grant {
+  if (requested === undefined) throw etcdError('permissionNotGiven')
+  const rights = rightsByType[requested.type]
+  if (rights === undefined) throw invalidArgument('permType', requested.type, 'READ, WRITE or READWRITE')
+  const range = grantedRangeOf(requested)
   const isEmpty = range.end === undefined ? range.key === '' : range.end !== null && range.end <= range.key
   if (isEmpty) throw etcdError('invalidAuthManagement')
   return { rights, ...range }
 }
 
 /** etcd has no empty key, so its ranges from the start begin at the zero byte. */
-function grantedRangeOf(asked: { readonly key: string; readonly rangeEnd: string }): KeyRange {
-  const range = keyRangeOf(asked)
+function grantedRangeOf(requested: { readonly key: string; readonly rangeEnd: string }): KeyRange {
+  const range = keyRangeOf(requested)
   return range.key === '\0' && range.end !== undefined ? { ...range, key: '' } : range
 }
 
-/** None for a grant that says nothing about the keys of the default store. */
+/** Converts a grant to etcd's form. A grant that says nothing about the default store's keys gives none. */
 function permissionsOf({ rights, key, end, group }: Grant): Sent<typeof permission>[] {
   const reads = rights.includes('read')
   const writes = rights.includes('write')

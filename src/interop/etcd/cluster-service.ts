@@ -7,14 +7,14 @@ import { GrpcError } from './grpc/grpc-error.ts'
 import { Operator } from './operator.ts'
 import { type Handler, unary } from './service.ts'
 
-/** Less than etcdctl waits for an answer. */
+/** How long to wait for a membership change. This is less than etcdctl waits for an answer. */
 const waitMs = 4_000
 
-/** etcd's members are the nodes of the cluster. */
+/** etcd's Cluster service. Its members are the nodes of the Althing cluster. */
 export const clusterService: readonly Handler[] = [
   unary(methods.list, async ({ linearizable }, call) => {
     if (linearizable) await call.endpoint.endpointHost.node.access.caughtUp()
-    return listed(call)
+    return memberList(call)
   }),
   unary(methods.add, () => {
     throw new GrpcError('unimplemented', 'althing: a node joins with an invitation: use `althing member add`')
@@ -23,16 +23,14 @@ export const clusterService: readonly Handler[] = [
     const operator = await operatorFor(call, 'member.remove', id)
     const answer = await operator.operate('member.remove', { id, waitMs }, { 'not-found': 'memberNotFound' })
     assertDone(answer, 'isRemoved')
-    return await listedAnew(call)
+    return await freshMemberList(call)
   }),
   unary(methods.promote, async ({ id }, call) => {
     const operator = await operatorFor(call, 'member.promote', id)
     if (isVoter(call, id)) throw etcdError('memberNotLearner')
-    assertDone(
-      await operator.operate('member.promote', { id, waitMs }, { 'not-found': 'memberNotFound' }),
-      'isVoter',
-    )
-    return await listedAnew(call)
+    const answer = await operator.operate('member.promote', { id, waitMs }, { 'not-found': 'memberNotFound' })
+    assertDone(answer, 'isVoter')
+    return await freshMemberList(call)
   }),
   unary(methods.update, async ({ id, peerUrls }, call) => {
     const operator = await operatorFor(call, 'member.updateAddress', id)
@@ -41,7 +39,7 @@ export const clusterService: readonly Handler[] = [
     if (address === undefined) throw etcdError('memberBadUrls')
     const refusals = { 'not-found': 'memberNotFound', 'invalid-argument': 'memberBadUrls' } as const
     assertDone(await operator.operate('member.updateAddress', { id, address, waitMs }, refusals), 'isDone')
-    return await listedAnew(call)
+    return await freshMemberList(call)
   }),
 ]
 
@@ -56,30 +54,25 @@ async function operatorFor(call: EtcdCall, what: string, id: number): Promise<Op
   return operator
 }
 
-/** A change that takes longer goes on by itself, which is what a timeout says. */
+/** Reports an unfinished change as a timeout, which tells the client that the change may still complete. */
 function assertDone(answer: Plain, field: string): void {
   if ((answer as Readonly<Record<string, Plain>>)[field] !== true) throw etcdError('timeout')
 }
 
-/** A node that has removed itself cannot catch up, and answers with what it has. */
-async function listedAnew(call: EtcdCall) {
+/** Lists the members after a change. A node that has removed itself cannot catch up, and answers with what it has. */
+async function freshMemberList(call: EtcdCall) {
   await call.endpoint.endpointHost.node.access.caughtUp().catch(() => {})
-  return listed(call)
+  return memberList(call)
 }
 
-function listed(call: EtcdCall) {
+function memberList(call: EtcdCall) {
   const { endpointHost } = call.endpoint
   const members = endpointHost.node.members.map(({ id, address }): Sent<typeof member> => {
     const endpoint = endpointHost.advertised('etcd', id)
     const clientUrls =
       endpoint === undefined ? [] : [`${endpoint.hasTls ? 'https' : 'http'}://${endpoint.address}`]
-    return {
-      id,
-      name: `node-${id}`,
-      peerUrls: [`althing://${address}`],
-      clientUrls,
-      isLearner: !isVoter(call, id),
-    }
+    const peerUrls = [`althing://${address}`]
+    return { id, name: `node-${id}`, peerUrls, clientUrls, isLearner: !isVoter(call, id) }
   })
   return { header: call.header(), members }
 }

@@ -9,11 +9,11 @@ import { safe } from './ranges.ts'
 import { type Handler, hasLeader, serverStream, unary } from './service.ts'
 import { firstOf, type Place, WaitingLine } from './waiting-line.ts'
 
-/** Of the lease that a caller gets who names none. As in etcd, nobody renews it. */
+/** The TTL of the lease that a caller gets if it names none. As in etcd, nobody renews that lease. */
 const defaultTtlMs = 60_000
-const waits = { isEndless: true }
+const endless = { isEndless: true }
 
-/** etcd's Lock and Election services. `closing` fires before the door ends its calls. */
+/** etcd's Lock and Election services. `closing` fires before the endpoint ends its calls. */
 export function concurrencyService(closing: AbortSignal): readonly Handler[] {
   return [
     unary(
@@ -22,7 +22,7 @@ export function concurrencyService(closing: AbortSignal): readonly Handler[] {
         const { place, revision } = await takeTurn(call, { name, lease, value: new Uint8Array(0) }, closing)
         return { header: call.header(revision), key: place.key }
       },
-      waits,
+      endless,
     ),
     unary(lockMethods.unlock, async ({ key }, call) => {
       if (key === '') throw etcdError('emptyKey')
@@ -31,12 +31,12 @@ export function concurrencyService(closing: AbortSignal): readonly Handler[] {
     }),
     unary(
       electionMethods.campaign,
-      async (asked, call) => {
-        const { place, lease, revision } = await takeTurn(call, asked, closing)
-        const leader = { name: asked.name, key: place.key, rev: place.createRevision, lease }
+      async (request, call) => {
+        const { place, lease, revision } = await takeTurn(call, request, closing)
+        const leader = { name: request.name, key: place.key, rev: place.createRevision, lease }
         return { header: call.header(revision), leader }
       },
-      waits,
+      endless,
     ),
     unary(electionMethods.proclaim, async ({ leader, value }, call) => {
       const reply = await asLeader(call, leader, (key) => ({ op: 'put', key, value, lease: 'keep' }))
@@ -69,31 +69,32 @@ interface Turn {
   readonly revision: number
 }
 
-/** A caller who gives up leaves the line. One whom this node sends away keeps its place, and may ask again at another node. */
+// Waits for the lock or the leadership. A caller that gives up leaves the wait queue. One that this node disconnects
+// keeps its place, and may ask again at another node.
 async function takeTurn(
   call: EtcdCall,
-  asked: { readonly name: ByteString; readonly lease: bigint; readonly value: Uint8Array },
+  request: { readonly name: ByteString; readonly lease: bigint; readonly value: Uint8Array },
   closing: AbortSignal,
 ): Promise<Turn> {
   const { store, endpoint, signal } = call
   const granted =
-    asked.lease === 0n ? await store.grantLease({ ttlMs: defaultTtlMs }, call.options) : undefined
-  const lease = granted === undefined ? asked.lease : endpoint.leaseIds.idOf(granted.lease)
-  const line = new WaitingLine(store, asked.name)
+    request.lease === 0n ? await store.grantLease({ ttlMs: defaultTtlMs }, call.options) : undefined
+  const lease = granted === undefined ? request.lease : endpoint.leaseIds.idOf(granted.lease)
+  const line = new WaitingLine(store, request.name)
   const key = line.prefix + lease.toString(16)
-  const place = await line.enter(key, asked.value, await endpoint.leaseIds.leaseOf(lease, call.options))
+  const place = await line.enter(key, request.value, await endpoint.leaseIds.leaseOf(lease, call.options))
   try {
     const revision = await line.awaitTurn(place, signal)
     signal.throwIfAborted()
     return { place, lease, revision }
   } catch (error) {
-    // If that fails too, the key goes with its lease.
+    // If this fails too, the key is deleted when its lease ends.
     if (signal.aborted && !closing.aborted && hasLeader(endpoint)) await line.leave(place).catch(() => {})
     throw error
   }
 }
 
-/** Does it only while the key is the one that the campaign made. */
+/** Runs the operation only if the leader's key is still the one that its campaign created. */
 function asLeader(
   call: EtcdCall,
   leader: Received<typeof leaderKey> | undefined,

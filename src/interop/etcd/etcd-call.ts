@@ -14,31 +14,31 @@ import type { LeaseIds } from './lease-ids.ts'
 
 export type ResponseHeader = Sent<typeof responseHeader>
 
-/** What the services of one etcd door share. */
+/** The state that the services of one etcd endpoint share. */
 export interface EtcdEndpoint {
   readonly endpointHost: EndpointHost
   readonly gate: RequestGate
   readonly leaseIds: LeaseIds
-  /** The newest revision that a reply of this door has named. */
+  /** The newest revision that a reply of this endpoint has named. */
   toldRevision: number
-  /** Default: the revision of this node's copy. */
+  /** Builds a response header. The default revision is that of this node's replica. */
   header(revision?: number): ResponseHeader
-  /** Who calls, by the metadata `token` and the connection. Throws or rejects to refuse the call. */
+  /** Identifies the caller by its `token` metadata and its connection. Throws or rejects to refuse the call. */
   identify(token: string | undefined, origin: CallerOrigin): PrincipalRef | Promise<PrincipalRef>
 }
 
 /** As long as etcd lets a request wait for its cluster. */
 const storeTimeoutMs = 7_000
-/** etcd's default for a request that writes. */
+/** etcd's default size limit for a request that writes. */
 const maxWriteBytes = 1.5 * 1024 * 1024
 const usualOptions: CallOptions = { timeoutMs: storeTimeoutMs }
 
-/** One call of a client that is known. */
+/** One gRPC call of an identified etcd client. Handlers reach the store through it. */
 export class EtcdCall {
   readonly endpoint: EtcdEndpoint
   readonly principal: PrincipalRef
   readonly grpc: GrpcCall
-  /** Of the last request. */
+  /** The size of the last request. */
   requestBytes = 0
   #taken: CallerStore | undefined
 
@@ -48,7 +48,7 @@ export class EtcdCall {
     this.principal = principal
   }
 
-  /** With the caller's rights, until the handler ends. Throws `overloaded`. */
+  /** The store with the caller's permissions, until the handler ends. Throws `overloaded`. */
   get store(): EndpointStore {
     this.#taken ??= this.endpoint.endpointHost.take(this.principal)
     return this.#taken.store
@@ -59,25 +59,26 @@ export class EtcdCall {
     return this.grpc.signal
   }
 
-  /** For one call of the store. It has no signal, which would cost more than most calls do. */
+  /** The options for one store call. They have no signal, which would cost more than most calls do. */
   get options(): CallOptions {
     const { remainingMs } = this.grpc
     if (remainingMs === undefined || remainingMs >= storeTimeoutMs) return usualOptions
     return { timeoutMs: Math.max(1, Math.ceil(remainingMs)) }
   }
 
-  /** Default: the revision of this node's copy. */
+  /** Builds a response header. The default revision is that of this node's replica. */
   header(revision?: number): ResponseHeader {
     if (revision !== undefined && revision > this.endpoint.toldRevision) this.endpoint.toldRevision = revision
     return this.endpoint.header(revision)
   }
 
-  /** Althing's etcd engine writes the blocks' keys. It is known only by its gRPC library, which `etcdctl` does not use. */
+  // Whether the client may be Althing's etcd engine, which is allowed to write the blocks' keys. The only sign is its
+  // gRPC library, which `etcdctl` does not use.
   get mayBeAlthing(): boolean {
     return this.grpc.metadata('user-agent')?.includes('grpc-node-js/') === true
   }
 
-  /** Throws `invalid-argument` if another program writes a key of the blocks. */
+  /** Throws `invalid-argument` if another client writes a key of Althing's blocks. */
   assertMayPut(key: string): void {
     if (key.startsWith(ownKeyPrefix) && !this.mayBeAlthing) refuseOwn('key', key, 'write')
   }
@@ -87,7 +88,7 @@ export class EtcdCall {
     if (this.requestBytes > maxWriteBytes) throw etcdError('tooLarge')
   }
 
-  /** Within etcd's limits, which are wider than those of a plain transaction. */
+  /** Runs a transaction within etcd's limits, which are wider than those of a plain transaction. */
   async txn(request: TxnRequest, options: ReadOptions = this.options): Promise<TxnReply> {
     try {
       return await this.store.txn(request, options)

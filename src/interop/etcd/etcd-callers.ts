@@ -6,7 +6,7 @@ import type { EndpointHost } from '../endpoints/endpoint-host.ts'
 import { etcdError } from './etcd-status.ts'
 import { SignInTokens } from './sign-in-tokens.ts'
 
-/** Who calls: the user that a token names, or else the common name of the connection's certificate. */
+/** Identifies etcd's callers: by the user that a token names, or else by the common name of their certificate. */
 export class EtcdCallers {
   readonly #endpointHost: EndpointHost
   readonly #tokens: SignInTokens
@@ -16,7 +16,7 @@ export class EtcdCallers {
     this.#tokens = new SignInTokens(endpointHost)
   }
 
-  /** Resolves with a token. */
+  /** Checks a password, and resolves with a token. */
   async signIn(user: string, password: string, origin: CallerOrigin): Promise<string> {
     const { access } = this.#endpointHost.node
     await this.#endpointHost.caughtUp()
@@ -24,18 +24,18 @@ export class EtcdCallers {
     const principal = await this.#endpointHost.signIn({ user, password }, origin).catch((error: unknown) => {
       throw isAlthingError(error, 'unauthenticated') ? etcdError('authFailed') : error
     })
-    // Access control was switched off meanwhile, and nobody has looked at the password.
+    // Access control was switched off meanwhile, so the password was not checked.
     if (principal[0] !== 'user') throw etcdError('authNotEnabled')
     return await this.#tokens.issue(principal)
   }
 
-  /** Refuses with the errors on which etcd's clients sign in again. */
+  /** Refuses with the errors that make etcd's clients sign in again. */
   identify(token: string | undefined, origin: CallerOrigin): PrincipalRef | Promise<PrincipalRef> {
-    const shown = token === '' ? undefined : token
-    return this.#known(shown, origin) ?? this.#identifyAnew(shown, origin)
+    const givenToken = token === '' ? undefined : token
+    return this.#known(givenToken, origin) ?? this.#identifyAfterCatchUp(givenToken, origin)
   }
 
-  /** By this node's copy as it is. */
+  /** Identifies the caller from this node's replica, without catching up. */
   #known(token: string | undefined, origin: CallerOrigin): PrincipalRef | undefined {
     const { access } = this.#endpointHost.node
     const signed = token === undefined ? undefined : this.#tokens.read(token)
@@ -49,8 +49,8 @@ export class EtcdCallers {
     }
   }
 
-  /** This copy may lack the user, the key of the token, or the news that access control is off. */
-  async #identifyAnew(token: string | undefined, origin: CallerOrigin): Promise<PrincipalRef> {
+  /** Catches up first: the replica may lack the user, the token's key, or the change that turned access control off. */
+  async #identifyAfterCatchUp(token: string | undefined, origin: CallerOrigin): Promise<PrincipalRef> {
     if (token !== undefined && parseToken(token) !== undefined)
       return await this.#endpointHost.signIn({ token }, origin)
     const { access } = this.#endpointHost.node

@@ -18,7 +18,7 @@ import { maintenanceService } from './maintenance-service.ts'
 import { type Handler, routeOf } from './service.ts'
 import { watchService } from './watch-service.ts'
 
-/** As in etcd: 1.5 MiB for a request, and room for gRPC's own. */
+/** As in etcd: 1.5 MiB for a request, plus room for gRPC's overhead. */
 const maxMessageBytes = 2 * 1024 * 1024
 const termKeptMs = 100
 
@@ -69,17 +69,17 @@ export async function startEtcdEndpoint(endpointHost: EndpointHost, listen: stri
   }
 }
 
-/** The id of a member is that of its node. The cluster's is made from our own, which is a text. */
+/** Builds response headers. The member id is the node's id, and the cluster id is a hash of Althing's, a string. */
 function headersOf({ node, world, clusterId: name }: EndpointHost): EtcdEndpoint['header'] {
   const clusterId = createHash('sha256').update(name).digest().readBigUInt64BE()
   const memberId = BigInt(node.id)
-  let known = { leader: 0, term: 0, atMs: Number.NEGATIVE_INFINITY }
+  let cached = { leader: 0, term: 0, atMs: Number.NEGATIVE_INFINITY }
   return (revision = node.host.model.revision) => {
     const { group } = node.host
     const nowMs = world.clock.monotonicMs()
-    // A group's status is too dear for every reply.
-    if (group.leader !== known.leader || nowMs - known.atMs > termKeptMs)
-      known = { leader: group.leader, term: group.status().term, atMs: nowMs }
-    return { clusterId, memberId, revision, raftTerm: known.term }
+    // Reading the group's status is too expensive for every reply, so the term is cached.
+    if (group.leader !== cached.leader || nowMs - cached.atMs > termKeptMs)
+      cached = { leader: group.leader, term: group.status().term, atMs: nowMs }
+    return { clusterId, memberId, revision, raftTerm: cached.term }
   }
 }

@@ -10,28 +10,30 @@ import { adminName, Operator } from './operator.ts'
 import { declaredAdapters } from '../../blocks/declared-adapters.ts'
 import type { TakenBackup } from '../../server/backup/backup-types.ts'
 
-/** etcdctl takes a file for whole if its size is that of 512-byte sectors and a SHA-256. */
+/** etcdctl accepts a file as complete if its size is a multiple of 512 bytes, plus a SHA-256. */
 const sectorBytes = 512
 const checksumBytes = 32
 /** Well below the 4 MiB that gRPC's clients accept by default. */
 const maxBlobBytes = 1024 * 1024
 
-/** The size is not known beforehand, so `remainingBytes` counts the next piece only. It is 0 in the last one, by which some clients stop. */
+// Streams an Althing backup as etcd's snapshot. Its size is not known beforehand, so `remainingBytes` counts only the
+// next piece. It is 0 in the last piece, which is how some clients know to stop.
 export async function* snapshotOf(
   call: EtcdCall,
 ): AsyncGenerator<{ header: ResponseHeader; remainingBytes: number; blob: Uint8Array }> {
-  let held: Uint8Array | undefined
+  let previousPiece: Uint8Array | undefined
   for await (const bytes of backupOf(call)) {
     for (let offset = 0; offset < bytes.byteLength; offset += maxBlobBytes) {
       const next = bytes.subarray(offset, offset + maxBlobBytes)
-      if (held !== undefined) yield { header: call.header(), remainingBytes: next.byteLength, blob: held }
-      held = next
+      if (previousPiece !== undefined)
+        yield { header: call.header(), remainingBytes: next.byteLength, blob: previousPiece }
+      previousPiece = next
     }
   }
-  if (held !== undefined) yield { header: call.header(), remainingBytes: 0, blob: held }
+  if (previousPiece !== undefined) yield { header: call.header(), remainingBytes: 0, blob: previousPiece }
 }
 
-/** What `althing backup` would write: the store with its topics, sharded stores and blobs. */
+/** Yields the bytes that `althing backup` would write: the store with its topics, sharded stores and blobs. */
 async function* backupOf(call: EtcdCall): AsyncGenerator<Uint8Array> {
   const { endpointHost } = call.endpoint
   const { node, world } = endpointHost
@@ -45,7 +47,7 @@ async function* backupOf(call: EtcdCall): AsyncGenerator<Uint8Array> {
   const backup = endpointHost.takeBackup({
     groups: [{ group: ownGroup, node: here }],
     takenAtMs: world.clock.wallMs(),
-    nodeOf: copiesOf(endpointHost),
+    nodeOf: replicaFinder(endpointHost),
     openSharded: (name) => new NodeStores(endpointHost, declaredAdapters()).openSharded(call.principal, name),
     padding: (bytes) => (sectorBytes + checksumBytes - (bytes % sectorBytes)) % sectorBytes,
   })
@@ -61,39 +63,33 @@ async function* backupOf(call: EtcdCall): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** Finds a node that has a copy of a group: this one if it has. The others are asked once, when the first such group comes up. */
-function copiesOf({ node }: EndpointHost): (group: number) => Promise<CalledNode | undefined> {
+/** Returns a function that finds a node with a replica of a group, preferably this one. It asks the others once. */
+function replicaFinder({ node }: EndpointHost): (group: number) => Promise<CalledNode | undefined> {
   const groupsOf = async (member: number) => {
     const groups = await node
       .callsOf(member)
       .operate('node.groups')
       .catch(() => [])
-    return (groups as unknown as GroupStatus[]).map(({ id, appliedIndex }) => ({
-      group: id,
-      member,
-      appliedIndex,
-    }))
+    const statuses = groups as unknown as GroupStatus[]
+    return statuses.map(({ id, appliedIndex }) => ({ group: id, member, appliedIndex }))
   }
-  let copies: Awaited<ReturnType<typeof groupsOf>> | undefined
+  let replicas: Awaited<ReturnType<typeof groupsOf>> | undefined
   return async (group) => {
     if (node.copies.has(group)) return node.callsOf(node.id)
-    copies ??= (await Promise.all(node.members.map(({ id }) => groupsOf(id))))
+    replicas ??= (await Promise.all(node.members.map(({ id }) => groupsOf(id))))
       .flat()
       .sort((a, b) => b.appliedIndex - a.appliedIndex)
-    const copy = copies.find((each) => each.group === group)
-    return copy && node.callsOf(copy.member)
+    const replica = replicas.find((each) => each.group === group)
+    return replica && node.callsOf(replica.member)
   }
 }
 
-/** So that the age of the last backup can be watched. The backup is good without it. */
+/** Records the backup, so that the age of the last one can be monitored. The backup is valid without that. */
 async function record({ node, world }: EndpointHost, taken: TakenBackup): Promise<void> {
   try {
     await reportBackup(node.callsOf(node.host.group.leader), taken)
   } catch (error) {
-    world.logger.log(
-      'warn',
-      'the etcd snapshot was taken, but the cluster could not record it as its latest backup',
-      { reason: errorText(error) },
-    )
+    const message = 'the etcd snapshot was taken, but the cluster could not record it as its latest backup'
+    world.logger.log('warn', message, { reason: errorText(error) })
   }
 }

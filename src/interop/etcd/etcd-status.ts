@@ -1,7 +1,7 @@
 import { asAlthingError, type ErrorCode } from '../../core/contracts/errors.ts'
 import { type GrpcCode, GrpcError } from './grpc/grpc-error.ts'
 
-/** etcd's refusals, letter for letter: its clients tell them apart by their text. */
+/** etcd's errors with their exact texts, by which its clients tell them apart. */
 const refusals = {
   emptyKey: ['invalidArgument', 'key is not provided'],
   keyNotFound: ['invalidArgument', 'key not found'],
@@ -80,17 +80,17 @@ export function etcdError(refusal: Refusal): GrpcError {
   return new GrpcError(code, `etcdserver: ${text}`)
 }
 
-/** Any failure as etcd would report it. */
+/** Converts any failure to the error that etcd would report. */
 export function statusOf(failure: unknown): GrpcError {
   if (failure instanceof GrpcError) return failure
   const { code, outcome, message } = asAlthingError(failure)
   const refusal = refusalsByCode[code]
   if (refusal === undefined) return new GrpcError(grpcCodesByCode[code] ?? 'internal', `althing: ${message}`)
-  // Clients take every other refusal to mean that nothing has changed.
+  // An unknown outcome must be a timeout: clients take every other error to mean that nothing has changed.
   return etcdError(outcome === 'unknown' ? 'timeout' : refusal)
 }
 
-/** A status as the reason for which a watch is refused. Go's client compares the whole text. */
+/** Formats an error as the reason for refusing a watch. Go's client compares the whole text. */
 export function reasonOf({ code, message }: GrpcError): string {
   return `rpc error: code = ${code.charAt(0).toUpperCase()}${code.slice(1)} desc = ${message}`
 }

@@ -20,19 +20,19 @@ import type { Send } from './service.ts'
 export type AskedWatch = NonNullable<Received<typeof watchRequest>['create']>
 export type WatchResponse = Sent<typeof watchResponse>
 
-/** How often an idle watch hears how far the store is. */
+/** How often an idle watch is told the store's revision. */
 const progressMs = 5_000
 /** A watch that cannot be set within this time ends its stream, so that the client tries another node. */
 const openWithinMs = 7_000
-/** A response ends after the revision that fills it. Most clients take 4 MiB. */
+/** A response ends after the revision that reaches this size. Most clients accept 4 MiB. */
 const maxResponseBytes = 1024 * 1024
 
-/** One watch of etcd on one watch of the store. While the client does not read, neither does this, and the store sets the watch aside. */
+/** Serves one etcd watch from one store watch. While the client does not read, the store suspends that watch. */
 export class EtcdWatcher {
   readonly #call: EtcdCall
   readonly #send: Send<WatchResponse>
   readonly #id: bigint
-  readonly #asked: AskedWatch
+  readonly #request: AskedWatch
   readonly #range: KeyRange
   #watch: Watch | undefined
   #batches: AsyncIterator<WatchBatch> | undefined
@@ -40,22 +40,21 @@ export class EtcdWatcher {
   #sentRevision = 0
   /** The revision of the last event that was sent. */
   #eventRevision = 0
-  /** Of the store when the watch was set, if the watch starts later than that. */
+  /** The store's revision when the watch was set, if the watch starts at a later one. */
   #newestRevision = Number.POSITIVE_INFINITY
   #onAdvance: (() => void) | undefined
   #isClosed = false
 
-  constructor(call: EtcdCall, send: Send<WatchResponse>, id: bigint, asked: AskedWatch) {
+  constructor(call: EtcdCall, send: Send<WatchResponse>, id: bigint, request: AskedWatch) {
     this.#call = call
     this.#send = send
     this.#id = id
-    this.#asked = asked
-    this.#range = keyRangeOf({ key: asked.key || '\u0000', rangeEnd: asked.rangeEnd })
+    this.#request = request
+    this.#range = keyRangeOf({ key: request.key || '\u0000', rangeEnd: request.rangeEnd })
   }
 
-  /** Sets the watch. */
   async open(): Promise<void> {
-    const { startRevision, prevKv: previous } = this.#asked
+    const { startRevision, prevKv: previous } = this.#request
     const { endpointHost } = this.#call.endpoint
     if (startRevision - 1 > endpointHost.node.host.model.revision)
       this.#newestRevision = (await caughtUpCopy(endpointHost)).revision
@@ -69,30 +68,29 @@ export class EtcdWatcher {
     this.#sentRevision = created.value.revision
   }
 
-  /** Tells the client that the watch is set, and sends events until the watch ends. Rejects with what should end the whole stream. */
+  /** Confirms the watch, and sends events until it ends. A rejection should end the whole stream. */
   async deliver(): Promise<void> {
     try {
-      const { startRevision } = this.#asked
-      // Some clients resume after this revision. With the newest, a second break would cost them the events that are still to come.
-      await this.#tell({
-        header: this.#call.header(Math.min(this.#sentRevision, this.#newestRevision)),
-        created: true,
-      })
+      const { startRevision } = this.#request
+      // Some clients resume after this revision. With the newest one, a second disconnect would lose the events to
+      // come.
+      const revision = Math.min(this.#sentRevision, this.#newestRevision)
+      await this.#respond({ header: this.#call.header(revision), created: true })
       if (startRevision < 0) await this.#cancelAsCompacted(0)
       while (!this.#isClosed) {
         const next = await this.#batches?.next()
         if (next === undefined || next.done) break
-        await this.#take(next.value)
+        await this.#deliverBatch(next.value)
       }
     } catch (error) {
       if (!isAlthingError(error, 'permission-denied')) throw error
-      await this.#tell({ canceled: true, cancelReason: reasonOf(statusOf(error)) })
+      await this.#respond({ canceled: true, cancelReason: reasonOf(statusOf(error)) })
     } finally {
       this.close()
     }
   }
 
-  /** Resolves when all events up to `revision`, which this node's copy has, were sent. One caller at a time. */
+  /** Resolves when all events up to `revision`, which this node's replica has, were sent. One caller at a time. */
   async reach(revision: number): Promise<void> {
     const needed = this.#lastChangeUpTo(revision)
     while (!this.#isClosed && this.#sentRevision < needed) {
@@ -107,14 +105,14 @@ export class EtcdWatcher {
     return !this.#isClosed && this.#eventRevision > revision
   }
 
-  /** Nothing is sent afterwards. Idempotent. */
+  /** Stops sending. Idempotent. */
   close(): void {
     this.#isClosed = true
     this.#watch?.close()
     this.#onAdvance?.()
   }
 
-  /** Where the history is gone or on disk, the store's next word on its progress has to do. */
+  /** Finds the last revision with an event for this watch. If the history is gone or on disk, returns `revision`. */
   #lastChangeUpTo(revision: number): number {
     const { model } = this.#call.endpoint.endpointHost.node.host
     if (this.#isClosed || this.#sentRevision >= revision || this.#sentRevision < model.compactRevision)
@@ -125,11 +123,11 @@ export class EtcdWatcher {
     )
   }
 
-  async #take(batch: WatchBatch): Promise<void> {
+  async #deliverBatch(batch: WatchBatch): Promise<void> {
     if (batch.kind === 'resync') return await this.#cancelAsCompacted(batch.fromRevision)
     if (batch.kind === 'events') await this.#sendEvents(batch.events)
-    else if (this.#asked.progressNotify && batch.revision >= this.#asked.startRevision - 1)
-      await this.#tell({ header: this.#call.header(batch.revision) })
+    else if (this.#request.progressNotify && batch.revision >= this.#request.startRevision - 1)
+      await this.#respond({ header: this.#call.header(batch.revision) })
     this.#advance(batch.revision)
   }
 
@@ -138,15 +136,15 @@ export class EtcdWatcher {
     this.#onAdvance?.()
   }
 
-  /** The store keeps no events of the revision that it was compacted to, so a watch from just there is told the next one. */
+  /** The store keeps no events of its compaction revision, so a watch from exactly there is told the next one. */
   async #cancelAsCompacted(fromRevision: number): Promise<void> {
     const { compactRevision } = await caughtUpCopy(this.#call.endpoint.endpointHost)
-    await this.#tell({ canceled: true, compactRevision: Math.max(compactRevision, fromRevision + 1) })
+    await this.#respond({ canceled: true, compactRevision: Math.max(compactRevision, fromRevision + 1) })
     this.close()
   }
 
   async #sendEvents(all: readonly WatchEvent[]): Promise<void> {
-    const { filters, fragment: canFragment } = this.#asked
+    const { filters, fragment: canFragment } = this.#request
     const events = all.filter(
       ({ type }) => !filters.includes(type === 'put' ? watchFilter.noPut : watchFilter.noDelete),
     )
@@ -156,30 +154,34 @@ export class EtcdWatcher {
     let part: Sent<typeof event>[] = []
     let bytes = 0
     for (const [index, each] of events.entries()) {
-      part.push(this.#show(each))
+      part.push(this.#toEtcdEvent(each))
       bytes += bytesOf(each)
       const revision = eventRevision(each)
       const next = events[index + 1]
-      const isMidway = next !== undefined && eventRevision(next) === revision
-      if (next !== undefined && (bytes < maxResponseBytes || (isMidway && !canFragment))) continue
+      const isMidRevision = next !== undefined && eventRevision(next) === revision
+      if (next !== undefined && (bytes < maxResponseBytes || (isMidRevision && !canFragment))) continue
       this.#eventRevision = revision
       // Some clients resume after the header's revision, so it is that of the last event.
-      const sent = this.#tell({ header: this.#call.header(revision), events: part, fragment: isMidway })
-      // Go's client drops the fragments that it has if another watch gets a word in.
-      if (!isMidway) await sent
+      const sent = this.#respond({
+        header: this.#call.header(revision),
+        events: part,
+        fragment: isMidRevision,
+      })
+      // Go's client drops the fragments that it has if a response for another watch comes between them.
+      if (!isMidRevision) await sent
       part = []
       bytes = 0
     }
   }
 
-  #show(change: WatchEvent): Sent<typeof event> {
+  #toEtcdEvent(change: WatchEvent): Sent<typeof event> {
     const { leaseIds } = this.#call.endpoint
     const prevKv = change.previous && leaseIds.show(change.previous)
     if (change.type === 'put') return { type: eventType.put, kv: leaseIds.show(change.kv), prevKv }
     return { type: eventType.delete, kv: { key: change.key, modRevision: change.modRevision }, prevKv }
   }
 
-  #tell(response: WatchResponse): Promise<void> | undefined {
+  #respond(response: WatchResponse): Promise<void> | undefined {
     if (this.#isClosed) return undefined
     return this.#send({ header: response.header ?? this.#call.header(), ...response, watchId: this.#id })
   }

@@ -8,14 +8,14 @@ import { type Handler, hasLeader, serverStream, unary } from './service.ts'
 const request = message({ service: one(1, utf8) })
 const response = message({ status: one(1, int) })
 const statuses = { serving: 1, notServing: 2, serviceUnknown: 3 } as const
-const lookEveryMs = 500
+const pollMs = 500
 
 export const healthMethods = {
   check: method('Health/Check', request, response, 'grpc.health.v1'),
   watch: method('Health/Watch', request, response, 'grpc.health.v1'),
 }
 
-/** gRPC's health service: a node serves while it knows a leader. As in etcd, only the server as a whole has a status. */
+/** gRPC's health service. A node is serving while it knows a leader. As in etcd, only the whole server has a status. */
 export const healthService: readonly Handler[] = [
   unary(
     healthMethods.check,
@@ -36,11 +36,11 @@ function healthOf(service: string, call: EtcdCall): number {
 }
 
 async function* changesOfHealth(service: string, call: EtcdCall): AsyncGenerator<{ status: number }> {
-  let told: number | undefined
+  let lastStatus: number | undefined
   while (!call.signal.aborted) {
     const status = healthOf(service, call)
-    if (status !== told) yield { status }
-    told = status
-    await pause(call.endpoint.endpointHost.world, lookEveryMs, call.signal)
+    if (status !== lastStatus) yield { status }
+    lastStatus = status
+    await pause(call.endpoint.endpointHost.world, pollMs, call.signal)
   }
 }

@@ -8,15 +8,16 @@ import { admitted, type Handler, unary } from './service.ts'
 import { checkPut, checkTxn } from './txn-checks.ts'
 import { runTxn } from './txn.ts'
 
+/** etcd's KV service: range, put, delete, transaction and compaction, on the default store. */
 export const kvService: readonly Handler[] = [
-  admitted(methods.range, async (asked, call) => {
-    checkRange(asked)
-    const request = storeRangeOf(asked)
-    const found = await (asked.serializable
+  admitted(methods.range, async (range, call) => {
+    checkRange(range)
+    const request = storeRangeOf(range)
+    const found = await (range.serializable
       ? readSerializable(call, (options) => readRange(call, request, options))
       : readRange(call, request, call.options))
     await call.endpoint.leaseIds.reach(found.kvs)
-    return rangeResponseOf(call, asked, found, call.header(found.revision))
+    return rangeResponseOf(call, range, found, call.header(found.revision))
   }),
 
   admitted(methods.put, async (put, call) => {
@@ -24,7 +25,7 @@ export const kvService: readonly Handler[] = [
     call.assertWritable()
     call.assertMayPut(put.key)
     if (put.prevKv || put.ignoreValue || put.ignoreLease) {
-      const { header, response } = await runAlone(call, { put })
+      const { header, response } = await runAsTxn(call, { put })
       return { ...response?.put, header }
     }
     const lease = await call.endpoint.leaseIds.leaseOf(put.lease, call.options)
@@ -36,9 +37,9 @@ export const kvService: readonly Handler[] = [
     methods.deleteRange,
     async (deletion, call) => {
       if (deletion.key === '') throw etcdError('emptyKey')
-      // Althing's etcd engine deletes only in transactions.
+      // Throws if the range has only the blocks' keys. Althing's own etcd engine deletes those only in transactions.
       deletableParts(keyRangeOf(deletion))
-      const { header, response } = await runAlone(call, { delete: deletion })
+      const { header, response } = await runAsTxn(call, { delete: deletion })
       return { ...response?.delete, header }
     },
     { isFinishing: true },
@@ -51,7 +52,7 @@ export const kvService: readonly Handler[] = [
   }),
 
   unary(methods.compact, async ({ revision }, call) => {
-    // The store takes a revision that is compacted already; etcd refuses it.
+    // The store accepts a revision that is already compacted, but etcd refuses it.
     const { compactRevision } = await caughtUpCopy(call.endpoint.endpointHost)
     if (revision > 0) await call.store.compact(safe(revision), call.options)
     if (revision < 0 || (compactRevision > 0 && revision <= compactRevision)) throw etcdError('compacted')
@@ -59,7 +60,7 @@ export const kvService: readonly Handler[] = [
   }),
 ]
 
-async function runAlone(
+async function runAsTxn(
   call: EtcdCall,
   operation: Partial<ReceivedOperation>,
 ): Promise<{ header: ResponseHeader | undefined; response: SentOperationResponse | undefined }> {

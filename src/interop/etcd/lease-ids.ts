@@ -5,22 +5,22 @@ import type { Watcher } from '../../cluster/store/watch-hub.ts'
 import type { EndpointHost } from '../endpoints/endpoint-host.ts'
 import { caughtUpCopy } from './own-copy.ts'
 
-/** A lease of the store has the id `assignedFrom + lease`, far from the small numbers that clients choose. */
+/** A store lease has the etcd id `assignedFrom + lease`, far from the small numbers that clients choose. */
 const assignedFrom = 0x7000_0000_0000_0000n
 const assignedCount = 2n ** 44n
-/** Followed by an id that a client has chosen. The key hangs on the lease that has this id. */
+/** The prefix of the keys that record the ids that clients have chosen. Each key is attached to its lease. */
 export const chosenPrefix: ByteString = '/althing/etcd/leases/'
-/** Chosen ids of ended leases that are remembered, for events and reads of old revisions. */
+/** How many chosen ids of ended leases are remembered, for events and for reads of old revisions. */
 const maxEnded = 10_000
 
 /** A lease that never exists. */
 export const unknownLease: LeaseId = Number.MAX_SAFE_INTEGER
 
-/** The ids by which etcd's clients know the leases of the store. */
+/** Translates between the store's leases and etcd's lease ids, which are either assigned or chosen by a client. */
 export class LeaseIds {
   readonly #endpointHost: EndpointHost
   readonly #watcher: Watcher
-  /** As this node's copy has them. */
+  /** The chosen ids, as this node's replica has them. */
   readonly #chosen = new Map<LeaseId, bigint>()
   readonly #ended = new Map<LeaseId, bigint>()
 
@@ -28,7 +28,7 @@ export class LeaseIds {
     this.#endpointHost = endpointHost
     const { host } = endpointHost.node
     this.#replace(allUnder(host, chosenPrefix))
-    // On this node's copy, so that it hears of a change in the turn in which that is applied.
+    // This watches the node's own replica, and so sees a change in the turn in which it is applied.
     this.#watcher = host.watches.add(
       { ...prefixRange(chosenPrefix), previous: true },
       { push: (batch) => this.#follow(batch) },
@@ -39,17 +39,17 @@ export class LeaseIds {
     this.#watcher.close()
   }
 
-  /** 0 for 0. Right once this node's copy has the revision at which the lease was seen: see {@link reach}. */
+  /** Returns a lease's id, or 0 for 0. The replica must have reached the lease's revision: see {@link reach}. */
   idOf(lease: LeaseId): bigint {
     if (lease === 0) return 0n
     return this.#chosen.get(lease) ?? this.#ended.get(lease) ?? assignedFrom + BigInt(lease)
   }
 
-  /** 0 for 0, and {@link unknownLease} for a chosen id that no lease has. */
+  /** Returns an id's lease: 0 for 0, and {@link unknownLease} for a chosen id that no lease has. */
   leaseOf(id: bigint, options: CallOptions): LeaseId | Promise<LeaseId> {
     if (id === 0n) return 0
     if (isAssigned(id)) return Number(id - assignedFrom)
-    // Not from this node's copy: the id may have passed to another lease a moment ago.
+    // Do not read this node's replica, because the id may have passed to another lease a moment ago.
     return this.#endpointHost.own
       .range({ key: chosenPrefix + id }, options)
       .then(({ kvs }) => kvs[0]?.lease || unknownLease)
@@ -59,18 +59,13 @@ export class LeaseIds {
     return id !== 0n && !isAssigned(id)
   }
 
-  /** Gives a new lease the id that its client has chosen. False when the id is taken. */
+  /** Gives a new lease the id that its client has chosen. Returns false if the id is taken. */
   async choose(id: bigint, lease: LeaseId, options: CallOptions): Promise<boolean> {
     if (isAssigned(id)) return false
     const key = chosenPrefix + id
-    const { succeeded } = await this.#endpointHost.own.txn(
-      {
-        compare: [{ target: 'version', key, op: '=', value: 0 }],
-        then: [{ op: 'put', key, value: new Uint8Array(0), lease }],
-      },
-      options,
-    )
-    return succeeded
+    const isFree = { target: 'version', key, op: '=', value: 0 } as const
+    const put = { op: 'put', key, value: new Uint8Array(0), lease } as const
+    return (await this.#endpointHost.own.txn({ compare: [isFree], then: [put] }, options)).succeeded
   }
 
   /** Waits until {@link idOf} is right for these keys, which another node may have read. */
@@ -80,7 +75,7 @@ export class LeaseIds {
     return isBehind ? caughtUpCopy(this.#endpointHost) : undefined
   }
 
-  /** A key as etcd's clients see it. */
+  /** Returns the key with its lease's etcd id. */
   show(kv: KeyValue): Omit<KeyValue, 'lease'> & { readonly lease: number | bigint } {
     return kv.lease === 0 ? kv : { ...kv, lease: this.idOf(kv.lease) }
   }
@@ -99,7 +94,7 @@ export class LeaseIds {
     return true
   }
 
-  /** Clients can write here too, so a key that is no id is passed over. */
+  /** Clients can write under the prefix too, so a key that is not an id is skipped. */
   #add({ key, lease }: KeyValue): void {
     const digits = key.slice(chosenPrefix.length)
     if (/^-?\d{1,19}$/.test(digits)) this.#chosen.set(lease, BigInt.asIntN(64, BigInt(digits)))

@@ -16,12 +16,13 @@ interface Renewal {
   readonly ttl: number
 }
 
-/** What etcd grants at least, with its default timing. */
+/** The shortest TTL that etcd grants with its default timing. */
 const minTtlSeconds = 2
 /** A client renews all its leases on one stream, and each renewal waits for a quorum. */
-const maxRenewalsUnderWay = 256
+const maxRenewalsInFlight = 256
 const leaderSearch = { attemptsMax: 50, pauseMs: 100 }
 
+/** etcd's Lease service, on the store's leases. */
 export const leaseService: readonly Handler[] = [
   admitted(methods.leaseGrant, async (request, call) => {
     const { leaseIds, endpointHost } = call.endpoint
@@ -37,10 +38,10 @@ export const leaseService: readonly Handler[] = [
 
   unary(methods.leaseRevoke, async ({ id }, call) => {
     const { leaseIds, endpointHost } = call.endpoint
-    const lease = await existing(id, call)
+    const lease = await leaseWithId(id, call)
     if (!leaseIds.isChosen(id))
       return { header: call.header((await call.store.revokeLease(lease, call.options)).revision) }
-    // Ending a lease takes the right to write its keys, and the caller need not have that for the key that names it.
+    // Revoking needs write permission on the lease's keys. The caller need not have it for the key that records the id.
     const keys = await keysOf(lease, call)
     const rights = leaseRights(call)
     for (const key of keys) needRange(rights, 'write', { key })
@@ -51,7 +52,7 @@ export const leaseService: readonly Handler[] = [
 
   unary(methods.leaseTimeToLive, async ({ id, keys: wantsKeys }, call) => {
     const rights = leaseRights(call)
-    const status = id === 0n ? undefined : await measured(await existing(id, call), call)
+    const status = id === 0n ? undefined : await statusFromLeader(await leaseWithId(id, call), call)
     if (status === undefined) return { header: call.header(), id, ttl: -1 }
     const keys = wantsKeys ? await keysOf(status.lease, call) : []
     return {
@@ -78,7 +79,7 @@ function leaseRights({ endpoint, principal }: EtcdCall): RightSet {
   return rights
 }
 
-async function existing(id: bigint, call: EtcdCall): Promise<LeaseId> {
+async function leaseWithId(id: bigint, call: EtcdCall): Promise<LeaseId> {
   if (id === 0n) throw etcdError('leaseNotFound')
   return await call.endpoint.leaseIds.leaseOf(id, call.options)
 }
@@ -88,8 +89,8 @@ async function keysOf(lease: LeaseId, call: EtcdCall): Promise<readonly string[]
   return copy.lease(lease)?.keys.filter((key) => !key.startsWith(chosenPrefix)) ?? []
 }
 
-/** Only the leader knows how much time is left, and another node may answer until the leader is found. */
-async function measured(lease: LeaseId, call: EtcdCall): Promise<LeaseStatus | undefined> {
+/** Reads a lease's remaining time. Only the leader knows it, so this retries while another node answers. */
+async function statusFromLeader(lease: LeaseId, call: EtcdCall): Promise<LeaseStatus | undefined> {
   const { own, world } = call.endpoint.endpointHost
   for (let attempts = 0; attempts < leaderSearch.attemptsMax && !call.grpc.isEnded; attempts++) {
     const status = await own.lease(lease, call.options)
@@ -99,25 +100,25 @@ async function measured(lease: LeaseId, call: EtcdCall): Promise<LeaseStatus | u
   throw etcdError('noLeader')
 }
 
-/** Renews side by side, and answers in the order asked. */
+/** Renews leases concurrently, and answers in the order of the requests. */
 async function keepAlive(
   requests: AsyncIterable<{ readonly id: bigint }>,
   send: Send<Renewal>,
   call: EtcdCall,
 ): Promise<void> {
-  const underWay: Promise<void>[] = []
+  const inFlight: Promise<void>[] = []
   for await (const { id } of requests) {
-    const answer = Promise.all([renew(id, call), underWay.at(-1)]).then(
+    const answer = Promise.all([renew(id, call), inFlight.at(-1)]).then(
       ([renewal]) => send(renewal),
       (error: unknown) => call.grpc.fail(statusOf(error)),
     )
-    underWay.push(answer)
-    if (underWay.length >= maxRenewalsUnderWay) await underWay.shift()
+    inFlight.push(answer)
+    if (inFlight.length >= maxRenewalsInFlight) await inFlight.shift()
   }
-  await underWay.at(-1)
+  await inFlight.at(-1)
 }
 
-/** A lease that has ended is answered with a time of 0. */
+/** A lease that has ended is answered with a TTL of 0. */
 async function renew(id: bigint, call: EtcdCall): Promise<Renewal> {
   try {
     const lease = await call.endpoint.leaseIds.leaseOf(id, call.options)

@@ -13,12 +13,13 @@ import { Operator } from './operator.ts'
 import { safe } from './ranges.ts'
 import { type Handler, serverStream, unary } from './service.ts'
 
-/** The release of etcd whose API the door speaks. Clients choose their features by it: from this one on, they trust the progress of watches. */
+/** The etcd release whose API we serve. Clients choose features by it: from this one on, they trust watch progress. */
 export const etcdVersion = '3.5.13'
 
 const hashedPerStep = 2_000
 const handOver = { everyMs: 10, timeoutMs: 7_000 }
 
+/** etcd's Maintenance service: status, alarms, hashes, snapshots and moving the leader. */
 export const maintenanceService: readonly Handler[] = [
   unary(methods.status, (_, call) => {
     const { node } = call.endpoint.endpointHost
@@ -43,21 +44,15 @@ export const maintenanceService: readonly Handler[] = [
   }),
   unary(methods.alarm, async ({ action }, call) => {
     const { node } = call.endpoint.endpointHost
-    if (action === alarmAction.get)
-      return {
-        header: call.header(),
-        alarms: isFull(node) ? [{ memberId: node.id, alarm: alarmType.noSpace }] : [],
-      }
-    if (action !== alarmAction.deactivate)
-      throw new GrpcError(
-        'unimplemented',
-        'althing: an alarm shows that the store is full, and cannot be raised by hand',
-      )
+    const alarms = isFull(node) ? [{ memberId: node.id, alarm: alarmType.noSpace }] : []
+    if (action === alarmAction.get) return { header: call.header(), alarms }
+    const message = 'althing: an alarm shows that the store is full, and cannot be raised by hand'
+    if (action !== alarmAction.deactivate) throw new GrpcError('unimplemented', message)
     await Operator.admit(call, 'alarm.disarm')
     if (isFull(node)) throw etcdError('noSpace')
     return { header: call.header() }
   }),
-  // The store frees its room by itself.
+  // There is nothing to do, because the store frees its room by itself.
   unary(methods.defragment, async (_, call) => {
     await Operator.admit(call, 'defragment')
     return { header: call.header() }
@@ -71,16 +66,16 @@ export const maintenanceService: readonly Handler[] = [
   }),
 ]
 
-/** Writes are refused for lack of room, by the quota or by this node's disk. */
+/** Whether writes are refused for lack of room, by the quota or by this node's disk. */
 export function isFull(node: ClusterNode): boolean {
   return node.host.space.state === 'full'
 }
 
-/** Of the clients' keys in this node's own copy, as they were at one revision (0: the newest). */
-async function hashAt(call: EtcdCall, asked: number) {
+/** Hashes the clients' keys in this node's own replica, at one revision. 0 means the newest. */
+async function hashAt(call: EtcdCall, requestedRevision: number) {
   await Operator.admit(call, 'replicas.hash')
   const { node, world } = call.endpoint.endpointHost
-  const revision = asked > 0 ? safe(asked) : node.host.model.revision
+  const revision = requestedRevision > 0 ? safe(requestedRevision) : node.host.model.revision
   const digest = new StateDigest()
   for (let key = clientKeysStart; ; ) {
     const { kvs, more } = node.host.model.range({ key, end: null, revision, limit: hashedPerStep })

@@ -6,12 +6,13 @@ import type { Caller, Plain } from '../../cluster/operating/operator-calls.ts'
 import type { EtcdCall } from './etcd-call.ts'
 import { etcdError, type Refusal } from './etcd-status.ts'
 
-/** A caller who has the right `admin`. What it changes is in this node's audit log, under its name. */
+/** An etcd caller with the permission `admin`. Its changes go into this node's audit log, under its name. */
 export class Operator {
   readonly #call: EtcdCall
   readonly #caller: Caller
 
-  /** Also brings this node's copy up to date. `what` names a refusal in the audit log. Rejects with `permission-denied`, `unauthenticated` or `unavailable`. */
+  // Catches this node's replica up, and checks the permission. `what` names a refused action in the audit log.
+  // Rejects with `permission-denied`, `unauthenticated` or `unavailable`.
   static async admit(call: EtcdCall, what: string): Promise<Operator> {
     await call.endpoint.endpointHost.node.access.caughtUp()
     return new Operator(call, { name: adminName(call, what), remoteAddress: call.grpc.origin.remoteAddress })
@@ -22,7 +23,7 @@ export class Operator {
     this.#caller = caller
   }
 
-  /** Makes one of the cluster's own operator calls. `refusals` gives etcd's refusal for the errors that this call can have. */
+  /** Makes one of the cluster's own operator calls. `refusals` maps that call's errors to etcd's. */
   async operate(
     name: string,
     argument: Plain,
@@ -43,7 +44,7 @@ export class Operator {
   }
 }
 
-/** The caller's name for the audit log, if it has the right `admin` now. Throws `permission-denied` or `unauthenticated`. */
+/** Returns an admin's name for the audit log. For other callers, throws `permission-denied` or `unauthenticated`. */
 export function adminName({ endpoint, principal, grpc }: EtcdCall, what: string): string {
   const { access } = endpoint.endpointHost.node
   const who = access.nameOf(principal)

@@ -5,21 +5,20 @@ import type { EtcdCall } from './etcd-call.ts'
 
 const leaderWaitMs = 1_000
 
-/** Waits until this node's copy of the store has all that was acknowledged before. It checks nobody's rights. Rejects with `unavailable`. */
+/** Waits until this node's replica has every acknowledged write. Checks no permission. Rejects with `unavailable`. */
 export async function caughtUpCopy(endpointHost: EndpointHost): Promise<StoreModel> {
   await endpointHost.caughtUp()
   return endpointHost.node.host.model
 }
 
-/**
- * A member of etcd has applied a write before it answers, so its serializable reads see it. This node's copy may lag behind the leader's answer: then the leader is
- * asked, and the copy's word stands only if that fails.
- */
+// Runs a serializable read. An etcd member applies a write before it answers, so its serializable reads see it. This
+// node's replica may lag behind the leader's answer. Then the leader is asked, and the local result is used only if
+// that fails.
 export async function readSerializable<Reply extends { readonly revision: number }>(
   call: EtcdCall,
   read: (options: ReadOptions) => Promise<Reply>,
 ): Promise<Reply> {
-  const told = call.endpoint.toldRevision
-  const own = await read({ ...call.options, consistency: 'serializable' })
-  return own.revision >= told ? own : await read({ timeoutMs: leaderWaitMs }).catch(() => own)
+  const newestReported = call.endpoint.toldRevision
+  const local = await read({ ...call.options, consistency: 'serializable' })
+  return local.revision >= newestReported ? local : await read({ timeoutMs: leaderWaitMs }).catch(() => local)
 }

@@ -1,4 +1,5 @@
-import { type ByteString, compareBytes } from '../../core/base/bytes.ts'
+// Translates etcd's range requests to store reads, and adds the filters and sort orders that the store lacks.
+import { compareBytes } from '../../core/base/bytes.ts'
 import type { Received, Sent } from '../../core/contracts/protobuf.ts'
 import type { KeyRange, KeyValue, RangeReply, RangeRequest, ReadOptions } from '../../core/contracts/store.ts'
 import { type rangeRequest, type rangeResponse, sortOrder, sortTarget } from '../../engines/etcd/messages.ts'
@@ -10,7 +11,7 @@ import { GrpcError } from './grpc/grpc-error.ts'
 export type AskedRange = Received<typeof rangeRequest>
 export type Found = Omit<RangeReply, 'revision'>
 
-/** Of the keys and values that one range may hold in memory. */
+/** The most bytes of keys and values that one range may hold in memory. */
 const maxRangeBytes = 256 * 1024 * 1024
 
 const orders: Readonly<Record<number, (a: KeyValue, b: KeyValue) => number>> = {
@@ -22,36 +23,30 @@ const orders: Readonly<Record<number, (a: KeyValue, b: KeyValue) => number>> = {
 }
 
 /** In etcd an empty end means one key, and an end of one zero byte means no end. */
-export function keyRangeOf({
-  key,
-  rangeEnd,
-}: {
-  readonly key: ByteString
-  readonly rangeEnd: ByteString
-}): KeyRange {
+export function keyRangeOf({ key, rangeEnd }: Pick<AskedRange, 'key' | 'rangeEnd'>): KeyRange {
   return rangeEnd === '' ? { key } : { key, end: rangeEnd === '\u0000' ? null : rangeEnd }
 }
 
-/** The store's numbers end at 2^53, where none of its revisions will ever be. */
+/** Caps a number at 2^53, where the store's numbers end. None of its revisions will ever reach that. */
 export function safe(number: number): number {
   return Math.min(number, Number.MAX_SAFE_INTEGER)
 }
 
-export function checkRange(asked: AskedRange): void {
-  if (asked.key === '') throw etcdError('emptyKey')
-  const isOrder = asked.sortOrder >= sortOrder.none && asked.sortOrder <= sortOrder.descending
-  if (!isOrder || orders[asked.sortTarget] === undefined) throw etcdError('invalidSort')
+export function checkRange(etcdRange: AskedRange): void {
+  if (etcdRange.key === '') throw etcdError('emptyKey')
+  const isOrder = etcdRange.sortOrder >= sortOrder.none && etcdRange.sortOrder <= sortOrder.descending
+  if (!isOrder || orders[etcdRange.sortTarget] === undefined) throw etcdError('invalidSort')
 }
 
-/** What the store must read for a range. Filters, and orders other than by key, are left to {@link rangeResponseOf}. */
-export function storeRangeOf(asked: AskedRange): RangeRequest {
-  const request: { -readonly [Name in keyof RangeRequest]: RangeRequest[Name] } = keyRangeOf(asked)
-  if (asked.revision > 0) request.revision = safe(asked.revision)
-  if (asked.countOnly) request.countOnly = true
-  if (asked.keysOnly && asked.sortTarget !== sortTarget.value) request.keysOnly = true
-  if (!isPlain(asked)) return request
-  if (asked.limit > 0) request.limit = safe(asked.limit)
-  if (asked.sortOrder === sortOrder.descending) request.order = 'descending'
+/** Returns the store read for a range. Filters, and orders other than by key, are left to {@link rangeResponseOf}. */
+export function storeRangeOf(etcdRange: AskedRange): RangeRequest {
+  const request: { -readonly [Name in keyof RangeRequest]: RangeRequest[Name] } = keyRangeOf(etcdRange)
+  if (etcdRange.revision > 0) request.revision = safe(etcdRange.revision)
+  if (etcdRange.countOnly) request.countOnly = true
+  if (etcdRange.keysOnly && etcdRange.sortTarget !== sortTarget.value) request.keysOnly = true
+  if (!isPlain(etcdRange)) return request
+  if (etcdRange.limit > 0) request.limit = safe(etcdRange.limit)
+  if (etcdRange.sortOrder === sortOrder.descending) request.order = 'descending'
   return request
 }
 
@@ -60,7 +55,7 @@ export function isCut(request: RangeRequest, found: Found): boolean {
   return found.more && found.kvs.length !== request.limit
 }
 
-/** Reads a range whole, in as many pages as the store needs, at one revision. */
+/** Reads a whole range at one revision, in as many pages as the store needs. */
 export async function readRange(
   call: EtcdCall,
   request: RangeRequest,
@@ -68,13 +63,11 @@ export async function readRange(
 ): Promise<RangeReply> {
   const first = await call.store.range(request, options)
   if (!isCut(request, first)) return first
-  return {
-    ...(await readRest(call, request, first, request.revision ?? first.revision)),
-    revision: first.revision,
-  }
+  const whole = await readRest(call, request, first, request.revision ?? first.revision)
+  return { ...whole, revision: first.revision }
 }
 
-/** Goes on with a range that was cut. */
+/** Reads the rest of a range whose reply was cut short. */
 export async function readRest(
   call: EtcdCall,
   request: RangeRequest,
@@ -92,49 +85,47 @@ export async function readRest(
       call.options,
     )
     for (const kv of page.kvs) bytes += keyValueBytes(kv)
-    if (bytes > maxRangeBytes)
-      throw new GrpcError(
-        'resourceExhausted',
-        `althing: the range has over ${maxRangeBytes} bytes: read it in parts`,
-      )
+    const tooLarge = `althing: the range has over ${maxRangeBytes} bytes: read it in parts`
+    if (bytes > maxRangeBytes) throw new GrpcError('resourceExhausted', tooLarge)
     found = { kvs: found.kvs.concat(page.kvs), count: first.count, more: page.more }
   }
   return found
 }
 
-/** `found` is the whole answer to {@link storeRangeOf}. As in etcd, `count` is that of the range before any filter. */
+/** Builds the response from the whole answer to {@link storeRangeOf}. As in etcd, `count` ignores the filters. */
 export function rangeResponseOf(
   call: EtcdCall,
-  asked: AskedRange,
+  etcdRange: AskedRange,
   found: Found,
   header: ResponseHeader,
 ): Sent<typeof rangeResponse> {
-  const { kvs, more } = isPlain(asked) ? found : select(asked, found.kvs)
+  const { kvs, more } = isPlain(etcdRange) ? found : select(etcdRange, found.kvs)
   return { header, kvs: kvs.map((kv) => call.endpoint.leaseIds.show(kv)), more, count: found.count }
 }
 
-function isPlain(asked: AskedRange): boolean {
-  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = asked
-  return (
-    asked.sortTarget === sortTarget.key &&
-    !(minModRevision || maxModRevision || minCreateRevision || maxCreateRevision)
-  )
+function isPlain(etcdRange: AskedRange): boolean {
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = etcdRange
+  const hasFilter = minModRevision || maxModRevision || minCreateRevision || maxCreateRevision
+  return etcdRange.sortTarget === sortTarget.key && !hasFilter
 }
 
-function select(asked: AskedRange, all: readonly KeyValue[]): Pick<Found, 'kvs' | 'more'> {
+function select(etcdRange: AskedRange, all: readonly KeyValue[]): Pick<Found, 'kvs' | 'more'> {
   const passed = all.filter(
     (kv) =>
-      isWithin(kv.modRevision, asked.minModRevision, asked.maxModRevision) &&
-      isWithin(kv.createRevision, asked.minCreateRevision, asked.maxCreateRevision),
+      isWithin(kv.modRevision, etcdRange.minModRevision, etcdRange.maxModRevision) &&
+      isWithin(kv.createRevision, etcdRange.minCreateRevision, etcdRange.maxCreateRevision),
   )
-  const order = orders[asked.sortTarget] as (a: KeyValue, b: KeyValue) => number
-  passed.sort(asked.sortOrder === sortOrder.descending ? (a, b) => order(b, a) : order)
-  const kvs = asked.limit > 0 ? passed.slice(0, asked.limit) : passed
+  const order = orders[etcdRange.sortTarget] as (a: KeyValue, b: KeyValue) => number
+  passed.sort(etcdRange.sortOrder === sortOrder.descending ? (a, b) => order(b, a) : order)
+  const kvs = etcdRange.limit > 0 ? passed.slice(0, etcdRange.limit) : passed
   const value = new Uint8Array(0)
-  return { kvs: asked.keysOnly ? kvs.map((kv) => ({ ...kv, value })) : kvs, more: kvs.length < passed.length }
+  return {
+    kvs: etcdRange.keysOnly ? kvs.map((kv) => ({ ...kv, value })) : kvs,
+    more: kvs.length < passed.length,
+  }
 }
 
-/** A bound of 0 is none. */
+/** A `max` of 0 means no limit. */
 function isWithin(revision: number, min: number, max: number): boolean {
   return revision >= min && (max === 0 || revision <= max)
 }

@@ -9,7 +9,7 @@ import { GrpcError } from './grpc/grpc-error.ts'
 import type { GrpcRoute } from './grpc/grpc-server.ts'
 
 /*
- * A service is a list of handlers:
+ * The kit for etcd's gRPC services. A service is a list of handlers:
  *
  *     export const kvService = [unary(methods.put, async (request, call) => ({ header: call.header(revision) })), ...]
  *
@@ -21,18 +21,18 @@ export interface Handler extends HandlerOptions {
 }
 
 export interface HandlerOptions {
-  /** Nobody is asked who they are: the call's principal is anonymous. */
+  /** True if callers need not identify themselves. The call's principal is then anonymous. */
   readonly isPublic?: boolean
-  /** It may wait for ever, so a node that stops ends it at once. Default: streams do. */
+  /** True if a call may wait for ever, so that a stopping node ends it at once. Default: true for streams. */
   readonly isEndless?: boolean
 }
 
 /** Resolves when the client has room for more. */
 export type Send<Response> = (response: Response) => Promise<void> | undefined
 
-/** A stream that needs a leader ends after this many looks in a row have found none: an election must not end it. */
-const maxLeaderlessLooks = 3
-const leaderLookEveryMs = 1_000
+/** A stream that needs a leader ends after this many checks in a row find none. An election must not end it. */
+const maxLeaderlessChecks = 3
+const leaderCheckMs = 1_000
 const tooManyRequests = etcdError('tooManyRequests')
 const tooLate = new GrpcError('deadlineExceeded', 'context deadline exceeded')
 
@@ -49,7 +49,7 @@ export function unary<Request, Response>(
   }
 }
 
-/** A unary call that passes admission control. Keep-alives, unlocks, revokes and operators' calls do not. */
+/** A unary handler behind admission control. Keep-alives, unlocks, revokes and operators' calls bypass that. */
 export function admitted<Request, Response>(
   method: ServedMethod<Request, Response>,
   handle: (request: Request, call: EtcdCall) => Promise<NoInfer<Response>>,
@@ -78,7 +78,7 @@ export function admitted<Request, Response>(
   return { path: method.path, run }
 }
 
-/** The next response is asked for when the client has room for it. */
+/** A handler with a stream of responses. The next one is produced when the client has room for it. */
 export function serverStream<Request, Response>(
   method: ServedMethod<Request, Response>,
   handle: (request: Request, call: EtcdCall) => AsyncIterable<NoInfer<Response>>,
@@ -95,23 +95,20 @@ export function serverStream<Request, Response>(
   return { isEndless: true, ...options, path: method.path, run }
 }
 
-/** The call ends when `handle` does. */
+/** A handler with streams in both directions. The call ends when `handle` does. */
 export function twoWayStream<Request, Response>(
   method: ServedMethod<Request, Response>,
   handle: (requests: AsyncIterable<Request>, send: Send<Response>, call: EtcdCall) => Promise<void>,
   options: HandlerOptions = {},
 ): Handler {
   const run = async (call: EtcdCall): Promise<undefined> => {
-    await handle(
-      requestsOf(method, call),
-      (response) => call.grpc.send(method.encodeResponse(response)),
-      call,
-    )
+    const send: Send<Response> = (response) => call.grpc.send(method.encodeResponse(response))
+    await handle(requestsOf(method, call), send, call)
   }
   return { isEndless: true, ...options, path: method.path, run }
 }
 
-/** Puts before a handler what all calls go through: is there a leader, and who calls? */
+/** Wraps a handler in the steps that all calls share: the check for a leader, and identifying the caller. */
 export function routeOf(
   endpoint: EtcdEndpoint,
   { path, run, isPublic = false, isEndless = false }: Handler,
@@ -137,15 +134,15 @@ export function hasLeader({ endpointHost }: EtcdEndpoint): boolean {
   return endpointHost.node.host.group.leader !== 0
 }
 
-/** A client that moves here from a dead leader arrives during the election. If it were refused, Go's client would give its watches up. */
+/** Waits for a leader. Clients of a dead one arrive during the election, and Go's would drop its watches if refused. */
 function leaderComes(endpoint: EtcdEndpoint, { signal }: GrpcCall): Promise<boolean> {
-  const timeoutMs = maxLeaderlessLooks * leaderLookEveryMs
+  const timeoutMs = maxLeaderlessChecks * leaderCheckMs
   return pollUntil(endpoint.endpointHost.world, () => hasLeader(endpoint), { everyMs: 20, timeoutMs, signal })
 }
 
 async function endWithoutLeader(endpoint: EtcdEndpoint, grpc: GrpcCall): Promise<void> {
-  for (let looks = 0; looks < maxLeaderlessLooks; looks = hasLeader(endpoint) ? 0 : looks + 1) {
-    await pause(endpoint.endpointHost.world, leaderLookEveryMs, grpc.signal)
+  for (let checks = 0; checks < maxLeaderlessChecks; checks = hasLeader(endpoint) ? 0 : checks + 1) {
+    await pause(endpoint.endpointHost.world, leaderCheckMs, grpc.signal)
     if (grpc.isEnded) return
   }
   grpc.fail(etcdError('noLeader'))

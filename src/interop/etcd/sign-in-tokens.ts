@@ -25,18 +25,18 @@ interface Claim {
 export const tokenLifeMs = 12 * 3_600_000
 /** A node makes a key at its first sign-in after each start. The tokens of older keys end early. */
 const keysPerNode = 16
-/** Tokens whose signature need not be checked again; past it the oldest is forgotten. */
+/** How many verified tokens are cached. Beyond this, the oldest is forgotten. */
 const maxChecked = 10_000
 /** `etcd.NODE.PUBLIC-KEY.CLAIM.SIGNATURE` */
-const form = /^(etcd\.(\d{1,10})\.([\w-]{43})\.([\w-]{1,400}))\.([\w-]{86})$/
-/** What precedes the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410). */
+const tokenPattern = /^(etcd\.(\d{1,10})\.([\w-]{43})\.([\w-]{1,400}))\.([\w-]{86})$/
+/** The bytes that precede the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410). */
 const privateKeyHead = Buffer.from('302e020100300506032b657004220420', 'hex')
 
-/**
- * The tokens that etcd's clients get for a password. A token names the user and the epoch of the password, and the node signs it. So a sign-in writes
- * nothing, and the token ends with the password or the user. The private key never leaves the node's memory, and the store has the public one:
- * every node accepts the token, also after a restart, and a backup is of no help in forging one.
- */
+// Issues and verifies the tokens that etcd's clients get for a password. A token names the user and the epoch of the
+// password, and the node signs it. So a sign-in writes nothing, and the token ends with the password or the user.
+//
+// The private key never leaves the node's memory, and the store has the public one. So every node accepts the token,
+// also after a restart, and a backup is of no help in forging one.
 export class SignInTokens {
   readonly #endpointHost: EndpointHost
   readonly #system: SystemStore
@@ -60,7 +60,7 @@ export class SignInTokens {
     return `${text}.${sign(null, Buffer.from(text), privateKey).toString('base64url')}`
   }
 
-  /** Whom the token names, as far as this node's copy knows its key. Whether that user is still valid is not looked at. */
+  /** Returns the token's user if this node's replica knows its key. It does not check that the user is still valid. */
   read(token: string): PrincipalRef | undefined {
     const claim = this.#checked.get(token) ?? this.#check(token)
     return claim !== undefined && claim.endsAtMs > this.#endpointHost.world.clock.wallMs()
@@ -69,7 +69,7 @@ export class SignInTokens {
   }
 
   #check(token: string): Claim | undefined {
-    const [, text, node, x = '', payload = '', signature = ''] = form.exec(token) ?? []
+    const [, text, node, x = '', payload = '', signature = ''] = tokenPattern.exec(token) ?? []
     if (text === undefined) return undefined
     if (this.#system.get<SignerRecord>(signerKey(Number(node)))?.value.keys.includes(x) !== true)
       return undefined
@@ -96,7 +96,7 @@ export class SignInTokens {
       compare: [{ target: 'modRevision', key, op: '=', value: before?.modRevision ?? 0 }],
       then: [{ op: 'put', key, value: jsonBytes({ version: 1, keys } satisfies SignerRecord) }],
     })
-    // Only an earlier attempt of this node, whose answer was lost, can have come between.
+    // Only an earlier attempt of this node, whose answer was lost, can have written the key meanwhile.
     if (!succeeded) throw refusal('unavailable', 'the key that signs tokens could not be stored: try again')
     return { privateKey, publicKey }
   }

@@ -16,14 +16,14 @@ import { type Found, isCut, keyRangeOf, rangeResponseOf, readRest, storeRangeOf 
 
 type ReplyTo<Op> = Extract<OperationReply, { op: Op }>
 
-/** One of etcd's operations, and where its own lie among those of the store. */
+/** One of etcd's operations, and the range of store operations that it was translated to. */
 interface Step {
   readonly asked: ReceivedOperation
   readonly from: number
   readonly to: number
 }
 
-/** Ranges, puts and deletes of etcd as one branch of a transaction of the store, and the way back for their replies. */
+/** Translates etcd's ranges, puts and deletes to one branch of a store transaction, and its replies back. */
 export class Branch {
   readonly operations: Operation[] = []
   readonly #call: EtcdCall
@@ -37,28 +37,27 @@ export class Branch {
   static async of(call: EtcdCall, asked: readonly ReceivedOperation[]): Promise<Branch> {
     const branch = new Branch(call)
     const { operations } = branch
-    for (const each of asked) {
+    for (const operation of asked) {
       const from = operations.length
-      if (each.range !== undefined) operations.push({ op: 'range', ...storeRangeOf(each.range) })
-      if (each.delete !== undefined) branch.#addDelete(keyRangeOf(each.delete), each.delete.prevKv)
-      if (each.put !== undefined) {
-        const { key, value, prevKv, ignoreLease } = each.put
+      if (operation.range !== undefined) operations.push({ op: 'range', ...storeRangeOf(operation.range) })
+      if (operation.delete !== undefined)
+        branch.#addDelete(keyRangeOf(operation.delete), operation.delete.prevKv)
+      if (operation.put !== undefined) {
+        const { key, value, prevKv, ignoreLease } = operation.put
         call.assertMayPut(key)
         const lease = ignoreLease
           ? 'keep'
-          : await call.endpoint.leaseIds.leaseOf(each.put.lease, call.options)
+          : await call.endpoint.leaseIds.leaseOf(operation.put.lease, call.options)
         operations.push({ op: 'put', key, value, lease, previous: prevKv })
       }
-      branch.#steps.push({ asked: each, from, to: operations.length })
+      branch.#steps.push({ asked: operation, from, to: operations.length })
     }
     return branch
   }
 
-  /** One for each operation asked. As in etcd, each has the revision that the transaction had reached by then. */
-  async responses({
-    revision,
-    replies,
-  }: Pick<TxnReply, 'revision' | 'replies'>): Promise<SentOperationResponse[]> {
+  /** Returns a response for each of etcd's operations. As in etcd, each has the revision reached by then. */
+  async responses(txnReply: Pick<TxnReply, 'revision' | 'replies'>): Promise<SentOperationResponse[]> {
+    const { revision, replies } = txnReply
     const call = this.#call
     const { leaseIds } = call.endpoint
     const firstChange = replies.findIndex(isChange)
@@ -71,21 +70,18 @@ export class Branch {
         responses.push({ range: rangeResponseOf(call, asked.range, found, header) })
         continue
       }
-      const own = replies.slice(from, to)
-      const previous = own.flatMap(previousOf)
+      const stepReplies = replies.slice(from, to)
+      const previous = stepReplies.flatMap(previousOf)
       await leaseIds.reach(previous)
       const prevKvs = previous.map((kv) => leaseIds.show(kv))
-      const deleted = own.reduce((sum, reply) => sum + (reply.op === 'delete' ? reply.deleted : 0), 0)
-      responses.push(
-        asked.put === undefined
-          ? { delete: { header, deleted, prevKvs } }
-          : { put: { header, prevKv: prevKvs[0] } },
-      )
+      const deleted = stepReplies.reduce((sum, reply) => sum + (reply.op === 'delete' ? reply.deleted : 0), 0)
+      if (asked.put === undefined) responses.push({ delete: { header, deleted, prevKvs } })
+      else responses.push({ put: { header, prevKv: prevKvs[0] } })
     }
     return responses
   }
 
-  /** The store takes no deletes that overlap, so each gets what the earlier ones have left. */
+  /** The store refuses deletes that overlap, so each covers only what the earlier ones have left. */
   #addDelete(range: KeyRange, previous: boolean): void {
     let parts = isOfOneBlock(range) && this.#call.mayBeAlthing ? [range] : deletableParts(range)
     for (const earlier of this.operations)
@@ -94,7 +90,7 @@ export class Branch {
     for (const part of parts) this.operations.push({ op: 'delete', ...part, previous })
   }
 
-  /** The rest of a range that did not fit into the reply is read at the revision that shows the same. */
+  /** Returns the whole range. What did not fit into the reply is read at a revision that shows the same keys. */
   async #whole(index: number, replies: readonly OperationReply[], revision: number): Promise<Found> {
     const request = this.operations[index] as RangeRequest
     const found = replies[index] as ReplyTo<'range'>
@@ -111,7 +107,7 @@ export class Branch {
   }
 }
 
-/** No block's delete reaches into another's keys. */
+/** Whether the range is within one block's keys. No block's delete reaches into another's. */
 function isOfOneBlock({ key, end = key }: KeyRange): boolean {
   const [block] = key.slice(ownKeyPrefix.length).split('/')
   return block !== '' && [key, end].every((each) => each?.startsWith(ownKeyPrefix + block))
@@ -130,7 +126,7 @@ function overlap(a: KeyRange, b: KeyRange): boolean {
   return [rangeEnd(a), rangeEnd(b)].every((end) => end === null || end > from)
 }
 
-/** In the order of the keys. */
+/** Returns the parts of `range` outside `hole`, in key order. */
 function without(range: KeyRange, hole: KeyRange): KeyRange[] {
   if (!overlap(range, hole)) return [range]
   const end = rangeEnd(range)

@@ -10,10 +10,10 @@ interface Writes {
   readonly deletes: readonly KeyRange[]
 }
 
-/** All that etcd takes on two levels. There is a bound, because each put is checked against each delete. */
+/** The most writes that etcd accepts on two levels. A bound is needed, as each put is checked against each delete. */
 const maxWrites = 64 * 64
 
-/** Refuses what etcd refuses without a look at the store, and in its order. */
+/** Validates a transaction as etcd does before it reads the store, and in the same order. */
 export function checkTxn(txn: ReceivedTxn): void {
   checkForm(txn, storeLimits.txnOperationsMax)
   writesOf(txn.success)
@@ -42,20 +42,20 @@ function checkForm({ compare, success, failure }: ReceivedTxn, maxOperations: nu
   }
 }
 
-/** A key that may be put must not be put again or deleted. Deletes may overlap. */
+/** Collects the writes, and throws if a key that may be put is also put again or deleted. Deletes may overlap. */
 function writesOf(operations: readonly ReceivedOperation[]): Writes {
   const puts = new Set<string>()
   let deletes: KeyRange[] = []
   for (const operation of operations) {
-    const own = writesOfOne(operation)
-    for (const key of own.puts) {
+    const writes = writesOfOne(operation)
+    for (const key of writes.puts) {
       if (puts.has(key) || isDeleted(key, deletes)) throw etcdError('duplicateKey')
     }
-    if (own.deletes.length > 0) {
-      for (const key of puts) if (isDeleted(key, own.deletes)) throw etcdError('duplicateKey')
-      deletes = deletes.concat(own.deletes)
+    if (writes.deletes.length > 0) {
+      for (const key of puts) if (isDeleted(key, writes.deletes)) throw etcdError('duplicateKey')
+      deletes = deletes.concat(writes.deletes)
     }
-    for (const key of own.puts) puts.add(key)
+    for (const key of writes.puts) puts.add(key)
     if (puts.size + deletes.length > maxWrites) throw etcdError('tooManyOperations')
   }
   return { puts, deletes }
@@ -67,7 +67,7 @@ function writesOfOne({ put, delete: deletion, txn }: ReceivedOperation): Writes 
       puts: new Set(put === undefined ? [] : [put.key]),
       deletes: deletion === undefined ? [] : [keyRangeOf(deletion)],
     }
-  // Only one of its branches will run.
+  // Only one branch of an inner transaction will run, so the two may write the same keys.
   const success = writesOf(txn.success)
   const failure = writesOf(txn.failure)
   return {

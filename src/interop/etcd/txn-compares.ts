@@ -1,3 +1,5 @@
+// Evaluates the comparisons of etcd's transactions that the store cannot, such as those of ranges and leases. Each
+// result comes with guards: store conditions under which it still holds at the commit.
 import { compareBytes } from '../../core/base/bytes.ts'
 import type { Compare, CompareOp, KeyValue } from '../../core/contracts/store.ts'
 import { compareResult, compareTarget, type ReceivedTxn } from '../../engines/etcd/messages.ts'
@@ -5,10 +7,10 @@ import type { LeaseIds } from './lease-ids.ts'
 
 export type AskedCompare = ReceivedTxn['compare'][number]
 
-/** What a comparison has found at one revision. */
+/** A comparison's result at one revision. */
 export interface Verdict {
   readonly holds: boolean
-  /** While these are true, so is `holds`. `undefined`: a new key in the range could change it, which the store cannot check. */
+  /** While these hold, `holds` is unchanged. `undefined` if a new key could change it, which the store cannot check. */
   readonly guards: readonly Compare[] | undefined
 }
 
@@ -23,37 +25,38 @@ const missingKey: KeyValue = {
   lease: 0,
 }
 
-/** The same comparison in the store's terms, if it has one. */
-export function storeCompareOf(asked: AskedCompare): Compare | undefined {
-  const { key } = asked
-  const op = ops.get(asked.result)
-  const target = targets.get(asked.target)
-  if (asked.rangeEnd !== '' || op === undefined || target === undefined) return undefined
-  if (target === 'value') return { target, key, op, value: asked.value }
+/** Returns the same comparison as a store condition, if there is one. */
+export function storeCompareOf(compare: AskedCompare): Compare | undefined {
+  const { key } = compare
+  const op = ops.get(compare.result)
+  const target = targets.get(compare.target)
+  if (compare.rangeEnd !== '' || op === undefined || target === undefined) return undefined
+  if (target === 'value') return { target, key, op, value: compare.value }
   // Leases have other ids in the store, and in another order.
   if (target === 'lease')
-    return asked.lease === 0n && (op === '=' || op === '!=') ? { target, key, op, value: 0 } : undefined
-  const value = asked[target]
+    return compare.lease === 0n && (op === '=' || op === '!=') ? { target, key, op, value: 0 } : undefined
+  const value = compare[target]
   return Number.isSafeInteger(value) && value >= 0 ? { target, key, op, value } : undefined
 }
 
-/** `kvs` are all keys of the comparison's range at `revision`. It must hold for each, or for a missing key if there is none. */
+/** Evaluates a comparison on all keys of its range. It must hold for each, or for a missing key if there is none. */
 export function judge(
-  asked: AskedCompare,
+  compare: AskedCompare,
   kvs: readonly KeyValue[],
   revision: number,
   leaseIds: LeaseIds,
 ): Verdict {
-  const against = kvs.find((kv) => !holdsFor(asked, kv, leaseIds))
-  if (against !== undefined) return { holds: false, guards: [isUnchanged(against.key, against)] }
+  const counterexample = kvs.find((kv) => !holdsFor(compare, kv, leaseIds))
+  if (counterexample !== undefined)
+    return { holds: false, guards: [isUnchanged(counterexample.key, counterexample)] }
   const [first] = kvs
   const holds =
-    first !== undefined || (asked.target !== compareTarget.value && holdsFor(asked, missingKey, leaseIds))
-  if (asked.rangeEnd === '') {
-    const same = holds ? storeCompareOf(asked) : undefined
-    return { holds, guards: [same ?? isUnchanged(asked.key, first)] }
+    first !== undefined || (compare.target !== compareTarget.value && holdsFor(compare, missingKey, leaseIds))
+  if (compare.rangeEnd === '') {
+    const same = holds ? storeCompareOf(compare) : undefined
+    return { holds, guards: [same ?? isUnchanged(compare.key, first)] }
   }
-  if (!holds || !holdsForLaterPuts(asked, revision)) return { holds, guards: undefined }
+  if (!holds || !holdsForLaterPuts(compare, revision)) return { holds, guards: undefined }
   return {
     holds,
     guards: first === undefined ? [] : [{ target: 'version', key: first.key, op: '>', value: 0 }],
@@ -64,33 +67,33 @@ export function isUnchanged(key: string, kv: KeyValue | undefined): Compare {
   return { target: 'modRevision', key, op: '=', value: kv?.modRevision ?? 0 }
 }
 
-/** Whether a comparison that holds for all keys at `revision` also holds for whatever is put later. */
-function holdsForLaterPuts(asked: AskedCompare, revision: number): boolean {
-  const op = ops.get(asked.result)
+/** Whether a comparison that holds for all keys at `revision` also holds for any key that is put later. */
+function holdsForLaterPuts(compare: AskedCompare, revision: number): boolean {
+  const op = ops.get(compare.result)
   if (op !== '>' && op !== '!=') return false
-  const target = targets.get(asked.target)
-  if (target === 'version') return asked.version < 1
-  return (target === 'createRevision' || target === 'modRevision') && asked[target] <= revision
+  const target = targets.get(compare.target)
+  if (target === 'version') return compare.version < 1
+  return (target === 'createRevision' || target === 'modRevision') && compare[target] <= revision
 }
 
-/** As in etcd, an unknown operator holds, and an unknown target is equal. */
-function holdsFor(asked: AskedCompare, kv: KeyValue, leaseIds: LeaseIds): boolean {
-  const difference = differenceOf(asked, kv, leaseIds)
+/** As in etcd, an unknown operator holds, and an unknown target counts as equal. */
+function holdsFor(compare: AskedCompare, kv: KeyValue, leaseIds: LeaseIds): boolean {
+  const difference = differenceOf(compare, kv, leaseIds)
   const outcomes: Record<CompareOp, boolean> = {
     '=': difference === 0,
     '!=': difference !== 0,
     '<': difference < 0,
     '>': difference > 0,
   }
-  const op = ops.get(asked.result)
+  const op = ops.get(compare.result)
   return op === undefined || outcomes[op]
 }
 
-function differenceOf(asked: AskedCompare, kv: KeyValue, leaseIds: LeaseIds): number {
-  const target = targets.get(asked.target)
+function differenceOf(compare: AskedCompare, kv: KeyValue, leaseIds: LeaseIds): number {
+  const target = targets.get(compare.target)
   if (target === undefined) return 0
-  if (target === 'value') return compareBytes(kv.value, asked.value)
-  return target === 'lease' ? Number(leaseIds.idOf(kv.lease) - asked.lease) : kv[target] - asked[target]
+  if (target === 'value') return compareBytes(kv.value, compare.value)
+  return target === 'lease' ? Number(leaseIds.idOf(kv.lease) - compare.lease) : kv[target] - compare[target]
 }
 
 function namesOf<Name extends string>(numbers: Readonly<Record<Name, number>>): ReadonlyMap<number, Name> {

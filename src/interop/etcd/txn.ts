@@ -15,7 +15,7 @@ import { keyRangeOf, readRange } from './ranges.ts'
 import { Branch } from './txn-branch.ts'
 import { type AskedCompare, isUnchanged, judge, storeCompareOf, type Verdict } from './txn-compares.ts'
 
-/** The branch that a transaction takes, and those of the transactions in it. `undefined` stands for a plain operation. */
+/** The branch that a transaction takes, and those of its inner transactions. `undefined` marks a plain operation. */
 interface Path {
   readonly succeeded: boolean
   readonly inner: readonly (Path | undefined)[]
@@ -24,10 +24,9 @@ interface Path {
 /** Each failed attempt means that another client's write has gone through. */
 const maxAttempts = 200
 
-/**
- * Carries out a transaction that has passed its checks. Most are one transaction of the store. The others (nested ones, comparisons of ranges or leases, puts
- * that keep a value or a lease) are decided on a read of one revision, and then committed if what decided them is still true.
- */
+// Runs a validated etcd transaction. Most become one store transaction. The others have inner transactions, compare
+// ranges or leases, or keep a value or lease in a put. They are decided on a read of one revision, and then committed
+// if the facts that decided them still hold.
 export async function runTxn(call: EtcdCall, txn: ReceivedTxn): Promise<SentTxnResponse> {
   const compare = txn.compare.map(storeCompareOf)
   if (compare.every((each) => each !== undefined) && txn.success.every(isPlain) && txn.failure.every(isPlain))
@@ -63,20 +62,20 @@ async function runPlain(
   }
 }
 
-/** As in etcd, all comparisons, also those of inner transactions, see the store as it was before the transaction. */
+/** One optimistic attempt. As in etcd, all comparisons, also inner ones, see the store before the transaction. */
 class Attempt {
   readonly #call: EtcdCall
   readonly #operations: ReceivedOperation[] = []
   readonly #guards: Compare[] = []
   #isGuarded = true
-  /** Of the first read, and so of all. */
+  /** The revision of the first read, which all later reads use. */
   #revision: Promise<number> | undefined
 
   constructor(call: EtcdCall) {
     this.#call = call
   }
 
-  /** `undefined`: the store has changed meanwhile, and nothing was applied. */
+  /** Returns `undefined`, and applies nothing, if the store has changed meanwhile. */
   async run(txn: ReceivedTxn): Promise<SentTxnResponse | undefined> {
     const call = this.#call
     const path = await this.#decide(txn).catch((error: unknown) => {
@@ -96,7 +95,7 @@ class Attempt {
       const then = operations.map((range) => ({ revision, ...range }))
       const newest = Math.max(revision, ...then.map((range) => range.revision))
       const reply = await this.#call.txn({ then })
-      // A range of a later revision than the comparisons saw: they must see that too.
+      // If a range names a later revision than the comparisons saw, the attempt is repeated so that they see it too.
       return { ...reply, revision, succeeded: newest === revision }
     }
     if (!this.#isGuarded) {
@@ -108,9 +107,9 @@ class Attempt {
   }
 
   async #decide(txn: ReceivedTxn): Promise<Path> {
-    const verdicts = await Promise.all(txn.compare.map((compare) => this.#judge(compare)))
+    const verdicts = await Promise.all(txn.compare.map((compare) => this.#evaluate(compare)))
     const failed = verdicts.filter(({ holds }) => !holds)
-    // One comparison that still fails is enough.
+    // To guard a failure, one comparison that still fails is enough.
     const deciding =
       failed.length === 0 ? verdicts : [failed.find(({ guards }) => guards !== undefined) ?? failed[0]]
     for (const verdict of deciding) {
@@ -120,20 +119,20 @@ class Attempt {
     const succeeded = failed.length === 0
     const inner: (Path | undefined)[] = []
     for (const operation of succeeded ? txn.success : txn.failure) {
-      if (operation.txn === undefined) this.#operations.push(await this.#settle(operation))
+      if (operation.txn === undefined) this.#operations.push(await this.#resolvePut(operation))
       inner.push(operation.txn && (await this.#decide(operation.txn)))
     }
     return { succeeded, inner }
   }
 
-  async #judge(compare: AskedCompare): Promise<Verdict> {
+  async #evaluate(compare: AskedCompare): Promise<Verdict> {
     const kvs = await this.#read(keyRangeOf(compare), compare.target !== compareTarget.value)
     await this.#call.endpoint.leaseIds.reach(kvs)
     return judge(compare, kvs, (await this.#revision) ?? 0, this.#call.endpoint.leaseIds)
   }
 
-  /** A put that keeps something needs its key to exist. */
-  async #settle(operation: ReceivedOperation): Promise<ReceivedOperation> {
+  /** Resolves a put that keeps its key's value or lease. That key must exist. */
+  async #resolvePut(operation: ReceivedOperation): Promise<ReceivedOperation> {
     const { put } = operation
     if (put === undefined || isPlain(operation)) return operation
     const { key, ignoreValue } = put

@@ -4,24 +4,23 @@ import type { Compare, KeyValue, LeaseId, Store, Watch } from '../../core/contra
 import { abortedError } from '../../core/contracts/waiting.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 
-/** A key in a line. */
+/** A waiter's key in the wait queue. */
 export interface Place {
   readonly key: ByteString
   readonly createRevision: number
-  /** Of the write by which this caller took the place, or took it over. */
+  /** The revision of the write by which this caller took the place, or took it over. */
   readonly modRevision: number
 }
 
 export interface LineView {
   readonly revision: number
-  /** In the order of their keys. */
+  /** The waiters, in the order of their keys. */
   readonly kvs: readonly KeyValue[]
 }
 
-/**
- * The waiters for a lock or the candidates of an election, as etcd's recipes keep them: keys under `NAME/`, of which the one with the lowest create revision
- * holds. All state is in the store, so clients that run the recipe themselves stand in the same line.
- */
+// The wait queue of an etcd lock or election, as etcd's recipes keep it: keys under `NAME/`, of which the one with
+// the lowest create revision holds. All state is in the store, so clients that run the recipe themselves share the
+// queue.
 export class WaitingLine {
   readonly prefix: ByteString
   readonly #store: Store
@@ -31,7 +30,7 @@ export class WaitingLine {
     this.prefix = `${name}/`
   }
 
-  /** A key that is there keeps its place. It is written all the same, which stops an earlier call for it from removing it: see {@link leave}. */
+  /** An existing key keeps its place. It is still written, so an earlier call cannot remove it: see {@link leave}. */
   async enter(key: ByteString, value: Uint8Array, lease: LeaseId): Promise<Place> {
     const { revision, replies } = await this.#store.txn({
       then: [{ op: 'put', key, value, lease, previous: true }],
@@ -40,27 +39,22 @@ export class WaitingLine {
     return { key, createRevision: before?.createRevision ?? revision, modRevision: revision }
   }
 
-  /** Resolves with a revision at which the place was the first. Rejects with `lease-not-found` as soon as its key is gone. */
+  /** Resolves with a revision at which the place was first. Rejects with `lease-not-found` once its key is gone. */
   async awaitTurn(place: Place, signal: AbortSignal): Promise<number> {
     for (;;) {
       const { revision, kvs } = await this.read({ keysOnly: true, signal })
-      if (
-        !kvs.some(({ key, createRevision }) => key === place.key && createRevision === place.createRevision)
-      )
-        throw refusal(
-          'lease-not-found',
-          "the waiter's lease expired, or its key was deleted, before it acquired the lock or leadership",
-        )
+      const isQueued = kvs.some((kv) => kv.key === place.key && kv.createRevision === place.createRevision)
+      const message =
+        "the waiter's lease expired, or its key was deleted, before it acquired the lock or leadership"
+      if (!isQueued) throw refusal('lease-not-found', message)
       const ahead = justAhead(kvs, place)
       if (ahead === undefined) return revision
       await this.#awaitDelete([ahead.key, place.key], revision + 1, signal)
     }
   }
 
-  /**
-   * For a caller that has given up. It must not take the lock from another call with the same lease. A later call has written the key again.
-   * An earlier one may have been told that it holds, unless somebody is still ahead.
-   */
+  // Removes a caller that has given up, without taking the lock from another call with the same lease. A later call
+  // has written the key again. An earlier one may have been told that it holds the lock, unless a waiter is ahead.
   async leave(place: Place): Promise<void> {
     const { key, createRevision, modRevision } = place
     const isUntouched: Compare = { target: 'modRevision', key, op: '=', value: modRevision }
@@ -71,39 +65,36 @@ export class WaitingLine {
       const { kvs } = await this.read({ keysOnly: true })
       const ahead = justAhead(kvs, place)
       if (ahead === undefined || !kvs.some((kv) => kv.key === key && kv.modRevision === modRevision)) return
-      const isAhead: Compare = {
-        target: 'createRevision',
-        key: ahead.key,
-        op: '=',
-        value: ahead.createRevision,
-      }
+      const value = ahead.createRevision
+      const isAhead: Compare = { target: 'createRevision', key: ahead.key, op: '=', value }
       if (await remove(isUntouched, isAhead)) return
     }
   }
 
-  /** The whole line at one revision. */
+  /** Reads all waiters at one revision. */
   async read({ keysOnly, signal }: { keysOnly: boolean; signal?: AbortSignal }): Promise<LineView> {
     const range = { ...prefixRange(this.prefix), keysOnly }
     return await readWholeRange(this.#store, range, { signal })
   }
 
-  /** The first of the line now, and again whenever it is another or has a new value. Silent while the line is empty. */
+  /** Yields the first waiter now, and whenever it changes or gets a new value. Yields nothing while there is none. */
   async *firsts(signal: AbortSignal): AsyncGenerator<{ revision: number; kv: KeyValue }> {
     const start = await this.read({ keysOnly: false, signal })
-    let line = byKey(start.kvs)
+    let waiters = byKey(start.kvs)
     let first = firstOf(start.kvs)
     if (first !== undefined) yield { revision: start.revision, kv: first }
     const watch = this.#store.watch({ ...prefixRange(this.prefix), fromRevision: start.revision + 1, signal })
     for await (const { revision, change } of revisionsOf(watch)) {
-      if ('kvs' in change) line = byKey(change.kvs)
-      else for (const [key, kv] of change) void (kv === undefined ? line.delete(key) : line.set(key, kv))
-      // Nobody can get ahead of a key that stays.
-      const kept = first === undefined ? undefined : line.get(first.key)
-      const now =
-        kept !== undefined && kept.createRevision === first?.createRevision ? kept : firstOf(line.values())
-      if (now !== undefined && (now.key !== first?.key || now.modRevision !== first.modRevision))
-        yield { revision, kv: now }
-      first = now
+      if ('kvs' in change) waiters = byKey(change.kvs)
+      else
+        for (const [key, kv] of change) void (kv === undefined ? waiters.delete(key) : waiters.set(key, kv))
+      // No waiter can get ahead of a key that stays.
+      const kept = first === undefined ? undefined : waiters.get(first.key)
+      const current =
+        kept !== undefined && kept.createRevision === first?.createRevision ? kept : firstOf(waiters.values())
+      if (current !== undefined && (current.key !== first?.key || current.modRevision !== first.modRevision))
+        yield { revision, kv: current }
+      first = current
     }
   }
 
@@ -124,7 +115,7 @@ export function firstOf(kvs: Iterable<KeyValue>): KeyValue | undefined {
   return first
 }
 
-/** Each waiter follows only this one, so a release wakes one waiter and not all. */
+/** Returns the waiter just ahead. Each watches only that one, so a release wakes one waiter and not all. */
 function justAhead(kvs: readonly KeyValue[], place: Place): KeyValue | undefined {
   let ahead: KeyValue | undefined
   for (const kv of kvs)

@@ -7,21 +7,20 @@ import { type AskedWatch, EtcdWatcher, type WatchResponse } from './etcd-watcher
 import { caughtUpCopy } from './own-copy.ts'
 import { type Handler, type Send, twoWayStream } from './service.ts'
 
-/**
- * When its last watch is cancelled, etcd3 closes all its channels, and a call that it has just begun fails. Our events precede the reply to their write,
- * so that call is often the one after the write. Holding the answer back lets it get under way.
- */
+// How long the answer to the last cancel is held back. On it, the `etcd3` client closes all its channels, which fails
+// a call that it has just begun. Our events precede the reply to their write, so there often is such a call.
 const lastCancelHeldMs = 10
 
 /** The id in a response that is about no single watch. */
 const noWatch = -1n
 const maxWatchers = 100_000
 
+/** etcd's Watch service. */
 export const watchService: readonly Handler[] = [
   twoWayStream(methods.watch, (requests, send, call) => new WatchCall(call, send).serve(requests)),
 ]
 
-/** The watches of one stream. Requests are handled one by one: clients match the answers to them by their order. */
+/** The watches of one stream. Requests are handled one by one, since clients match the answers by their order. */
 class WatchCall {
   readonly #call: EtcdCall
   readonly #send: Send<WatchResponse>
@@ -30,7 +29,7 @@ class WatchCall {
   #sendHeld: (() => void) | undefined
   #nextId = 0n
   #isProgressAsked = false
-  #isProgressUnderWay = false
+  #isReportingProgress = false
 
   constructor(call: EtcdCall, send: Send<WatchResponse>) {
     this.#call = call
@@ -45,46 +44,45 @@ class WatchCall {
         else if (cancel !== undefined) await this.#cancel(cancel.watchId)
         else if (progress !== undefined) this.#reportProgress().catch((error: unknown) => this.#fail(error))
       }
-      // A client that has no more to ask still listens.
+      // A client that has sent its last request still listens.
       await untilFired(this.#call.signal)
     } finally {
       for (const watcher of this.#watchers.values()) watcher.close()
     }
   }
 
-  async #create(asked: AskedWatch): Promise<void> {
-    if (asked.rangeEnd !== '' && asked.rangeEnd !== '\u0000' && asked.rangeEnd <= (asked.key || '\u0000'))
+  async #create(request: AskedWatch): Promise<void> {
+    if (
+      request.rangeEnd !== '' &&
+      request.rangeEnd !== '\u0000' &&
+      request.rangeEnd <= (request.key || '\u0000')
+    )
       return await this.#refuse('mvcc: watcher range is empty')
-    if (asked.watchId !== 0n && this.#watchers.has(asked.watchId))
+    if (request.watchId !== 0n && this.#watchers.has(request.watchId))
       return await this.#refuse('mvcc: duplicate watch ID provided on the WatchStream')
     if (this.#watchers.size >= maxWatchers) return await this.#refuse(reasonOf(etcdError('tooManyRequests')))
-    while (asked.watchId === 0n && this.#watchers.has(this.#nextId)) this.#nextId++
-    const id = asked.watchId === 0n ? this.#nextId : asked.watchId
-    const watcher = new EtcdWatcher(this.#call, this.#send, id, asked)
+    while (request.watchId === 0n && this.#watchers.has(this.#nextId)) this.#nextId++
+    const id = request.watchId === 0n ? this.#nextId : request.watchId
+    const watcher = new EtcdWatcher(this.#call, this.#send, id, request)
     try {
       await watcher.open()
     } catch (error) {
       const status = statusOf(error)
-      // Another node may serve the stream. A refusal would be final.
+      // Fail the stream, so that the client tries another node. A refusal would be final.
       if (status.code === 'unavailable') throw status
       return await this.#refuse(reasonOf(status))
     }
-    if (asked.watchId === 0n) this.#nextId++
+    if (request.watchId === 0n) this.#nextId++
     this.#watchers.set(id, watcher)
     watcher.deliver().catch((error: unknown) => this.#fail(error))
   }
 
   async #refuse(cancelReason: string): Promise<void> {
-    await this.#send({
-      header: this.#call.header(),
-      watchId: noWatch,
-      created: true,
-      canceled: true,
-      cancelReason,
-    })
+    const header = this.#call.header()
+    await this.#send({ header, watchId: noWatch, created: true, canceled: true, cancelReason })
   }
 
-  /** As in etcd, an id that is not in use gets no answer, and a watch that was compacted keeps its id until then. */
+  /** As in etcd, an id that is not in use gets no answer. A compacted watch keeps its id until it is cancelled. */
   async #cancel(watchId: bigint): Promise<void> {
     const watcher = this.#watchers.get(watchId)
     if (watcher === undefined) return
@@ -101,22 +99,22 @@ class WatchCall {
     this.#sendHeld = sendHeld
   }
 
-  /** Clients resume all their watches from the revision told, so it goes out only when each has been sent all its events up to it. */
+  /** Clients resume all watches from the reported revision, so it is sent only after each watch's events up to it. */
   async #reportProgress(): Promise<void> {
     this.#isProgressAsked = true
-    if (this.#isProgressUnderWay) return
-    this.#isProgressUnderWay = true
+    if (this.#isReportingProgress) return
+    this.#isReportingProgress = true
     while (this.#isProgressAsked && !this.#call.grpc.isEnded) {
       this.#isProgressAsked = false
       const { revision } = await caughtUpCopy(this.#call.endpoint.endpointHost)
-      // Also those that are created meanwhile.
+      // This includes the watchers that are created meanwhile.
       for (const watcher of this.#watchers.values()) await watcher.reach(revision)
-      // Never behind an event that was sent: a client would step back, and see it again.
+      // Never report a revision before an event that was sent: a client would step back, and see it again.
       if ([...this.#watchers.values()].some((watcher) => watcher.isPast(revision)))
         this.#isProgressAsked = true
       else await this.#send({ header: this.#call.header(revision), watchId: noWatch })
     }
-    this.#isProgressUnderWay = false
+    this.#isReportingProgress = false
   }
 
   #fail(error: unknown): void {

@@ -10,10 +10,10 @@ type Library = Pick<typeof import('amqplib'), 'connect'>
 const connectTimeoutMs = 10_000
 const closeTimeoutMs = 2_000
 
-/** A connection to RabbitMQ with one channel, which confirms what is published. Each failure ends it. */
+/** A connection to RabbitMQ with one channel, which confirms each published message. Any failure ends it. */
 export interface RabbitLink {
   readonly channel: ConfirmChannel
-  /** Fires when it has ended. */
+  /** Fires when the connection has ended. */
   readonly closed: AbortSignal
   close(): Promise<void>
 }
@@ -51,7 +51,7 @@ export async function openRabbitLink(
     )
     connection.on('close', () => closed.abort())
     const channel = await connection.createConfirmChannel()
-    // No call hears of some reasons, such as `consumer_timeout`.
+    // Some reasons, such as `consumer_timeout`, reach no call, so they are logged here.
     channel.on('error', (error) =>
       warn('RabbitMQ closed the channel of a queue bridge; the bridge will reconnect', errorText(error)),
     )
@@ -67,22 +67,23 @@ export async function openRabbitLink(
 }
 
 async function closeConnection(world: Pick<World, 'timers'>, connection: ChannelModel): Promise<void> {
-  // It rejects where it is closed already.
+  // This rejects if the connection is already closed.
   await settledWithin(world, connection.close(), closeTimeoutMs)
-  // A broker that hangs does not answer. An error ends all that waits for it; where the connection is closed, nothing does.
+  // A broker that hangs does not answer. Destroying the socket with an error ends all calls that wait for it.
   const { stream } = connection.connection as { readonly stream?: { destroy(error: Error): void } }
   stream?.destroy(new Error('the RabbitMQ bridge was closed'))
 }
 
-/** `name` is that of the place. */
+/** Translates an error of `amqplib`. `name` describes the queue or exchange. */
 export function rabbitError(name: string, cause: unknown): AlthingError {
   const { code } = cause as { readonly code?: unknown }
   const text = errorText(cause)
-  const told = { cause, outcome: 'unknown' } as const
-  if (code === 404) return new AlthingError('not-found', `${name} does not exist: ${text}`, told)
-  if (code === 403) return new AlthingError('permission-denied', `${name} refuses this user: ${text}`, told)
-  // The library gives the refusal of a login as text alone.
+  const options = { cause, outcome: 'unknown' } as const
+  if (code === 404) return new AlthingError('not-found', `${name} does not exist: ${text}`, options)
+  if (code === 403)
+    return new AlthingError('permission-denied', `${name} refuses this user: ${text}`, options)
+  // The library reports a refused login only as text.
   if (/\b(?:ACCESS[-_]REFUSED|NOT[-_]ALLOWED)\b/.test(text))
-    return new AlthingError('unauthenticated', `${name} refuses the connection: ${text}`, told)
-  return new AlthingError('unavailable', `${name} cannot be reached: ${text}`, told)
+    return new AlthingError('unauthenticated', `${name} refuses the connection: ${text}`, options)
+  return new AlthingError('unavailable', `${name} cannot be reached: ${text}`, options)
 }

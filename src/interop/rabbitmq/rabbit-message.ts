@@ -1,21 +1,22 @@
+// Converts between RabbitMQ's messages and those of a bridge, which have JSON data and Althing's header fields.
 import { textFromBytes } from '../../core/base/bytes.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { valueJson, parseSharedJson } from '../../core/contracts/values.ts'
 import type { Headers } from '../../core/messages/message.ts'
 import type { BridgedMessage } from '../../blocks/queues/bridges/bridge-end.ts'
 
-/** What is used of the properties of AMQP 0-9-1. */
+/** The AMQP 0-9-1 properties that the bridge uses. */
 export interface RabbitProperties {
   readonly messageId?: string | undefined
   readonly type?: string | undefined
   readonly appId?: string | undefined
   readonly correlationId?: string | undefined
   readonly priority?: number | undefined
-  /** Milliseconds, as a text. */
+  /** The time to live in milliseconds, as a string. */
   readonly expiration?: string | undefined
   readonly contentType?: string | undefined
   readonly headers?: Readonly<Record<string, unknown>> | undefined
-  /** Seconds. */
+  /** In Unix seconds. */
   readonly timestamp?: number | undefined
   readonly replyTo?: string | undefined
   readonly contentEncoding?: string | undefined
@@ -27,19 +28,19 @@ export interface RabbitMessage {
   readonly fields: { readonly exchange: string; readonly routingKey: string }
 }
 
-/** Properties that messages have no field for are headers of these names. */
-const kept = {
+/** Properties that Althing's messages have no field for become headers with these names. */
+const headerOfProperty = {
   timestamp: 'amqp-timestamp',
   replyTo: 'amqp-reply-to',
   contentEncoding: 'amqp-content-encoding',
 } as const
-const keptNames = Object.entries(kept) as readonly [keyof typeof kept, string][]
+const propertyHeaders = Object.entries(headerOfProperty) as readonly [keyof typeof headerOfProperty, string][]
 
-/** RabbitMQ acts on these itself: they told of the way that the message came. */
-const ofTheBroker = /^(?:CC|BCC|x-death|x-(?:first|last)-death-.*)$/
+/** Headers that record a message's route. RabbitMQ acts on them itself, so they are not sent back. */
+const brokerHeaders = /^(?:CC|BCC|x-death|x-(?:first|last)-death-.*)$/
 const maxPriority = 255
 
-/** `newId` names a message that has no id of its own. */
+/** `newId` supplies an id for a message that has none. */
 export function fromRabbit(
   { content, properties, fields }: RabbitMessage,
   nowMs: number,
@@ -49,7 +50,7 @@ export function fromRabbit(
   const { traceparent, dataversion, ...others } = properties.headers ?? {}
   const headers: Record<string, unknown> = others
   const version = typeof dataversion === 'number' && dataversion >= 1 ? Math.floor(dataversion) : undefined
-  for (const [property, name] of keptNames)
+  for (const [property, name] of propertyHeaders)
     if (properties[property] !== undefined) headers[name] = properties[property]
   const { data, contentType } = dataIn(content, properties)
   return {
@@ -62,7 +63,7 @@ export function fromRabbit(
       source: appId,
       correlationId,
       priority,
-      // 0: only for a consumer that was there, as the bridge was.
+      // An expiration of 0 means "only for a consumer that is ready". The bridge was, so no limit remains.
       ttlMs: Number(expiration ?? 0) || undefined,
       traceparent: typeof traceparent === 'string' ? traceparent : undefined,
       contentType,
@@ -79,7 +80,7 @@ export function toRabbit(
   const { atMs, type, version, source, correlationId, priority, ttlMs, traceparent, contentType } = header
   const headers: Record<string, string | number | boolean> = {}
   for (const [name, value] of Object.entries(header.headers ?? {}))
-    if (!ofTheBroker.test(name)) headers[name] = value
+    if (!brokerHeaders.test(name)) headers[name] = value
   if (version !== undefined) headers['dataversion'] = version
   if (traceparent !== undefined) headers['traceparent'] = traceparent
   const properties: Record<string, unknown> = {
@@ -92,7 +93,7 @@ export function toRabbit(
     contentType: contentType ?? 'application/json',
     timestamp: Math.floor(atMs / 1_000),
   }
-  for (const [property, name] of keptNames) {
+  for (const [property, name] of propertyHeaders) {
     if (headers[name] !== undefined) properties[property] = headers[name]
     delete headers[name]
   }
@@ -110,7 +111,7 @@ function kindOf({ contentType, contentEncoding }: RabbitProperties): Kind {
   return /^text\//i.test(contentType) ? 'text' : 'bytes'
 }
 
-/** JSON as the value, text as a text, and all else as base64. Content that is not of its type gets one that fits. */
+/** Decodes JSON to its value, text to a string, and all else to base64. Mislabelled content gets a type that fits. */
 function dataIn(
   content: Buffer,
   properties: RabbitProperties,
@@ -135,12 +136,12 @@ function dataIn(
 
 function contentOf(data: unknown, properties: RabbitProperties): Buffer {
   const kind = kindOf(properties)
-  // Another sender may have named a type of text or bytes for a value that is neither.
+  // A sender may have given a text or binary type to a value that is not a string.
   if (kind === 'json' || typeof data !== 'string') return Buffer.from(valueJson('data', data, 'shared'))
   return Buffer.from(data, kind === 'text' ? 'utf8' : 'base64')
 }
 
-/** AMQP has tables, lists, times and bytes too: they become JSON texts. */
+/** AMQP headers may also be tables, lists, times and bytes. Those become JSON strings. */
 function plain(headers: Readonly<Record<string, unknown>>): Headers {
   const isPlain = (value: unknown): value is string | number | boolean =>
     ['string', 'number', 'boolean'].includes(typeof value)

@@ -31,7 +31,7 @@ export interface RabbitOptions {
 }
 
 const backoff = { minMs: 100, maxMs: 5_000 }
-/** An operator may raise the broker's limit, so it is forgotten after a while. */
+/** An operator may raise the broker's size limit, so the known one is forgotten after this time. */
 const sizeLimitKeptMs = 60_000
 const maxShortTextBytes = 255
 
@@ -67,19 +67,20 @@ export function rabbit(url: string, options: RabbitOptions): BridgePlace {
   }
 }
 
+/** A RabbitMQ queue or exchange as one end of a bridge. It reconnects after failures. */
 class RabbitEnd implements BridgeEnd {
   readonly #world: World
   readonly #url: string
   readonly #options: RabbitOptions
   readonly #name: string
-  /** Ids of messages that no queue took. */
+  /** The ids of the messages that RabbitMQ has returned, because no queue took them. */
   readonly #returned = new Set<unknown>()
   #link: Promise<RabbitLink> | undefined
   #isClosed = false
-  /** `NAME.refused`, on a connection of its own: a failure there must not make RabbitMQ deliver everything again. */
-  #aside: RabbitEnd | undefined
-  /** One at a time: a returned message may have no id to tell it from the others. */
-  readonly #asides = new InOrder()
+  /** The queue `NAME.refused`, on its own connection, so that a failure there does not redeliver every message. */
+  #refusedEnd: RabbitEnd | undefined
+  /** Refused messages move one at a time, because a returned one may have no id to tell it from the others. */
+  readonly #refusedMoves = new InOrder()
   #sizeLimit = { bytes: Infinity, untilMs: 0 }
 
   constructor(world: World, url: string, options: RabbitOptions) {
@@ -90,7 +91,7 @@ class RabbitEnd implements BridgeEnd {
     this.#name = `${queue === undefined ? `exchange ${exchange}` : `queue ${queue}`} of RabbitMQ at ${withoutCredentials(url)}`
   }
 
-  /** Throws `not-found` where the queue or exchange does not exist. */
+  /** Throws `not-found` if the queue or exchange does not exist. */
   async check(): Promise<void> {
     const { queue, exchange } = this.#options
     const { channel } = await this.#linked()
@@ -119,13 +120,13 @@ class RabbitEnd implements BridgeEnd {
 
   async receive(take: Take, { concurrency, signal }: BridgeReceiveOptions): Promise<void> {
     const queue = this.#options.queue as string
-    const underWay = new Set<Promise<void>>()
+    const inFlight = new Set<Promise<void>>()
     const pauses = new Backoff(this.#world.random, backoff)
     const untilEnded = async (): Promise<void> => {
-      while (underWay.size > 0) await Promise.all(underWay)
+      while (inFlight.size > 0) await Promise.all(inFlight)
     }
     while (!signal.aborted) {
-      // Those of a lost connection come again: with them, there would be more than allowed.
+      // The messages of a lost connection are redelivered. Wait for them first, or `concurrency` would be exceeded.
       await untilEnded()
       try {
         const link = await this.#linked()
@@ -133,8 +134,8 @@ class RabbitEnd implements BridgeEnd {
         const { consumerTag } = await link.channel.consume(queue, (message) => {
           // The queue was deleted, or has moved to another node.
           if (message === null) return void link.close()
-          const moving = this.#move(link, message, take, signal).finally(() => underWay.delete(moving))
-          underWay.add(moving)
+          const moving = this.#move(link, message, take, signal).finally(() => inFlight.delete(moving))
+          inFlight.add(moving)
         })
         pauses.reset()
         await untilFired(anySignal([link.closed, signal]))
@@ -152,7 +153,7 @@ class RabbitEnd implements BridgeEnd {
   async close(): Promise<void> {
     this.#isClosed = true
     const link = await this.#link?.catch(() => undefined)
-    await Promise.all([link?.close(), this.#aside?.close()])
+    await Promise.all([link?.close(), this.#refusedEnd?.close()])
   }
 
   async #move(link: RabbitLink, message: ConsumeMessage, take: Take, signal: AbortSignal): Promise<void> {
@@ -162,11 +163,11 @@ class RabbitEnd implements BridgeEnd {
       } catch (error) {
         if (!isRefused(error)) throw error
         const reason = errorText(error).slice(0, 1_000)
-        await withAnySignal([link.closed, signal], (either) => this.#putAside(message, reason, either))
+        await withAnySignal([link.closed, signal], (either) => this.#moveToRefused(message, reason, either))
       }
       link.channel.ack(message)
     } catch (error) {
-      // It is not acknowledged: RabbitMQ delivers it again after the end of this connection.
+      // The message is not acknowledged, so RabbitMQ delivers it again after this connection ends.
       this.#world.logger.log('info', 'a queue bridge could not store a message, so it stays in RabbitMQ', {
         error: errorText(error),
       })
@@ -181,8 +182,8 @@ class RabbitEnd implements BridgeEnd {
     }
   }
 
-  /** Into a queue beside this one, as it is. */
-  async #putAside(
+  /** Moves a message that cannot be stored to the queue `NAME.refused`. */
+  async #moveToRefused(
     { content, properties }: ConsumeMessage,
     error: string,
     signal: AbortSignal,
@@ -190,44 +191,34 @@ class RabbitEnd implements BridgeEnd {
     signal.throwIfAborted()
     const { logger } = this.#world
     const queue = `${this.#options.queue}.refused`
-    const aside = (this.#aside ??= new RabbitEnd(this.#world, this.#url, { queue }))
+    const refusedEnd = (this.#refusedEnd ??= new RabbitEnd(this.#world, this.#url, { queue }))
     const { CC: _, BCC: __, ...headers } = properties.headers ?? {}
-    // It must not vanish there, and RabbitMQ checks who a user says to be.
+    // Drop the expiration so that the message stays, and the user id, which RabbitMQ checks against the sender.
     const { expiration: _ttl, userId: _user, ...others } = properties
     const options = { ...others, headers: { ...headers, 'althing-error': error } }
     const id: unknown = properties.messageId
     let isLogged = false
     const mayRepeat = (cause: unknown): boolean => {
-      if (!isLogged)
-        logger.log(
-          'warn',
-          'could not move an invalid RabbitMQ message to the queue for rejected messages; it stays in its original queue',
-          {
-            queue,
-            id,
-            error: errorText(cause),
-          },
-        )
+      const failure =
+        'could not move an invalid RabbitMQ message to the queue for rejected messages; it stays in its original queue'
+      if (!isLogged) logger.log('warn', failure, { queue, id, error: errorText(cause) })
       isLogged = true
       return true
     }
     const attempt = async (): Promise<void> => {
-      // Once its connection has ended the message comes again, and would be put aside twice.
+      // Once its connection has ended, the message is redelivered, and would be moved twice.
       signal.throwIfAborted()
-      await aside.#keep(queue, content, options)
+      await refusedEnd.#publishDeclaring(queue, content, options)
     }
-    await this.#asides.run(() =>
+    await this.#refusedMoves.run(() =>
       retry(this.#world, attempt, { timeoutMs: Infinity, backoff, mayRepeat, signal }),
     )
-    logger.log('warn', 'moved a RabbitMQ message that cannot be stored to a separate queue', {
-      queue,
-      id,
-      error,
-    })
+    const message = 'moved a RabbitMQ message that cannot be stored to a separate queue'
+    logger.log('warn', message, { queue, id, error })
   }
 
-  /** Declares the queue only if it is missing: an operator may have made it with other arguments. */
-  async #keep(queue: string, content: Buffer, options: Options.Publish): Promise<void> {
+  /** Publishes to a queue, and declares it only if it is missing: an operator may have given it other arguments. */
+  async #publishDeclaring(queue: string, content: Buffer, options: Options.Publish): Promise<void> {
     const link = await this.#linked()
     for (;;) {
       this.#returned.clear()
@@ -237,7 +228,7 @@ class RabbitEnd implements BridgeEnd {
     }
   }
 
-  /** RabbitMQ answers these messages by closing the channel, which fails all others in flight too. */
+  /** Refuses oversized messages here. RabbitMQ would close the channel, which fails all others in flight too. */
   #assertFits(content: Buffer, fields: RabbitProperties & { readonly routingKey: string }): void {
     const { bytes, untilMs } = this.#sizeLimit
     if (content.length > bytes && this.#world.clock.monotonicMs() < untilMs)

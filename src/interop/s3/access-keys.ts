@@ -3,11 +3,11 @@ import { refusal } from '../../core/contracts/errors.ts'
 
 export interface AccessKey {
   readonly secret: string
-  /** Of the cluster's access control. Without one, the key has the rights of the endpoint's own login. */
+  /** A token of the cluster's access control. Without one, the key has the permissions of the endpoint's own login. */
   readonly token: string | undefined
 }
 
-/** A line `ID SECRET [TOKEN]` for each key. Throws `invalid-argument`, without showing the line. */
+/** Parses the S3 endpoint's key file: a line `ID SECRET [TOKEN]` for each key. Its errors never show the line. */
 export function parseAccessKeys(
   text: string,
   file: string,
@@ -17,17 +17,17 @@ export function parseAccessKeys(
   for (const [i, line] of text.split('\n').entries()) {
     const [id = '', secret = '', token, ...rest] = line.trim().split(/\s+/)
     if (id === '' || id.startsWith('#')) continue
-    const wrong = (problem: string): Error =>
+    const lineError = (problem: string): Error =>
       refusal('invalid-argument', `line ${i + 1} of ${file} ${problem}`)
     if (!/^[\w.-]{1,128}$/.test(id) || !/^[!-~]{16,128}$/.test(secret) || rest.length > 0)
-      throw wrong(
+      throw lineError(
         "must be 'ID SECRET' or 'ID SECRET TOKEN': an id of letters and digits, and a secret of 16 to 128 characters",
       )
-    if (keys.has(id)) throw wrong('repeats an earlier access key ID')
+    if (keys.has(id)) throw lineError('repeats an earlier access key ID')
     if (token !== undefined && parseToken(token) === undefined)
-      throw wrong('must end with its secret, or with a token (alt_…)')
+      throw lineError('must end with its secret, or with a token (alt_…)')
     if (token !== undefined && !takesTokens)
-      throw wrong('has a token, but only a cluster (althing://) takes one')
+      throw lineError('has a token, but only a cluster (althing://) takes one')
     keys.set(id, { secret, token })
   }
   return keys

@@ -1,4 +1,5 @@
-// A body in S3's own chunks: `SIZE[;chunk-signature=…]`, the bytes, and so on up to a chunk of size 0. Then trailers, and an empty line.
+// Decodes S3's `aws-chunked` bodies. Each chunk is `SIZE[;chunk-signature=…]` and its bytes. A chunk of size 0 is
+// followed by trailers and an empty line.
 import { createHash } from 'node:crypto'
 import { S3Error } from './s3-error.ts'
 import { splitAt } from './s3-request.ts'
@@ -7,10 +8,8 @@ import { sha256Hex, type Signed } from './signature.ts'
 const maxLineBytes = 256
 const maxTrailerLines = 8
 
-/**
- * Passes bytes on before their chunk's signature is checked, so the reader must keep nothing unless this ends well. Returns the
- * trailers. Without `checkNext` nothing is signed.
- */
+// Yields bytes before their chunk's signature is checked, so the reader must keep nothing unless this ends without an
+// error. Returns the trailers. Without `checkNext`, no signature is checked.
 export async function* awsChunks(
   body: AsyncIterable<Uint8Array>,
   checkNext: Signed<unknown>['checkNext'] | undefined,
@@ -38,7 +37,7 @@ export async function* awsChunks(
   }
 }
 
-/** Clients differ in where they put empty lines. */
+/** Reads the trailers. It skips empty lines, because clients differ in where they put them. */
 async function trailersOf(
   input: Input,
   checkNext: Signed<unknown>['checkNext'] | undefined,
@@ -77,7 +76,7 @@ class Input {
     return true
   }
 
-  /** One byte or more. */
+  /** Returns at least one byte. */
   async take(maxBytes: number): Promise<Uint8Array> {
     if (!(await this.hasMore())) throw malformed('it ends too early')
     const bytes = this.#rest.subarray(0, maxBytes)

@@ -1,3 +1,4 @@
+// The S3 operations on buckets, each named as in S3's API.
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import { owner, type S3Call, type S3Reply, xmlReply } from './s3-call.ts'
 import { notOffered, S3Error, wrongArgument } from './s3-error.ts'
@@ -29,7 +30,7 @@ export async function listBuckets({ buckets, query }: S3Call): Promise<S3Reply> 
   })
 }
 
-/** The region is only a label. As in S3's first region, making a bucket again without one is no error. */
+/** The region is only a label. As in `us-east-1`, creating a bucket again without a region is no error. */
 export async function createBucket(call: S3Call): Promise<S3Reply> {
   const { bucket } = call
   if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket) || /\.\.|\.-|-\.|^\d+(\.\d+){3}$/.test(bucket))
@@ -57,7 +58,7 @@ export async function getBucketLocation({ buckets, bucket }: S3Call): Promise<S3
   return xmlReply('LocationConstraint', (await buckets.head(bucket))['region'] ?? '')
 }
 
-/** It was never turned on. */
+/** Reports that versioning was never turned on. */
 export async function getBucketVersioning({ buckets, bucket }: S3Call): Promise<S3Reply> {
   await buckets.head(bucket)
   return xmlReply('VersioningConfiguration', {})

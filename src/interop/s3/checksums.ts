@@ -1,3 +1,4 @@
+// The checksum algorithms of S3, and how the CRCs of an upload's parts combine to that of the whole object.
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { notOffered } from './s3-error.ts'
@@ -14,7 +15,7 @@ export interface Digester {
 interface Crc {
   readonly bytes: number
   readonly polynomial: bigint
-  /** For each byte, the low and the high word. */
+  /** For each byte value, the low and the high 32 bits of its remainder. */
   readonly table: Int32Array
 }
 
@@ -28,7 +29,7 @@ export function checksumHeader(name: ChecksumName): string {
   return `x-amz-checksum-${name}`
 }
 
-/** Of `CRC32`, or of its header. */
+/** Finds an algorithm by its name, such as `CRC32`, or by its header. */
 export function checksumNamed(text: string): ChecksumName {
   const name = checksumNames.find((each) => [each, checksumHeader(each)].includes(text.toLowerCase()))
   if (name === undefined) throw notOffered(`the checksum ${text}`)
@@ -57,7 +58,7 @@ export function digesterOf(name: ChecksumName): Digester {
   }
 }
 
-/** The CRC of all parts in a row, from the CRC of each: that of the first is shifted by the length of the second. */
+/** Computes the CRC of all parts from the CRC of each. The sum so far is shifted by the length of the next part. */
 export function joinedCrc(
   name: ChecksumName,
   parts: readonly { readonly digest: Buffer; readonly size: number }[],
@@ -97,7 +98,7 @@ function timesX(polynomial: bigint, value: bigint): bigint {
   return (value >> 1n) ^ ((value & 1n) * polynomial)
 }
 
-/** The highest bit stands for x^0. */
+/** Multiplies two polynomials modulo the CRC's. The highest bit stands for x^0. */
 function product({ bytes, polynomial }: Crc, a: bigint, b: bigint): bigint {
   let sum = 0n
   let term = b
@@ -108,7 +109,7 @@ function product({ bytes, polynomial }: Crc, a: bigint, b: bigint): bigint {
   return sum
 }
 
-/** x^(8 × length) */
+/** Returns x^(8 × length), modulo the CRC's polynomial. */
 function shiftBy(crc: Crc, length: number): bigint {
   let power = 1n << BigInt(8 * crc.bytes - 1)
   for (let [square, left] = [power >> 8n, length]; left > 0; left = Math.floor(left / 2)) {

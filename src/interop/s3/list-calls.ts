@@ -1,3 +1,4 @@
+// The S3 operations that list a bucket's objects and uploads, each named as in S3's API.
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import { blobLimits } from '../../core/contracts/blobs.ts'
 import { commonPrefixOf, type Listing, type ObjectList } from '../../blocks/files/buckets/key-walk.ts'
@@ -10,20 +11,20 @@ import { encodedPath, wholeIn } from './s3-request.ts'
 import { isoTime } from './s3-time.ts'
 import type { Xml } from './xml.ts'
 
-/** What all listings of a bucket take, and how they write keys. */
-interface Asked extends Listing {
+/** The parameters that all listings share. `show` encodes a key, and `echo` repeats the parameters in the reply. */
+interface ListQuery extends Listing {
   show(key: string | undefined): string | undefined
   readonly echo: Xml
 }
 
 export async function listObjects(call: S3Call): Promise<S3Reply> {
-  const asked = askedIn(call, 'max-keys', call.query.get('marker'))
-  const list = await listed(call, asked)
+  const listing = listQueryIn(call, 'max-keys', call.query.get('marker'))
+  const list = await listed(call, listing)
   return xmlReply('ListBucketResult', {
-    ...pageOf(call, asked, list),
-    Marker: asked.show(asked.after),
-    NextMarker: asked.show(list.next),
-    Contents: list.objects.map((object) => ({ ...described(asked, object), Owner: owner })),
+    ...pageOf(call, listing, list),
+    Marker: listing.show(listing.after),
+    NextMarker: listing.show(list.next),
+    Contents: list.objects.map((object) => ({ ...described(listing, object), Owner: owner })),
   })
 }
 
@@ -36,31 +37,31 @@ export async function listObjectsV2(call: S3Call): Promise<S3Reply> {
   const after = token ? Buffer.from(token, 'base64url').toString() : startAfter
   if (token && tokenOf(after) !== token)
     throw wrongArgument('continuation-token', token, 'a token returned by an earlier listing')
-  const asked = askedIn(call, 'max-keys', after)
-  const list = await listed(call, asked)
+  const listing = listQueryIn(call, 'max-keys', after)
+  const list = await listed(call, listing)
   const Owner = query.get('fetch-owner') === 'true' ? owner : undefined
   return xmlReply('ListBucketResult', {
-    ...pageOf(call, asked, list),
+    ...pageOf(call, listing, list),
     KeyCount: list.objects.length + list.prefixes.length,
     ContinuationToken: token,
     NextContinuationToken: tokenOf(list.next),
-    StartAfter: asked.show(startAfter),
-    Contents: list.objects.map((object) => ({ ...described(asked, object), Owner })),
+    StartAfter: listing.show(startAfter),
+    Contents: list.objects.map((object) => ({ ...described(listing, object), Owner })),
   })
 }
 
-/** Each object has the one version `null`. */
+/** Each object has only the version `null`. */
 export async function listObjectVersions(call: S3Call): Promise<S3Reply> {
-  const asked = askedIn(call, 'max-keys', call.query.get('key-marker'))
-  const list = await listed(call, asked)
+  const listing = listQueryIn(call, 'max-keys', call.query.get('key-marker'))
+  const list = await listed(call, listing)
   return xmlReply('ListVersionsResult', {
-    ...pageOf(call, asked, list),
-    KeyMarker: asked.show(asked.after),
+    ...pageOf(call, listing, list),
+    KeyMarker: listing.show(listing.after),
     VersionIdMarker: call.query.get('version-id-marker') ?? '',
-    NextKeyMarker: asked.show(list.next),
+    NextKeyMarker: listing.show(list.next),
     NextVersionIdMarker: list.next === undefined ? undefined : 'null',
     Version: list.objects.map((object) => ({
-      ...described(asked, object),
+      ...described(listing, object),
       VersionId: 'null',
       IsLatest: true,
       Owner: owner,
@@ -69,24 +70,24 @@ export async function listObjectVersions(call: S3Call): Promise<S3Reply> {
 }
 
 export async function listMultipartUploads(call: S3Call): Promise<S3Reply> {
-  const asked = askedIn(call, 'max-uploads', call.query.get('key-marker'))
+  const listing = listQueryIn(call, 'max-uploads', call.query.get('key-marker'))
   const afterId = call.query.get('upload-id-marker') ?? ''
-  const first = await firstUploads(new Uploads(call.buckets).all(call.bucket), asked, afterId)
-  const page = first.slice(0, asked.limit)
+  const first = await firstUploads(new Uploads(call.buckets).all(call.bucket), listing, afterId)
+  const page = first.slice(0, listing.limit)
   const last = first.length > page.length ? page.at(-1) : undefined
   return xmlReply('ListMultipartUploadsResult', {
     Bucket: call.bucket,
-    ...asked.echo,
-    KeyMarker: asked.show(asked.after),
+    ...listing.echo,
+    KeyMarker: listing.show(listing.after),
     UploadIdMarker: afterId,
-    NextKeyMarker: asked.show(last?.name),
+    NextKeyMarker: listing.show(last?.name),
     NextUploadIdMarker: last?.upload?.id,
-    MaxUploads: asked.limit,
+    MaxUploads: listing.limit,
     IsTruncated: last !== undefined,
     Upload: page.map(
       ({ upload }) =>
         upload && {
-          Key: asked.show(upload.key),
+          Key: listing.show(upload.key),
           UploadId: upload.id,
           Initiator: owner,
           Owner: owner,
@@ -95,46 +96,42 @@ export async function listMultipartUploads(call: S3Call): Promise<S3Reply> {
         },
     ),
     CommonPrefixes: page.map(({ name, upload }) =>
-      upload === undefined ? { Prefix: asked.show(name) } : undefined,
+      upload === undefined ? { Prefix: listing.show(name) } : undefined,
     ),
   })
 }
 
-/** A larger number counts as the most that a page has. */
+/** Reads a page size. A number above the maximum counts as the maximum. */
 export function limitIn({ query }: S3Call, field: string): number {
   return Math.min(blobLimits.maxListed, wholeIn(field, query.get(field) ?? String(blobLimits.maxListed), 0))
 }
 
-function askedIn(call: S3Call, limitField: string, after = ''): Asked {
+function listQueryIn(call: S3Call, limitField: string, after = ''): ListQuery {
   const [prefix = '', delimiter = '', encoding] = ['prefix', 'delimiter', 'encoding-type'].map((name) =>
     call.query.get(name),
   )
   if (encoding !== undefined && encoding !== 'url') throw wrongArgument('encoding-type', encoding, 'url')
-  const show: Asked['show'] = (key) => (key === undefined || encoding === undefined ? key : encodedPath(key))
+  const show: ListQuery['show'] = (key) =>
+    key === undefined || encoding === undefined ? key : encodedPath(key)
   const echo = { Prefix: show(prefix), Delimiter: show(delimiter || undefined), EncodingType: encoding }
   return { prefix, delimiter, after, limit: limitIn(call, limitField), show, echo }
 }
 
-async function listed({ buckets, bucket }: S3Call, asked: Asked): Promise<ObjectList> {
-  const list = await buckets.list(bucket, asked)
-  return asked.limit === 0 ? { objects: [], prefixes: [] } : list
+async function listed({ buckets, bucket }: S3Call, listing: ListQuery): Promise<ObjectList> {
+  const list = await buckets.list(bucket, listing)
+  return listing.limit === 0 ? { objects: [], prefixes: [] } : list
 }
 
-function pageOf({ bucket }: S3Call, asked: Asked, { prefixes, next }: ObjectList): Xml {
-  const CommonPrefixes = prefixes.map((prefix) => ({ Prefix: asked.show(prefix) }))
-  return {
-    Name: bucket,
-    ...asked.echo,
-    MaxKeys: asked.limit,
-    IsTruncated: next !== undefined,
-    CommonPrefixes,
-  }
+function pageOf({ bucket }: S3Call, listing: ListQuery, { prefixes, next }: ObjectList): Xml {
+  const CommonPrefixes = prefixes.map((prefix) => ({ Prefix: listing.show(prefix) }))
+  const IsTruncated = next !== undefined
+  return { Name: bucket, ...listing.echo, MaxKeys: listing.limit, IsTruncated, CommonPrefixes }
 }
 
-function described(asked: Asked, object: StoredObject): Xml {
+function described(listing: ListQuery, object: StoredObject): Xml {
   const { key, size, modifiedMs } = object
   return {
-    Key: asked.show(key),
+    Key: listing.show(key),
     LastModified: isoTime(modifiedMs),
     ETag: quotedEtag(object),
     Size: size,
@@ -152,22 +149,22 @@ interface UploadItem {
   readonly upload: StoredUpload | undefined
 }
 
-/** By key, then by id; one more than the limit. They are stored by id, so it reads all and keeps the first. */
+/** Returns one upload more than the limit, sorted by key and id. They are stored by id, so this reads all of them. */
 async function firstUploads(
   uploads: AsyncIterable<StoredUpload>,
-  asked: Asked,
+  listing: ListQuery,
   afterId: string,
 ): Promise<UploadItem[]> {
   const placeOf = (name: string, id: string): string => `${byteStringFromText(name)}\u0000${id}`
-  const after = placeOf(asked.after, afterId || '\uffff')
+  const after = placeOf(listing.after, afterId || '\uffff')
   let items = new Map<string, UploadItem>()
   const cut = (): void => {
-    items = new Map([...items].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, asked.limit + 1))
+    items = new Map([...items].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, listing.limit + 1))
   }
   for await (const upload of uploads) {
-    const common = commonPrefixOf(upload.key, asked)
+    const common = commonPrefixOf(upload.key, listing)
     const place = common === undefined ? placeOf(upload.key, upload.id) : placeOf(common, '')
-    if (!upload.key.startsWith(asked.prefix) || place <= after) continue
+    if (!upload.key.startsWith(listing.prefix) || place <= after) continue
     items.set(place, { name: common ?? upload.key, upload: common === undefined ? upload : undefined })
     if (items.size > 2 * blobLimits.maxListed) cut()
   }

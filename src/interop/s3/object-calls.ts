@@ -1,3 +1,4 @@
+// The S3 operations on single objects, each named as in S3's API.
 import { byteStringFromText, textFromByteString } from '../../core/base/bytes.ts'
 import { blobLimits } from '../../core/contracts/blobs.ts'
 import { missing, type ObjectName, type StoredObject } from '../../blocks/files/buckets/object-rules.ts'
@@ -31,27 +32,21 @@ export async function putObject(call: S3Call): Promise<S3Reply> {
   const given = describing(call.headers)
   const payload = call.payload()
   const attributes = () => ({ ...given, ...payload.attributes() })
-  const object = await call.buckets.put(call, {
-    data: payload.data,
-    attributes,
-    check: preconditionOf(call.key, call.headers),
-  })
+  const check = preconditionOf(call.key, call.headers)
+  const object = await call.buckets.put(call, { data: payload.data, attributes, check })
   return { headers: { etag: quotedEtag(object), ...checksumHeaders(object) } }
 }
 
-/** And `HEAD`. */
+/** Serves `GET` and `HEAD`. */
 export async function getObject(call: S3Call): Promise<S3Reply> {
   const object = await existing(call, call)
   const headers: Record<string, string> = { ...versionHeaders(object), 'accept-ranges': 'bytes' }
   if (isUnmodified(object, call.headers)) return { status: 304, headers }
-  Object.assign(
-    headers,
-    { 'content-type': 'binary/octet-stream' },
-    describing(Object.entries(object.attributes)),
-  )
+  const stored = describing(Object.entries(object.attributes))
+  Object.assign(headers, { 'content-type': 'binary/octet-stream' }, stored)
   for (const name of contentHeaders) {
-    const retryHint = call.query.get(`response-${name}`)
-    if (retryHint !== undefined) headers[name] = headerValue(`response-${name}`, retryHint)
+    const override = call.query.get(`response-${name}`)
+    if (override !== undefined) headers[name] = headerValue(`response-${name}`, override)
   }
   const range = call.query.has('partNumber') ? partOf(call, object, headers) : rangeOf(call, object)
   const { start, end } = range ?? { start: 0, end: object.size }
@@ -85,11 +80,8 @@ export async function copyObject(call: S3Call): Promise<S3Reply> {
       : checksumNamed(wanted)
   const payload = measured(buckets.bytes(bucket, source, { start: 0, end: source.size }), { checksum })
   const attributes = () => ({ ...given, ...payload.attributes() })
-  const object = await buckets.put(call, {
-    data: payload.data,
-    attributes,
-    check: preconditionOf(call.key, headers),
-  })
+  const check = preconditionOf(call.key, headers)
+  const object = await buckets.put(call, { data: payload.data, attributes, check })
   return xmlReply('CopyObjectResult', copyResult(object))
 }
 
@@ -110,11 +102,8 @@ export async function deleteObjects(call: S3Call): Promise<S3Reply> {
     const other = each.names.find((name) => !['Key', 'VersionId', 'ETag'].includes(name))
     if (other !== undefined) throw notOffered(`the condition ${other}`)
     checkVersion(version)
-    return {
-      key,
-      version,
-      check: preconditionOf(key, new Map(etag === undefined ? [] : [['if-match', etag]])),
-    }
+    const conditions = new Map(etag === undefined ? [] : [['if-match', etag]])
+    return { key, version, check: preconditionOf(key, conditions) }
   })
   if (objects.length === 0 || objects.length > maxDeleted)
     throw malformedXml(`must name 1 to ${maxDeleted} objects`)
@@ -132,7 +121,7 @@ export async function deleteObjects(call: S3Call): Promise<S3Reply> {
   return xmlReply('DeleteResult', { Deleted: deleted, Error: failed })
 }
 
-/** The object of `x-amz-copy-source`, if it meets the conditions. */
+/** Returns the object that `x-amz-copy-source` names, if it meets the request's conditions. */
 export async function sourceOf(
   call: S3Call,
 ): Promise<{ readonly bucket: string; readonly source: StoredObject }> {
@@ -150,7 +139,7 @@ export function copyResult(object: StoredObject): Xml {
   return { ETag: quotedEtag(object), LastModified: isoTime(object.modifiedMs), ...checksumElements(object) }
 }
 
-/** Files with longer paths can still be read and deleted. */
+/** Checks the length of a key that is to be written. Files with longer paths can still be read and deleted. */
 export function checkNewKey(key: string): void {
   if (byteStringFromText(key).length > blobLimits.keyBytesMax)
     throw new S3Error('KeyTooLongError', `a key has at most ${blobLimits.keyBytesMax} bytes`)
@@ -173,7 +162,7 @@ async function existing({ buckets, query }: S3Call, name: ObjectName): Promise<S
   return object
 }
 
-/** As RFC 9110 allows, a header that is not one range asks for the whole. */
+/** Returns the requested range. As RFC 9110 allows, a header that is not a single range gets the whole object. */
 function rangeOf({ headers }: S3Call, object: StoredObject): Span | undefined {
   const { size } = object
   const version = headers.get('if-range')
@@ -184,7 +173,7 @@ function rangeOf({ headers }: S3Call, object: StoredObject): Span | undefined {
   return span
 }
 
-/** Each part of an upload has stayed one extent. Any other object is its own first part. */
+/** Returns the range of `partNumber`. Each part of an upload is one extent, and any other object has one part. */
 function partOf(call: S3Call, object: StoredObject, headers: Record<string, string>): Span | undefined {
   if (call.headers.has('range')) throw new S3Error('InvalidRequest', 'give Range or partNumber, not both')
   const number = wholeIn('partNumber', call.query.get('partNumber') ?? '', 1, blobLimits.maxParts)

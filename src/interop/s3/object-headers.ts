@@ -1,4 +1,5 @@
-// An object's attributes are its headers, as they came, and its `etag`.
+// Converts between S3's headers and an object's stored attributes, which are those headers plus its `etag`. It also
+// evaluates the conditional headers, such as `If-Match`.
 import { createHash } from 'node:crypto'
 import { formatHttpDate, parseHttpDate } from '../../blocks/cache/http/http-date.ts'
 import { missing, type Precondition, type StoredObject } from '../../blocks/files/buckets/object-rules.ts'
@@ -22,18 +23,14 @@ const metadataPrefix = 'x-amz-meta-'
 const maxMetadataBytes = 2_048
 const maxContentBytes = 2_048
 
-/** Those that describe an object, of a request's headers or of another object's attributes. */
+/** Picks the headers that describe an object, from a request's headers or from another object's attributes. */
 export function describing(headers: Iterable<readonly [string, string]>): Attributes {
   const kept = new Map(
     [...headers].filter(([name]) => contentHeaders.includes(name) || name.startsWith(metadataPrefix)),
   )
-  const codings =
-    kept
-      .get('content-encoding')
-      ?.split(',')
-      .filter((each) => each.trim() !== 'aws-chunked')
-      .join(',')
-      .trim() ?? ''
+  const givenCodings = kept.get('content-encoding')?.split(',') ?? []
+  const objectCodings = givenCodings.filter((coding) => coding.trim() !== 'aws-chunked')
+  const codings = objectCodings.join(',').trim()
   if (codings === '') kept.delete('content-encoding')
   else kept.set('content-encoding', codings)
   let metadataBytes = 0
@@ -50,7 +47,8 @@ export function describing(headers: Iterable<readonly [string, string]>): Attrib
   return Object.fromEntries(kept)
 }
 
-/** Without quotes. A file that did not come through S3 has no MD5. It gets the form of an upload in parts, which clients do not take for one. */
+// Returns the ETag without quotes. A file that did not come through S3 has no MD5. It gets the form of a multipart
+// upload's ETag, which clients do not mistake for an MD5.
 export function etagOf({ attributes, entry }: StoredObject): string {
   const md5 = (text: string): string => createHash('md5').update(text).digest('hex')
   return attributes['etag'] ?? (entry.kind === 'file' ? `${md5(entry.etag)}-1` : md5(''))
@@ -81,7 +79,7 @@ export function checksumElements({ attributes }: StoredObject): Xml {
   )
 }
 
-/** By the conditions of a read (RFC 9110, 13.2.2), whose headers begin with `prefix`. Throws `PreconditionFailed`. */
+/** Evaluates a read's conditions (RFC 9110, 13.2.2), whose headers begin with `prefix`. Throws `PreconditionFailed`. */
 export function isUnmodified(object: StoredObject, headers: Headers, prefix = ''): boolean {
   const isModifiedSince = (name: string): boolean | undefined => {
     const sinceMs = parseHttpDate(headers.get(prefix + name) ?? '')
@@ -96,7 +94,7 @@ export function isUnmodified(object: StoredObject, headers: Headers, prefix = ''
     : isAmong(object, noneMatch.replaceAll('W/', ''))
 }
 
-/** The conditions of a change. */
+/** Returns the check for the conditions of a write or delete. */
 export function preconditionOf(key: string, headers: Headers): Precondition {
   const match = headers.get('if-match')
   const noneMatch = headers.get('if-none-match')

@@ -7,7 +7,7 @@ import type { Althing } from '../../blocks/althing.ts'
 
 const everyMs = 3_600_000
 
-/** Aborts unfinished uploads that began more than `ageMs` ago: now, and then every hour until the signal fires. Never rejects. */
+/** Aborts unfinished S3 uploads older than `ageMs`, now and then every hour until the signal fires. Never rejects. */
 export async function abortOldUploads(
   { files, world }: Pick<Althing, 'files' | 'world'>,
   ageMs: number,

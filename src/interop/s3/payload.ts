@@ -1,3 +1,4 @@
+// Reads an S3 request's body, and verifies its signature, MD5 and checksum while the bytes stream through.
 import { createHash } from 'node:crypto'
 import type { Attributes } from '../../blocks/files/records.ts'
 import { awsChunks } from './aws-chunked.ts'
@@ -6,19 +7,19 @@ import { notOffered, S3Error, wrongArgument } from './s3-error.ts'
 import { type S3Request, wholeIn } from './s3-request.ts'
 import type { Signed } from './signature.ts'
 
-/** Bytes on their way to an object. */
+/** The bytes to store in an object. */
 export interface Payload {
-  /** Throws at its end if anything that was said of the bytes is wrong. */
+  /** The bytes. The iteration throws at its end if they do not match a digest that the request has given. */
   readonly data: AsyncIterable<Uint8Array>
-  /** The etag and the checksum, once `data` has ended. */
+  /** Returns the etag and the checksum, once `data` has ended. */
   attributes(): Attributes
 }
 
-/** What a request says of its bytes. Digests are in base64. */
+/** The digests that a request claims for its bytes, in base64. */
 interface Claims {
   readonly md5?: string | undefined
   readonly checksum?: ChecksumName | undefined
-  /** Is asked at the end. */
+  /** Called after the last byte, since the value may be in a trailer. */
   checksumValue?(): string | undefined
 }
 
@@ -52,7 +53,7 @@ export function assertDigest(header: string, claimed: string | undefined, actual
     throw new S3Error('BadDigest', `${header} is ${claimed}, but the body's checksum is ${actual}`)
 }
 
-/** The one checksum that the headers have or announce. */
+/** Returns the one checksum algorithm that the headers use or announce. */
 export function checksumIn(headers: Headers): ChecksumName | undefined {
   const named = [headers.get('x-amz-trailer'), headers.get('x-amz-sdk-checksum-algorithm')]
   const all = new Set([
@@ -67,7 +68,7 @@ export function checksumIn(headers: Headers): ChecksumName | undefined {
   return [...all][0]
 }
 
-/** `wanted` is computed also if the request has no checksum. */
+/** The checksum `wanted` is computed even if the request has none. */
 export function payloadOf(
   headers: Headers,
   signed: Omit<Signed<unknown>, 'key'>,

@@ -5,7 +5,7 @@ import type { Payload } from './payload.ts'
 import type { S3Request } from './s3-request.ts'
 import { type Xml, xmlText } from './xml.ts'
 
-/** A request that is signed. The bucket and the key are empty where its path has none. */
+/** An authenticated S3 request. The bucket and the key are empty if its path has none. */
 export interface S3Call extends S3Request, ObjectName {
   readonly buckets: Buckets
   /** The body. The client is told to send it when it is first read. */
@@ -26,5 +26,5 @@ export function xmlReply(root: string, content: Xml | string): S3Reply {
   return { headers: { 'content-type': 'application/xml' }, body: xmlText(root, content) }
 }
 
-/** Files have no owners. */
+/** The owner that replies name, since files have none. */
 export const owner = { ID: 'althing', DisplayName: 'althing' }

@@ -19,18 +19,18 @@ import { answer } from './s3-routes.ts'
 import { authenticate } from './signature.ts'
 
 export interface S3EndpointOptions extends Pick<OpenOptions, 'blobs'> {
-  /** With `blobs`: how the store was opened. It is opened again for each token. */
+  /** The store's URL. It and `blobs` serve to open the store again for each token. */
   readonly url: string
   /** `host:port` */
   readonly listen: string
-  /** It is read again when it changes. */
+  /** The file of access keys. It is read again when it changes. */
   readonly keysFile: string
   readonly tls?: HttpTls | undefined
-  /** Unfinished uploads are aborted so long after their start. Default: never, as on S3. */
+  /** Unfinished uploads are aborted this long after their start. Default: never, as on S3. */
   readonly abortUploadsAfterMs?: number | undefined
 }
 
-/** Leaves room for the requests that wait until shedding begins. */
+/** Leaves room for the requests that wait until load shedding begins. */
 const maxConnections = 10_000
 const maxInFlight = 1_024
 /** A body may take any time, but a connection on which nothing moves is closed. */
@@ -38,8 +38,8 @@ const idleMs = 300_000
 const server = { requestTimeout: 0, headersTimeout: 60_000, keepAliveTimeout: 75_000 }
 /** How long a client may go on sending a body that was refused. Cutting it off at once would lose the answer. */
 const lingerMs = 10_000
-/** An object is its writer's text: a browser must not run it with this host's cookies. */
-const guards = { 'x-content-type-options': 'nosniff', 'content-security-policy': 'sandbox' }
+/** An object is untrusted content, so a browser must not run it with this host's cookies. */
+const securityHeaders = { 'x-content-type-options': 'nosniff', 'content-security-policy': 'sandbox' }
 
 const slowDown: S3Reply = {
   ...xmlReply('Error', {
@@ -49,12 +49,12 @@ const slowDown: S3Reply = {
   status: 503,
 }
 
-/** Serves the files of a store by S3's protocol. It keeps no state, so any number may run. */
+/** An HTTP server that serves a store's files by the S3 protocol. It keeps no state, so any number may run. */
 export class S3Endpoint {
   readonly #options: S3EndpointOptions
   readonly #althing: Althing
   readonly #keys: FreshFiles<ReadonlyMap<string, AccessKey>>
-  /** By token. The nodes check each one's rights. */
+  /** A client for each token. The nodes check each one's permissions. */
   readonly #logins = new Map<string, Promise<Althing>>()
   readonly #gate: RequestGate
   readonly #closing = new AbortController()
@@ -73,11 +73,9 @@ export class S3Endpoint {
       logger: althing.world.logger,
       asksForBodies: true,
     }
-    endpoint.#listener = await HttpListener.serve(
-      (asked, reply) => void endpoint.#exchange(asked, reply),
-      options.listen,
-      settings,
-    )
+    const serve = (incoming: IncomingMessage, reply: ServerResponse) =>
+      void endpoint.#exchange(incoming, reply)
+    endpoint.#listener = await HttpListener.serve(serve, options.listen, settings)
     if (options.abortUploadsAfterMs !== undefined)
       endpoint.#sweeping = abortOldUploads(althing, options.abortUploadsAfterMs, endpoint.#closing.signal)
     return endpoint
@@ -106,7 +104,7 @@ export class S3Endpoint {
     return this.#listener?.address ?? ''
   }
 
-  /** Cuts requests that are under way; their clients try again. */
+  /** Cuts off the requests in flight. Their clients retry. */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#listener?.close()
@@ -115,45 +113,43 @@ export class S3Endpoint {
   }
 
   /** Never rejects. */
-  async #exchange(asked: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #exchange(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const { world } = this.#althing
-    const pass = this.#gate.tryEnter(asked.socket) ?? (await this.#gate.wait(gateRequest(asked, response)))
+    const pass =
+      this.#gate.tryEnter(incoming.socket) ?? (await this.#gate.wait(gateRequest(incoming, response)))
     if (typeof pass !== 'number') {
-      await send(response, guards, slowDown)
-      return dropRest(asked, world.timers)
+      await send(response, securityHeaders, slowDown)
+      return discardBody(incoming, world.timers)
     }
     const gone = new AbortController()
     const id = Buffer.from(world.random.bytes(8)).toString('hex')
-    const headers = { ...guards, 'x-amz-request-id': id }
+    const headers = { ...securityHeaders, 'x-amz-request-id': id }
     let isAnswered = false
     try {
       response.setTimeout(idleMs).once('close', () => gone.abort())
-      const reply = await this.#answer(asked, response, gone.signal)
+      const reply = await this.#answer(incoming, response, gone.signal)
       isAnswered = !gone.signal.aborted
       await send(response, headers, reply)
     } catch (failure) {
       const { code, message, status } = asS3Error(failure)
-      // The query is left out: a presigned one is a credential.
+      // The query is left out of the log, because a presigned one is a credential.
       if (status === 500 && !gone.signal.aborted)
         world.logger.log('warn', 'a request to the S3 endpoint failed', {
           id,
-          method: asked.method,
-          path: splitAt(asked.url ?? '', '?')[0],
+          method: incoming.method,
+          path: splitAt(incoming.url ?? '', '?')[0],
           error: errorText(failure),
         })
+      const reply = xmlReply('Error', { Code: code, Message: message, RequestId: id })
       if (response.headersSent) response.destroy()
-      else
-        await send(response, headers, {
-          ...xmlReply('Error', { Code: code, Message: message, RequestId: id }),
-          status,
-        })
+      else await send(response, headers, { ...reply, status })
     }
-    this.#gate.leave(pass, asked.socket.destroyed && !isAnswered ? 'abandoned' : 'answered')
-    dropRest(asked, world.timers)
+    this.#gate.leave(pass, incoming.socket.destroyed && !isAnswered ? 'abandoned' : 'answered')
+    discardBody(incoming, world.timers)
   }
 
-  async #answer(asked: IncomingMessage, response: ServerResponse, signal: AbortSignal): Promise<S3Reply> {
-    const given = parseRequest(asked.method ?? '', asked.url ?? '', asked.rawHeaders)
+  async #answer(incoming: IncomingMessage, response: ServerResponse, signal: AbortSignal): Promise<S3Reply> {
+    const given = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders)
     const signed = authenticate(given, this.#keys.value, this.#althing.world.clock.wallMs())
     const request = withHoistedHeaders(given)
     const [bucket, key] = splitAt(request.path.slice(1), '/')
@@ -164,7 +160,7 @@ export class S3Endpoint {
       key,
       buckets: new Buckets(files, signal),
       payload: ({ wanted, headers = request.headers } = {}) =>
-        payloadOf(headers, signed, bodyOf(asked, response), wanted),
+        payloadOf(headers, signed, bodyOf(incoming, response), wanted),
     })
   }
 
@@ -188,7 +184,7 @@ export class S3Endpoint {
   }
 }
 
-/** Deletes free room, and a POST with an upload's id completes it. */
+/** Describes a request for admission control. Deletes and completions of uploads count as finishing work. */
 function gateRequest({ method, url = '', socket }: IncomingMessage, response: ServerResponse): GateRequest {
   return {
     caller: socket.remoteAddress,
@@ -197,29 +193,29 @@ function gateRequest({ method, url = '', socket }: IncomingMessage, response: Se
   }
 }
 
-async function* bodyOf(asked: IncomingMessage, response: ServerResponse): AsyncGenerator<Uint8Array> {
-  if (asked.headers.expect !== undefined) response.writeContinue()
+async function* bodyOf(incoming: IncomingMessage, response: ServerResponse): AsyncGenerator<Uint8Array> {
+  if (incoming.headers.expect !== undefined) response.writeContinue()
   try {
-    yield* asked.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>
+    yield* incoming.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>
   } catch (cause) {
     throw new S3Error('IncompleteBody', 'the connection ended before the body was complete', cause)
   }
 }
 
-function dropRest(asked: IncomingMessage, timers: Timers): void {
-  const { socket } = asked
-  asked.resume()
-  if (asked.complete || socket.destroyed) return
+function discardBody(incoming: IncomingMessage, timers: Timers): void {
+  const { socket } = incoming
+  incoming.resume()
+  if (incoming.complete || socket.destroyed) return
   const linger = timers.after(lingerMs, () => socket.destroy())
   const end = (): void => {
     linger.cancel()
     socket.off('close', end)
   }
   socket.once('close', end)
-  asked.once('end', end)
+  incoming.once('end', end)
 }
 
-/** The first bytes are fetched before the head goes out, so that their loss is still told as an error. */
+/** Fetches the first bytes before it sends the headers, so that missing data can still be reported as an error. */
 async function send(
   response: ServerResponse,
   common: Readonly<Record<string, string>>,
@@ -227,7 +223,7 @@ async function send(
 ): Promise<void> {
   const { status = 200, body } = reply
   const { 'content-length': stated, ...others } = { ...common, ...reply.headers }
-  // The length goes last: Node.js spoils a Content-Disposition beyond ASCII that follows it.
+  // The length goes last, because Node.js corrupts a non-ASCII Content-Disposition that follows it.
   const head = (length: string | number | undefined): ServerResponse =>
     response.writeHead(status, length === undefined ? others : { ...others, 'content-length': length })
   if (typeof body !== 'object') {

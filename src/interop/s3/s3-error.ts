@@ -41,7 +41,7 @@ const statuses = {
 
 type S3Code = keyof typeof statuses
 
-/** A failure in S3's words. */
+/** An error with one of S3's codes, which the endpoint sends as XML. */
 export class S3Error extends Error {
   readonly code: S3Code
   readonly status: number
@@ -86,7 +86,7 @@ export function asS3Error(failure: unknown): S3Error {
   return new S3Error(codeOf(error), error.message, error)
 }
 
-/** Clients take `SlowDown` to mean that nothing happened, so a change that may have happened is an `InternalError`. */
+/** Clients take `SlowDown` to mean that nothing happened, so an unknown outcome is an `InternalError`. */
 function codeOf({ code, details, retryable, outcome }: AlthingError): S3Code {
   if (outcome === 'unknown') return 'InternalError'
   if (retryable) return 'SlowDown'

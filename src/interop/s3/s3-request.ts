@@ -1,16 +1,20 @@
+// Parses an HTTP request for the S3 endpoint, and encodes its parts as S3's signatures do.
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import { S3Error, wrongArgument } from './s3-error.ts'
 
+const signingParameters =
+  /^x-amz-(algorithm|credential|date|expires|signedheaders|signature|content-sha256|sdk-checksum-algorithm)$/
+
 export interface S3Request {
   readonly method: string
-  /** Decoded, and not normalized: `..` and `//` stay. */
+  /** The path, decoded but not normalized: `..` and `//` stay. */
   readonly path: string
   readonly query: ReadonlyMap<string, string>
-  /** By their names in lower case, with a character for each byte. Values of one name are joined by commas. */
+  /** The headers by their lower-case names, with one character per byte. Repeated values are joined by commas. */
   readonly headers: ReadonlyMap<string, string>
 }
 
-/** `rawHeaders`: names and values in turn. */
+/** `rawHeaders` has names and values in turn, as in Node.js. */
 export function parseRequest(method: string, url: string, rawHeaders: readonly string[]): S3Request {
   const [path, search] = splitAt(url, '?')
   if (!path.startsWith('/')) throw new S3Error('InvalidURI', "the path must begin with '/'")
@@ -29,7 +33,7 @@ export function parseRequest(method: string, url: string, rawHeaders: readonly s
   return { method, path: decoded(path), query, headers }
 }
 
-/** A presigned URL carries its `x-amz-` headers as parameters. This puts them back, and drops the signature. */
+/** A presigned URL carries its `x-amz-` headers as parameters. This makes them headers, and drops the signature. */
 export function withHoistedHeaders(request: S3Request): S3Request {
   const query = new Map<string, string>()
   const headers = new Map(request.headers)
@@ -45,7 +49,7 @@ export function withHoistedHeaders(request: S3Request): S3Request {
   return { ...request, query, headers }
 }
 
-/** A text of the URL, as a header carries it. */
+/** Converts a parameter's text to a header value. */
 export function headerValue(field: string, text: string): string {
   if (/\p{Cc}/u.test(text)) throw wrongArgument(field, text, 'a string without control characters')
   return byteStringFromText(text)
@@ -56,7 +60,7 @@ export function wholeIn(field: string, text: string, min: number, max = Number.M
   throw wrongArgument(field, text, `a whole number from ${min} to ${max}`)
 }
 
-/** The second is empty where there is no separator. */
+/** Splits at the first separator. Without one, the second part is empty. */
 export function splitAt(text: string, separator: string): [string, string] {
   const at = text.indexOf(separator)
   return at < 0 ? [text, ''] : [text.slice(0, at), text.slice(at + separator.length)]
@@ -70,7 +74,7 @@ export function decoded(text: string): string {
   }
 }
 
-/** As signatures have it: all but the unreserved characters of RFC 3986. */
+/** Percent-encodes all but the unreserved characters of RFC 3986, as signatures require. */
 export function encoded(text: string): string {
   return encodeURIComponent(text).replace(
     /[!'()*]/g,
@@ -82,12 +86,8 @@ export function encodedPath(path: string): string {
   return encoded(path).replaceAll('%2F', '/')
 }
 
-/** The SDK for JavaScript presigns a put with the checksum of no bytes, whatever is sent later. */
+// Whether a query parameter only belongs to the signature. The JavaScript SDK presigns every put with the checksum of
+// an empty body, whatever is sent later.
 function isOfSigning(name: string, value: string): boolean {
-  return (
-    /^x-amz-(algorithm|credential|date|expires|signedheaders|signature|content-sha256|sdk-checksum-algorithm)$/.test(
-      name,
-    ) ||
-    (name === 'x-amz-checksum-crc32' && value === 'AAAAAA==')
-  )
+  return signingParameters.test(name) || (name === 'x-amz-checksum-crc32' && value === 'AAAAAA==')
 }

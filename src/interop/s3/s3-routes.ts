@@ -1,4 +1,5 @@
-// Which call a request is. A parameter or an `x-amz-` header that the call does not know is refused: passing over it would look like success.
+// Routes each S3 request to its operation. A parameter or `x-amz-` header that the operation does not know is
+// refused, because ignoring it would look like success.
 import {
   createBucket,
   deleteBucket,
@@ -29,7 +30,7 @@ import {
   uploadPartCopy,
 } from './upload-calls.ts'
 
-/** The parameter that selects it, if any; the call; its other parameters. The first that fits is taken. */
+/** The parameter that selects a route, if any; its operation; and its other parameters. The first match wins. */
 type Route = readonly [string, (call: S3Call) => Promise<S3Reply>, ...string[]]
 
 const listing = ['prefix', 'delimiter', 'encoding-type']
@@ -70,7 +71,7 @@ const routes: Readonly<Record<string, readonly Route[]>> = {
   ],
 }
 
-/** Without `x-amz-`. */
+/** The names of the supported headers, without `x-amz-`. */
 const knownHeaders = new RegExp(
   `^(${[
     'meta-.*|date|content-sha256|decoded-content-length|trailer|user-agent|api-version|te',
@@ -79,7 +80,7 @@ const knownHeaders = new RegExp(
   ].join('|')})$`,
 )
 
-/** Values that ask for what is so anyway. */
+/** Header values that ask only for what the endpoint does anyway. */
 const harmless: Readonly<Record<string, readonly string[]>> = {
   'x-amz-acl': ['private', 'bucket-owner-full-control'],
   'x-amz-storage-class': ['STANDARD'],
@@ -97,14 +98,11 @@ export function answer(call: S3Call): Promise<S3Reply> {
   const [selector, run, ...parameters] = route
   const other = [...query.keys()].find((name) => ![selector, 'x-id', ...parameters].includes(name))
   if (other !== undefined) throw notOffered(`${kind} with ?${other}`)
-  for (const [name, value] of headers)
-    if (
-      name.startsWith('x-amz-') &&
-      !knownHeaders.test(name.slice(6)) &&
-      harmless[name]?.includes(value) !== true
-    )
-      throw notOffered(`the header ${name}`)
-  // It would be taken for the whole object.
+  for (const [name, value] of headers) {
+    if (!name.startsWith('x-amz-') || knownHeaders.test(name.slice('x-amz-'.length))) continue
+    if (harmless[name]?.includes(value) !== true) throw notOffered(`the header ${name}`)
+  }
+  // The partial body would be stored as the whole object.
   if (method === 'PUT' && headers.has('content-range')) throw notOffered('Content-Range for a put')
   return run(call)
 }

@@ -1,11 +1,11 @@
 import { isoSeconds } from '../../core/base/format-time.ts'
 
-/** `2026-01-31T12:00:00.000Z`. In whole seconds, so that it equals the object's `Last-Modified`. */
+/** Formats as `2026-01-31T12:00:00.000Z`, in whole seconds, so that it equals the object's `Last-Modified`. */
 export function isoTime(wallMs: number): string {
   return isoSeconds(wallMs).replace('Z', '.000Z')
 }
 
-/** `20260131T120000Z` */
+/** Formats as `20260131T120000Z`, as S3's signatures do. */
 export function compactTime(wallMs: number): string {
   return isoSeconds(wallMs).replace(/[-:]/g, '')
 }

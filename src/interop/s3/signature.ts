@@ -1,4 +1,4 @@
-// Signature Version 4, in the header `Authorization` or in a presigned URL.
+// Verifies AWS Signature Version 4, in the header `Authorization` or in a presigned URL.
 import { createHash, createHmac } from 'node:crypto'
 import { equalSecrets } from '../../cluster/access/token.ts'
 import { parseHttpDate } from '../../blocks/cache/http/http-date.ts'
@@ -6,7 +6,7 @@ import { S3Error, wrongArgument } from './s3-error.ts'
 import { encoded, encodedPath, type S3Request } from './s3-request.ts'
 import { compactTime, parseCompactTime } from './s3-time.ts'
 
-/** A request whose signature is right. */
+/** A request whose signature is valid. */
 export interface Signed<Key> {
   readonly key: Key
   /** The SHA-256 of the body in hex, or the name of another way to send it. */
@@ -15,6 +15,7 @@ export interface Signed<Key> {
   checkNext(of: 'chunk' | 'trailer', sha256: string, signature: string): void
 }
 
+/** The signature that a request presents, and the error code to use if that is malformed. */
 interface Claim {
   readonly credential: string
   readonly signedHeaders: string
@@ -32,7 +33,7 @@ export function sha256Hex(bytes: string): string {
   return createHash('sha256').update(bytes, 'latin1').digest('hex')
 }
 
-/** Any region is right. The errors never hold a secret or the expected signature. */
+/** Verifies a request's signature, for any region. Its errors never contain a secret or the expected signature. */
 export function authenticate<Key extends { readonly secret: string }>(
   request: S3Request,
   keys: ReadonlyMap<string, Key>,
@@ -136,7 +137,7 @@ function claimInUrl({ headers, query }: S3Request, nowMs: number): Claim {
   }
 }
 
-/** Otherwise the holder of a URL for a put could add `x-amz-copy-source`, and copy any object. */
+/** Without this check, the holder of a URL for a put could add `x-amz-copy-source`, and copy any object. */
 function assertAllSigned(headers: S3Request['headers'], signed: readonly string[]): void {
   const needed = [...headers.keys()].filter(
     (name) => name.startsWith('x-amz-') && name !== 'x-amz-content-sha256',

@@ -1,3 +1,4 @@
+// The S3 operations for multipart uploads, each named as in S3's API.
 import { createHash } from 'node:crypto'
 import { blobLimits } from '../../core/contracts/blobs.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
@@ -72,10 +73,8 @@ export async function uploadPartCopy(call: S3Call): Promise<S3Reply> {
   const checksum = algorithmOf(await uploads.find(name))
   const { bucket, source } = await sourceOf(call)
   const bytes = call.buckets.bytes(bucket, source, copiedSpan(call, source))
-  return xmlReply(
-    'CopyPartResult',
-    copyResult(await uploads.putPart(name, number, measured(bytes, { checksum }))),
-  )
+  const part = await uploads.putPart(name, number, measured(bytes, { checksum }))
+  return xmlReply('CopyPartResult', copyResult(part))
 }
 
 export async function listParts(call: S3Call): Promise<S3Reply> {
@@ -104,16 +103,17 @@ export async function listParts(call: S3Call): Promise<S3Reply> {
 
 export async function completeMultipartUpload(call: S3Call): Promise<S3Reply> {
   const { uploads, name } = uploadOf(call)
-  // Here a checksum is that of the object, not of the body.
+  // In this request, a checksum header describes the object, and not the body.
   const headers = new Map([...call.headers].filter(([header]) => !header.includes('checksum')))
-  const named = (await readXml(call.payload({ headers }).data, 'CompleteMultipartUpload'))?.all('Part') ?? []
-  if (named.length === 0) throw malformedXml('must name a part')
-  const etags = named.map((each) => unquoted(each.text('ETag') ?? ''))
+  const partElements =
+    (await readXml(call.payload({ headers }).data, 'CompleteMultipartUpload'))?.all('Part') ?? []
+  if (partElements.length === 0) throw malformedXml('must name a part')
+  const etags = partElements.map((element) => unquoted(element.text('ETag') ?? ''))
   const etag = `${createHash('md5')
     .update(Buffer.from(etags.join(''), 'hex'))
     .digest('hex')}-${etags.length}`
   const choose: Choice = (upload, parts) => {
-    const chosen = chosenParts(named, parts)
+    const chosen = chosenParts(partElements, parts)
     const size = chosen.reduce((sum, part) => sum + part.size, 0)
     const stated = call.headers.get('x-amz-mp-object-size')
     if (stated !== undefined && stated !== String(size))
@@ -124,7 +124,7 @@ export async function completeMultipartUpload(call: S3Call): Promise<S3Reply> {
   const object = await uploads
     .complete(name, choose, preconditionOf(name.key, call.headers))
     .catch(async (error: unknown) => {
-      // A client whose answer was lost sends the same again.
+      // A client whose answer was lost repeats the request, and gets the object that it has completed.
       const made = isAlthingError(error, 'not-found') ? await call.buckets.find(name) : undefined
       if (made?.attributes['upload'] !== name.id || etagOf(made) !== etag) throw error
       return made
@@ -145,10 +145,7 @@ export async function abortMultipartUpload(call: S3Call): Promise<S3Reply> {
   return { status: 204 }
 }
 
-function uploadOf({ buckets, bucket, key, query }: S3Call): {
-  readonly uploads: Uploads
-  readonly name: UploadName
-} {
+function uploadOf({ buckets, bucket, key, query }: S3Call): { uploads: Uploads; name: UploadName } {
   return { uploads: new Uploads(buckets), name: { bucket, key, id: query.get('uploadId') ?? '' } }
 }
 
@@ -167,20 +164,21 @@ function copiedSpan({ headers }: S3Call, { size }: StoredObject): Span {
   return { start: Number(first), end: Number(last) + 1 }
 }
 
-function chosenParts(named: readonly Element[], parts: Parts): StoredObject[] {
-  const numbers = named.map((each) => wholeIn('PartNumber', each.text('PartNumber')?.trim() ?? '', 0))
-  // A part that came twice would have two owners for its bytes.
+function chosenParts(partElements: readonly Element[], parts: Parts): StoredObject[] {
+  const numbers = partElements.map((element) =>
+    wholeIn('PartNumber', element.text('PartNumber')?.trim() ?? '', 0),
+  )
+  // This also refuses a part that is named twice, whose bytes would have two owners.
   if (numbers.some((number, i) => number <= (numbers[i - 1] ?? -1)))
     throw new S3Error('InvalidPartOrder', 'part numbers must be in ascending order')
-  const chosen = named.map((each, i) => {
+  const chosen = partElements.map((element, i) => {
     const part = parts.get(numbers[i] as number)
     const hasItsChecksum = (name: ChecksumName): boolean =>
-      [undefined, part?.attributes[checksumHeader(name)]].includes(each.text(`Checksum${name.toUpperCase()}`))
-    if (
-      part === undefined ||
-      unquoted(each.text('ETag') ?? '') !== etagOf(part) ||
-      !checksumNames.every(hasItsChecksum)
-    )
+      [undefined, part?.attributes[checksumHeader(name)]].includes(
+        element.text(`Checksum${name.toUpperCase()}`),
+      )
+    const hasItsEtag = part !== undefined && unquoted(element.text('ETag') ?? '') === etagOf(part)
+    if (!hasItsEtag || !checksumNames.every(hasItsChecksum))
       throw new S3Error('InvalidPart', `the upload has no part ${numbers[i]} with this etag and checksum`)
     return part
   })
@@ -199,7 +197,7 @@ function typeOf(name: ChecksumName, type = name === 'crc64nvme' ? 'FULL_OBJECT' 
   throw wrongArgument(typeHeader, type, 'COMPOSITE, or FULL_OBJECT for a CRC')
 }
 
-/** Of the object, from those of its parts. */
+/** Computes the object's checksum from those of its parts. */
 function checksumOf({ headers }: S3Call, upload: StoredUpload, parts: readonly StoredObject[]): Attributes {
   const name = checksumIn(headers) ?? algorithmOf(upload)
   if (name === undefined) return {}

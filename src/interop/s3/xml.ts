@@ -1,3 +1,4 @@
+// Writes the XML of S3's replies, and reads that of its requests.
 import { parseXml, XmlDocumentType, XmlElement } from '@rgrove/parse-xml'
 import { readStart } from '../../core/base/read-start.ts'
 import { S3Error } from './s3-error.ts'
@@ -12,7 +13,7 @@ type XmlValue = string | number | boolean | undefined | Xml
 export interface Element {
   all(name: string): Element[]
   text(name: string): string | undefined
-  /** The names of the elements in it. */
+  /** The names of its child elements. */
   readonly names: readonly string[]
 }
 
@@ -24,7 +25,7 @@ export function xmlText(root: string, content: Xml | string): string {
   return `<?xml version="1.0" encoding="UTF-8"?>\n<${root}${namespace}>${inner(content)}</${root}>`
 }
 
-/** `undefined` for an empty body. */
+/** Parses a request body with this root element. Returns `undefined` for an empty body. */
 export async function readXml(body: AsyncIterable<Uint8Array>, root: string): Promise<Element | undefined> {
   const bytes = await readStart(body, maxBytes + 1)
   if (bytes.length > maxBytes)

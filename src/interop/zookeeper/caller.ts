@@ -14,7 +14,7 @@ import type { Identity, ZnodeCaller } from './znodes-types.ts'
 const maxIdentities = 32
 const maxAuthBytes = 4_096
 
-/** `undefined`: the caller has not signed in, or its sign-in is valid no more. */
+/** Returns the caller's permissions, or `undefined` if it has not signed in or its sign-in is no longer valid. */
 export function rightsOf({ node }: EndpointHost, principal: PrincipalRef): RightSet | undefined {
   try {
     return node.access.principal(principal).rightsIn(undefined)
@@ -24,7 +24,7 @@ export function rightsOf({ node }: EndpointHost, principal: PrincipalRef): Right
   }
 }
 
-/** Who a connection is: one principal of the cluster, and any number of identities for ACLs. */
+/** The identity of one ZooKeeper connection: a principal of the cluster, and any number of identities for ACLs. */
 export class Caller implements ZnodeCaller {
   principal: PrincipalRef
   identities: readonly Identity[]
@@ -51,7 +51,8 @@ export class Caller implements ZnodeCaller {
     return rightsOf(this.#endpointHost, this.principal)
   }
 
-  /** Its sign-in was revoked, or access control was switched on. It must reconnect, or its watches would silently stop. */
+  // True if the client's sign-in was revoked, or access control was switched on. The client must reconnect, or its
+  // watches would silently stop.
   get isOutdated(): boolean {
     return this.#wasAdmitted && this.rights === undefined
   }
@@ -62,14 +63,14 @@ export class Caller implements ZnodeCaller {
     return this.#taken.store
   }
 
-  /** A compare needs the right to read its key. */
+  /** The session's fence, if the caller may read its key, which a condition requires. */
   get fence(): Compare | undefined {
     return this.rights?.covers('read', { key: this.#fence.key }) === true ? this.#fence : undefined
   }
 
-  /** Resolves with whether it was accepted. Rejects when that cannot be decided now. */
+  /** Checks the credentials and resolves with whether they are valid. Rejects if that cannot be decided now. */
   async addAuth({ scheme, auth }: RequestOf<'auth'>): Promise<boolean> {
-    // The connection has shown these already.
+    // These identities come from the connection itself.
     if (scheme === 'ip' || scheme === 'x509') return this.identities.some((each) => each.scheme === scheme)
     if (auth === null || auth.length > maxAuthBytes) return false
     const text = Buffer.from(auth).toString('utf8')
@@ -90,7 +91,7 @@ export class Caller implements ZnodeCaller {
   }
 
   async #signIn(credentials: Credentials): Promise<boolean> {
-    // The handshake has brought this copy up to date. If access control comes on later, the connection is outdated.
+    // The handshake has brought this replica up to date. If access control comes on later, the connection is outdated.
     if (!this.#endpointHost.node.access.isEnabled) return true
     try {
       this.principal = await this.#endpointHost.signIn(credentials, this.#origin)

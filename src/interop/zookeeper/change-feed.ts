@@ -6,11 +6,11 @@ import { eventKey, eventRevision } from '../../core/model/key-space.ts'
 import { systemPrefix } from '../../core/model/system-keys.ts'
 
 export interface FeedListener {
-  /** Changes of other keys may be left out. */
+  /** The key ranges that the listener needs. Changes of other keys may be left out. */
   readonly needs: readonly KeyRange[]
-  /** The events of one revision. */
+  /** Gets the events of one revision. */
   changed(events: readonly WatchEvent[]): void
-  /** Some changes were not told. */
+  /** Called if some changes were not delivered. */
   missed(cause: unknown): void
 }
 
@@ -24,12 +24,10 @@ export function isIn({ key, end }: KeyRange, event: WatchEvent): boolean {
   return eventKey(event) >= key && (typeof end !== 'string' || eventKey(event) < end)
 }
 
-/**
- * The one watch of the door on the node's copy. It covers all keys, so it learns of every revision. It hears of a change in the turn in which
- * that is applied, and lags only after a large delete, or after the copy was replaced by a snapshot.
- */
+// The ZooKeeper endpoint's only watch on the node's replica. It covers all keys, so it learns of every revision. It
+// gets a change in the turn in which that is applied, and lags only after a large delete or an installed snapshot.
 export class ChangeFeed {
-  /** All changes up to this one have been told. */
+  /** All changes up to this revision have been delivered. */
   revision = 0
   readonly #host: StoreHost
   readonly #listener: FeedListener
@@ -43,12 +41,12 @@ export class ChangeFeed {
     this.#watcher = host.watches.add({ key: systemPrefix, end: null, previous: true }, sink)
   }
 
-  /** A read would show a change that has not been told yet. */
+  /** True if a read would show a change that has not been delivered yet. */
   get isBehind(): boolean {
     return this.revision < this.#host.model.revision
   }
 
-  /** Default: the copy's revision. Rejects with `closed`. */
+  /** Waits until the feed has delivered this revision (default: the replica's). Rejects with `closed`. */
   reached(revision = this.#host.model.revision): Promise<void> {
     if (revision <= this.revision) return Promise.resolve()
     return new Promise((resolve, reject) => this.#waiters.push({ revision, resolve, reject }))
@@ -62,7 +60,7 @@ export class ChangeFeed {
 
   #push(batch: WatchBatch): boolean {
     try {
-      if (batch.kind === 'events') this.#tell(batch.events)
+      if (batch.kind === 'events') this.#deliverByRevision(batch.events)
       if (batch.kind === 'resync') this.#listener.missed('the node fell behind the history')
     } catch (error) {
       // This runs while the node applies its log, which must go on.
@@ -75,7 +73,7 @@ export class ChangeFeed {
     return true
   }
 
-  #tell(events: readonly WatchEvent[]): void {
+  #deliverByRevision(events: readonly WatchEvent[]): void {
     for (let from = 0, to = 0; from < events.length; from = to) {
       const revision = eventRevision(events[from] as WatchEvent)
       while (to < events.length && eventRevision(events[to] as WatchEvent) === revision) to++

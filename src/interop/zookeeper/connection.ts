@@ -14,10 +14,10 @@ import { passwordBytes } from './sessions.ts'
 
 const maxConnectBytes = 1_024
 const maxHandshakeMs = 10_000
-/** For the client to read our last bytes and close its side. */
+/** How long the client gets to read our last bytes and close its side. */
 const maxFarewellMs = 2_000
 
-/** One socket: a four-letter word, or a handshake and then a {@link Conversation}. */
+/** One ZooKeeper client's socket. It carries a four-letter command, or a handshake and then a {@link Conversation}. */
 export class Connection implements Line {
   readonly origin: CallerOrigin
   readonly inbox: Inbox
@@ -27,7 +27,7 @@ export class Connection implements Line {
   readonly #parts: EndpointParts
   readonly #socket: Socket
   #state: 'new' | 'greeting' | 'open' | 'over' = 'new'
-  /** Unless it is open. */
+  /** When the socket is cut, unless its state is `open`. */
   #deadlineMs: number
 
   constructor(parts: EndpointParts, socket: Socket, origin: CallerOrigin) {
@@ -68,12 +68,9 @@ export class Connection implements Line {
     const { code, message } = asAlthingError(error)
     const fields = { remoteAddress: this.origin.remoteAddress, reason: message }
     const level = code === 'internal' ? 'error' : 'debug'
-    this.#parts.endpointHost.world.logger.log(
-      level,
-      'closed the connection of a ZooKeeper client after an error; the client can reconnect',
-      fields,
-    )
-    // After a defect the last frame may be half written.
+    const text = 'closed the connection of a ZooKeeper client after an error; the client can reconnect'
+    this.#parts.endpointHost.world.logger.log(level, text, fields)
+    // After an internal error, the last frame may be half written.
     if (code === 'internal') this.cut()
     else this.end()
   }
@@ -88,10 +85,10 @@ export class Connection implements Line {
     if (this.#state === 'over') return
     this.inbox.push(chunk)
     if (this.#state === 'open') this.conversation?.proceed()
-    else if (this.#state === 'new') this.#greet().catch((error: unknown) => this.fail(error))
+    else if (this.#state === 'new') this.#handshake().catch((error: unknown) => this.fail(error))
   }
 
-  async #greet(): Promise<void> {
+  async #handshake(): Promise<void> {
     const { frames } = this.inbox
     const first = frames.peek()
     if (first === undefined) return
@@ -111,7 +108,7 @@ export class Connection implements Line {
     }
     const request = connectRequest.read(new JuteReader(frame))
     const session = await this.#sessionFor(request, rights === undefined)
-    this.#welcome(request, session)
+    this.#replyToHandshake(request, session)
     if (session === undefined) this.end()
     else if (this.#state !== 'greeting') this.#parts.sessions.release(session)
     else {
@@ -122,8 +119,8 @@ export class Connection implements Line {
     }
   }
 
-  /** `undefined`: it has expired. */
-  async #sessionFor(request: ConnectRequest, isStranger: boolean): Promise<Session | undefined> {
+  /** Returns `undefined` if the requested session has expired. */
+  async #sessionFor(request: ConnectRequest, isUnauthenticated: boolean): Promise<Session | undefined> {
     const { sessions, strangers, isReadOnly, endpointHost } = this.#parts
     if (isReadOnly) {
       endpointHost.node.assertServing()
@@ -131,7 +128,7 @@ export class Connection implements Line {
       throw refusal('unavailable', 'this node has no quorum')
     }
     if (request.sessionId === 0n) {
-      if (isStranger && strangers.take(endpointHost.world.clock.monotonicMs()) > 0)
+      if (isUnauthenticated && strangers.take(endpointHost.world.clock.monotonicMs()) > 0)
         throw refusal('overloaded', 'too many unauthenticated ZooKeeper sessions are being opened')
       return await sessions.begin(request.timeoutMs)
     }
@@ -143,8 +140,8 @@ export class Connection implements Line {
     }
   }
 
-  /** A timeout of 0 says "expired". */
-  #welcome(request: ConnectRequest, session: Session | undefined): void {
+  /** Sends the handshake's reply. A timeout of 0 tells the client that its session has expired. */
+  #replyToHandshake(request: ConnectRequest, session: Session | undefined): void {
     this.outbox
       .beginAnswer()
       .put(connectReply, {

@@ -18,13 +18,14 @@ import { Traffic } from './traffic.ts'
 import { takeRun } from './write-runs.ts'
 import type { WriteRequest, ZnodeChange } from './znodes-types.ts'
 
+/** The connection, as its conversation sees it. */
 export interface Line {
   readonly origin: CallerOrigin
   readonly inbox: Inbox
   readonly outbox: Outbox
-  /** After sending what is left. */
+  /** Closes the connection after sending the rest of the outbox. */
   end(): void
-  /** Cuts the connection. */
+  /** Closes the connection because of an error. */
   fail(error: unknown): void
 }
 
@@ -33,15 +34,13 @@ const sliceMs = 5
 const errorNames = new Map<number, string>(Object.entries(errorNumbers).map(([name, code]) => [code, name]))
 const eventHeader = { xid: specialXids.event, zxid: -1, error: errorNumbers.ok }
 
-/**
- * The requests of a session on one connection: run one after the other, and answered in that order. Watch events join the same stream in the
- * step in which a change is applied, so they precede every answer that shows the change.
- */
+// Runs the requests of a ZooKeeper session on one connection, one after the other, and answers them in that order.
+// Watch events join the same stream as soon as a change is applied, so they precede every answer that shows it.
 export class Conversation implements Asker {
   readonly session: Session
   readonly caller: Caller
   readonly traffic = new Traffic()
-  /** Requests that wait for the cluster. */
+  /** The number of requests that wait for the cluster. */
   outstanding = 0
   isClosed = false
   readonly #parts: EndpointParts
@@ -57,7 +56,7 @@ export class Conversation implements Asker {
     session.onChange = () => (session.state === 'ended' ? line.end() : line.outbox.flush())
   }
 
-  /** Runs the requests that have come, until one has to wait. */
+  /** Runs the requests that have arrived, until one has to wait. */
   proceed(): void {
     if (this.isClosed) return
     const nowMs = this.#nowMs()
@@ -159,16 +158,18 @@ export class Conversation implements Asker {
   }
 
   async #runTogether(run: readonly Call[]): Promise<void> {
+    const minPlanned = 64
+    const growth = 4
     for (let done = 0, length = run.length; done < run.length && !this.isClosed; ) {
       const answers = await this.#answersTo(run.slice(done, done + length))
       for (const answer of answers) this.#reply(run[done++] as Call, answer)
       this.#line.outbox.flush()
-      // A run that was cut short will probably be cut again, and is planned in vain beyond that.
-      length = Math.max(64, 4 * answers.length)
+      // A run that was cut short will probably be cut again, so planning much more of it would be wasted.
+      length = Math.max(minPlanned, growth * answers.length)
     }
   }
 
-  /** To the first calls, and at least to one. */
+  /** Returns the answers to the first calls, and at least to one. */
   async #answersTo(calls: readonly Call[]): Promise<readonly Answer[]> {
     const { znodes } = this.#parts
     const objection =

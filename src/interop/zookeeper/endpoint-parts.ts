@@ -6,7 +6,7 @@ import type { Traffic } from './traffic.ts'
 import type { WatchTable } from './watch-table.ts'
 import type { ZnodeService } from './znodes-types.ts'
 
-/** What the connections of one door share. */
+/** The state that the connections of one ZooKeeper endpoint share. */
 export interface EndpointParts {
   readonly endpointHost: EndpointHost
   readonly znodes: ZnodeService
@@ -14,10 +14,10 @@ export interface EndpointParts {
   readonly sessions: Sessions
   readonly watches: WatchTable
   readonly traffic: Traffic
-  /** A session begins before its client signs in, and costs writes. This bounds how fast strangers can begin them. */
+  /** Limits how fast unauthenticated clients begin sessions, which cost writes and start before any sign-in. */
   readonly strangers: TokenBucket
-  /** The node has known no leader for longer than an election takes. */
+  /** True if the node has known no leader for longer than an election takes. */
   readonly isReadOnly: boolean
-  /** The answer to a four-letter word; `undefined` if it is none. */
+  /** Returns the answer to a four-letter command, or `undefined` if the word is not one. */
   answerWord(word: string, isAdmin: boolean): string | undefined
 }

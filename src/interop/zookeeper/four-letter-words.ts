@@ -1,4 +1,5 @@
-/** The commands that monitoring sends instead of a handshake. They carry no password, so none shows a path or any data. */
+// ZooKeeper's four-letter commands, such as `ruok`, which monitoring sends instead of a handshake. They carry no
+// password, so none shows a path or any data.
 import { prefixRange } from '../../core/base/bytes.ts'
 import { parseAddress } from '../../core/contracts/address.ts'
 import { nodesPrefix } from '../../blocks/tree/tree-path.ts'
@@ -13,7 +14,7 @@ interface Endpoint extends EndpointParts {
   readonly connections: ReadonlySet<Connection>
 }
 
-/** Clients choose features by the number in front. */
+/** The version that we report. Clients choose features by the number in front. */
 const release = `3.9.0-althing-${version}`
 const notServing = 'This ZooKeeper instance is not currently serving requests\n'
 
@@ -35,18 +36,11 @@ const forAll = new Map<string, (endpoint: Endpoint, isAdmin: boolean) => string>
   ],
 ])
 
-/** These show other clients, or change something. */
+/** These commands show other clients, or change something. */
 const forAdmins = new Map<string, (endpoint: Endpoint) => string>([
   ['cons', (endpoint) => `${clientsText(endpoint, true)}\n`],
   ['srst', (endpoint) => reset([endpoint.traffic], 'Server')],
-  [
-    'crst',
-    (endpoint) =>
-      reset(
-        [...endpoint.connections].flatMap((each) => each.conversation?.traffic ?? []),
-        'Connection',
-      ),
-  ],
+  ['crst', (endpoint) => reset(trafficOfConnections(endpoint), 'Connection')],
 ])
 
 const refused = new Set(['dump', 'wchc', 'wchp', 'dirs', 'hash', 'gtmk', 'stmk'])
@@ -133,7 +127,7 @@ function monitorText(endpoint: Endpoint): string {
   return lines(metrics, '\t')
 }
 
-/** The nodes on the leases of sessions. */
+/** Counts the znodes on the leases of sessions. */
 function countEphemerals({ endpointHost }: Endpoint): number {
   const { model } = endpointHost.node.host
   return model
@@ -162,6 +156,10 @@ function clientsText({ connections }: Endpoint, isLong: boolean): string {
     return ` /${origin.remoteAddress}[1](${counts}${isLong ? more : ''})\n`
   })
   return rows.join('')
+}
+
+function trafficOfConnections({ connections }: Endpoint): Traffic[] {
+  return [...connections].flatMap(({ conversation }) => conversation?.traffic ?? [])
 }
 
 function reset(all: readonly Traffic[], what: string): string {

@@ -10,7 +10,7 @@ export const maxRequestBytes = 1024 * 1024 + 1024
 
 export interface Call {
   readonly xid: number
-  /** `undefined`: an operation that we do not know. */
+  /** `undefined` for an operation that we do not know. */
   readonly request: Request | undefined
   readonly bytes: number
   readonly startedMs: number
@@ -25,10 +25,10 @@ export function decodeCall(frame: Buffer, startedMs: number): Call {
   return { xid, request, bytes: frame.length, startedMs }
 }
 
-/** New work. Other operations keep a session and its watches alive, or release something. */
+/** The operations that overload may refuse. Others keep a session and its watches alive, or release something. */
 const sheddable = /^(create|get|exists|setData|setACL|multi|sync)/
 
-/** The requests of one socket, in order. The socket is paused while more than two of the largest wait. */
+/** The queued requests of one ZooKeeper socket. The socket is paused while more than two of the largest wait. */
 export class Inbox {
   readonly frames = new FrameSplitter()
   readonly #socket: Socket
@@ -37,7 +37,7 @@ export class Inbox {
   readonly #calls = new IndexWindow<Call>()
   #first = 0
   #bytes = 0
-  /** Thrown once the requests before it have run. */
+  /** A decoding error, which is thrown once the requests before it have run. */
   #corruption: unknown
 
   constructor(socket: Socket, place: Place) {
@@ -79,7 +79,8 @@ export class Inbox {
     this.#detector.started(nowMs)
   }
 
-  /** Removes the first request if it is to be refused. Answers keep their order, so only the oldest can be refused promptly. */
+  // Removes the first request if it must be refused because of overload. Answers keep their order, so only the oldest
+  // request can be refused promptly.
   shed({ request, startedMs }: Call, nowMs: number): boolean {
     const isStale = this.#detector.isOverloaded(nowMs) && nowMs - startedMs > targetMs
     if (!isStale || !sheddable.test(request?.op ?? '')) return false

@@ -1,4 +1,5 @@
-/** Jute, the encoding of ZooKeeper's protocol: big-endian numbers, and a length before each text, buffer, list and frame. */
+// Jute, the encoding of ZooKeeper's protocol: big-endian numbers, and a length before each text, buffer, list and
+// frame.
 import { AlthingError } from '../../core/contracts/errors.ts'
 
 /** How one type is read and written. Reading throws `corrupt`. */
@@ -25,7 +26,7 @@ export class JuteReader {
     return this.bytes.length - this.#at
   }
 
-  /** Passes `count` bytes, and returns where they begin. */
+  /** Advances by `count` bytes, and returns the offset where they begin. */
   take(count: number): number {
     if (count < 0 || count > this.remaining)
       throw malformed(`is truncated: a field needs ${count} bytes, but only ${this.remaining} remain`)
@@ -71,7 +72,7 @@ export class JuteWriter {
     return this
   }
 
-  /** Hands over what was written, and starts anew. */
+  /** Returns the bytes that were written, and starts a new buffer. */
   finish(): Buffer {
     const written = this.bytes.subarray(0, this.#length)
     this.bytes = noBytes
@@ -117,7 +118,7 @@ export const bool: Jute<boolean> = {
   },
 }
 
-/** What is read shares the memory of its frame. */
+/** The bytes that are read share the memory of their frame. */
 export const buffer: Jute<Uint8Array | null> = {
   read(reader) {
     const length = int.read(reader)
@@ -177,7 +178,7 @@ export function trailing<T>(type: Jute<T>): Jute<T | undefined> {
   }
 }
 
-/** The fields in the order given. */
+/** A record with the given fields, in their order. */
 export function record<Fields extends Record<string, Jute<unknown>>>(
   fields: Fields,
 ): Jute<{ readonly [Name in keyof Fields]: JuteValue<Fields[Name]> }> {
@@ -194,13 +195,13 @@ export function record<Fields extends Record<string, Jute<unknown>>>(
   }
 }
 
-/** Cuts a stream of bytes into frames. It never holds more memory than the bytes that have come. */
+/** Splits a stream of bytes into frames. It never holds more memory than the bytes that have arrived. */
 export class FrameSplitter {
   #chunks: Buffer[] = []
   #at = 0
   #length = 0
 
-  /** Bytes that have come and were not handed out. */
+  /** The number of bytes that have arrived and were not returned yet. */
   get length(): number {
     return this.#length
   }
@@ -211,12 +212,12 @@ export class FrameSplitter {
     this.#length += chunk.length
   }
 
-  /** The next four bytes as a number, if they have come. */
+  /** Returns the next four bytes as a number, if they have arrived. */
   peek(): number | undefined {
     return this.#length < 4 ? undefined : this.#joined(4).readInt32BE(this.#at)
   }
 
-  /** The next frame without its length, if it is whole. Throws `corrupt` for one of more than `maxBytes`. */
+  /** Returns the next frame without its length, if it is complete. Throws `corrupt` if it exceeds `maxBytes`. */
   next(maxBytes: number): Buffer | undefined {
     const length = this.peek()
     if (length === undefined) return undefined
@@ -234,7 +235,7 @@ export class FrameSplitter {
     return frame
   }
 
-  /** The first chunk, made to hold the next `count` bytes. */
+  /** Returns the first chunk, after merging the others into it if it lacks the next `count` bytes. */
   #joined(count: number): Buffer {
     const first = this.#chunks[0] as Buffer
     if (first.length - this.#at >= count) return first

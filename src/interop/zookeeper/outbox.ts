@@ -2,14 +2,14 @@ import type { Socket } from 'node:net'
 import type { World } from '../../core/contracts/world.ts'
 import { JuteWriter } from './jute.ts'
 
-/** Beyond this, no further request is run until the client has read some. */
+/** With more unsent bytes than this, no further request runs until the client has read some. */
 const roomBytes = 2 * 1024 * 1024
-/** Watch events cannot wait. Beyond this the connection is cut, and the client gets the rest when it comes back. */
+/** Watch events cannot wait. Beyond this backlog the connection is cut, and the client catches up when it returns. */
 const maxEventBacklogBytes = 32 * 1024 * 1024
 
-/** The frames for one socket, in order. Those of one turn of the loop leave in one write. */
+/** The outgoing frames of one ZooKeeper socket, in order. Those of one turn of the event loop leave in one write. */
 export class Outbox {
-  /** While this says no, an answer and all frames behind it wait for the next {@link flush}. */
+  /** While this returns false, an answer and all frames behind it wait for the next {@link flush}. */
   mayAnswer: () => boolean = () => true
   readonly #socket: Socket
   readonly #world: World
@@ -73,7 +73,7 @@ export class Outbox {
     if (this.#onRoom !== undefined) this.flushSoon()
   }
 
-  /** Sends what is left. The client learns at once that the connection is over, so nothing has to wait. */
+  /** Sends the rest and closes. The client learns at once that the connection is over, so no answer has to wait. */
   end(): void {
     if (this.#isEnding) return
     this.#isEnding = true

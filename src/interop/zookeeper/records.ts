@@ -103,7 +103,7 @@ function operation<Request, Reply>(
   return { opcode, request, reply }
 }
 
-/** What a `multi` or a `multiRead` may hold. */
+/** The operations that a `multi` or a `multiRead` may contain. */
 const steps = {
   create: operation(1, record(creation), path),
   delete: operation(2, pathAtVersion, nothing),
@@ -132,7 +132,7 @@ function namesByOpcode<Of extends Table>(table: Of): ReadonlyMap<number, keyof O
   return new Map(Object.entries(table).map(([name, { opcode }]) => [opcode, name]))
 }
 
-/** Steps, each behind a header, and a last header that says "done". */
+/** Encodes a list of steps, each after a header, and a last header that says "done". */
 function stepList<Of extends Table, Which extends Side>(
   table: Of,
   side: Which,

@@ -4,7 +4,7 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 
 export interface Renewable {
   readonly lease: LeaseId
-  /** The lease's time counts from `sentMs` or later. */
+  /** Called after a renewal. The lease's time counts from `sentMs` or later. */
   renewed(sentMs: number): void
   end(): void
 }
@@ -13,7 +13,8 @@ export interface Renewable {
 const callTimeoutMs = 1_000
 const retryMs = 50
 
-/** Renews the leases of a node's sessions. One call is under way at a time, and the next takes all that came meanwhile. */
+// Renews the leases of a node's ZooKeeper sessions. One call is in flight at a time, and the next call takes all the
+// renewals that were requested meanwhile.
 export class Renewals {
   readonly #world: World
   readonly #store: Store
@@ -26,7 +27,7 @@ export class Renewals {
     this.#store = store
   }
 
-  /** Tried until it succeeds, the lease is gone, or {@link forget} is called. */
+  /** Requests a renewal, which is retried until it succeeds, the lease is gone, or {@link forget} is called. */
   want(session: Renewable): void {
     this.#wanted.add(session)
     if (!this.#isBusy) void this.#renew()

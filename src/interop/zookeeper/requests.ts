@@ -18,9 +18,9 @@ import type { ReadName, WriteRequest } from './znodes-types.ts'
 export interface Answer {
   readonly error: number
   readonly body?: unknown
-  /** Default: the revision of the node's copy. */
+  /** Default: the revision of the node's replica. */
   readonly zxid?: number
-  /** The connection ends after it. */
+  /** True if the connection ends after this answer. */
   readonly isLast?: boolean
 }
 
@@ -43,13 +43,11 @@ const kindsByMode: Readonly<Record<number, number>> = {
   [addWatchModes.recursive]: watchKinds.recursive,
 }
 
-/**
- * Runs one request. A read is answered at once, in the same step that sets its watch, so no change can come between the two. Fails when the
- * cluster cannot decide.
- */
-export function runRequest(parts: EndpointParts, asker: Asker, request: Request): Answer | Promise<Answer> {
+// Runs one ZooKeeper request. A read is answered synchronously, together with setting its watch, so no change can
+// come between the two. It fails if the cluster cannot decide.
+export function runRequest(parts: EndpointParts, client: Asker, request: Request): Answer | Promise<Answer> {
   const { znodes } = parts
-  const { caller, session } = asker
+  const { caller, session } = client
   switch (request.op) {
     case 'ping':
       return done
@@ -57,7 +55,7 @@ export function runRequest(parts: EndpointParts, asker: Asker, request: Request)
     case 'getData':
     case 'getChildren':
     case 'getChildren2':
-      return read(parts, asker, request.op, request.body)
+      return read(parts, client, request.op, request.body)
     case 'getACL':
     case 'getAllChildrenNumber':
       return znodes.read(caller, request.op, request.body.path)
@@ -66,13 +64,13 @@ export function runRequest(parts: EndpointParts, asker: Asker, request: Request)
     case 'getEphemerals':
       return { error: errorNumbers.ok, body: { paths: znodes.ephemerals(caller, request.body.prefix) } }
     case 'addWatch':
-      return addWatch(parts, asker, request.body)
+      return addWatch(parts, client, request.body)
     case 'checkWatches':
     case 'removeWatches':
-      return findWatches(parts, asker, request)
+      return findWatches(parts, client, request)
     case 'setWatches':
     case 'setWatches2':
-      return setWatches(parts, asker, request.body)
+      return setWatches(parts, client, request.body)
     case 'auth':
       return caller
         .addAuth(request.body)
@@ -87,11 +85,11 @@ export function runRequest(parts: EndpointParts, asker: Asker, request: Request)
       // Not `reconfigDisabled`: kazoo 2.8 does not know that number, and its call would never return.
       return { error: errorNumbers.unimplemented }
     default:
-      return askCluster(parts, asker, request)
+      return askCluster(parts, client, request)
   }
 }
 
-/** Why it may not write or sync. */
+/** Returns the error answer if the client may not write or sync. */
 export function objectionTo({ caller, session }: Asker): Answer | undefined {
   if (session.isReadOnly) return { error: errorNumbers.notReadOnly }
   return caller.rights === undefined ? { error: errorNumbers.noAuth } : undefined
@@ -99,30 +97,30 @@ export function objectionTo({ caller, session }: Asker): Answer | undefined {
 
 function askCluster(
   { znodes }: EndpointParts,
-  asker: Asker,
+  client: Asker,
   request: WriteRequest | Extract<Request, { op: 'sync' }>,
 ): Answer | Promise<Answer> {
-  const objection = objectionTo(asker)
+  const objection = objectionTo(client)
   if (objection !== undefined) return objection
-  if (request.op !== 'sync') return znodes.write(asker.caller, request)
+  if (request.op !== 'sync') return znodes.write(client.caller, request)
   return znodes.sync().then(() => ({ error: errorNumbers.ok, body: request.body }))
 }
 
 function read(
   parts: EndpointParts,
-  asker: Asker,
+  client: Asker,
   op: ReadName,
   { path, watch }: RequestOf<'getData'>,
 ): Answer {
-  const answer = parts.znodes.read(asker.caller, op, path)
+  const answer = parts.znodes.read(client.caller, op, path)
   if (!watch) return answer
-  const mayCome = op === 'exists' && answer.error === errorNumbers.noNode && isPath(path)
-  if (answer.error !== errorNumbers.ok && !mayCome) return answer
+  const mayBeCreated = op === 'exists' && answer.error === errorNumbers.noNode && isPath(path)
+  if (answer.error !== errorNumbers.ok && !mayBeCreated) return answer
   const kind = op === 'exists' || op === 'getData' ? watchKinds.data : watchKinds.child
-  return parts.watches.add(asker, path, kind) ? answer : { error: errorNumbers.quotaExceeded }
+  return parts.watches.add(client, path, kind) ? answer : { error: errorNumbers.quotaExceeded }
 }
 
-/** A small request can name a large node many times, so the answer has a bound. */
+/** A small request can name a large znode many times, so the answer has a size limit. */
 function multiRead({ znodes }: EndpointParts, caller: Caller, steps: readonly Step[]): Answer {
   const results: StepResult[] = []
   let bytes = 0
@@ -137,34 +135,34 @@ function multiRead({ znodes }: EndpointParts, caller: Caller, steps: readonly St
   return { error: errorNumbers.ok, body: results }
 }
 
-function addWatch({ watches }: EndpointParts, asker: Asker, { path, mode }: RequestOf<'addWatch'>): Answer {
+function addWatch({ watches }: EndpointParts, client: Asker, { path, mode }: RequestOf<'addWatch'>): Answer {
   const kind = kindsByMode[mode]
   if (kind === undefined || !isPath(path)) return { error: errorNumbers.badArguments }
-  if (!asker.mayWatch(path)) return { error: errorNumbers.noAuth }
-  if (!watches.add(asker, path, kind)) return { error: errorNumbers.quotaExceeded }
+  if (!client.mayWatch(path)) return { error: errorNumbers.noAuth }
+  if (!watches.add(client, path, kind)) return { error: errorNumbers.quotaExceeded }
   return { error: errorNumbers.ok, body: { error: errorNumbers.ok } }
 }
 
 async function setWatches(
   parts: EndpointParts,
-  asker: Asker,
+  client: Asker,
   watches: RequestOf<'setWatches'>,
 ): Promise<Answer> {
-  if (asker.caller.rights === undefined) return { error: errorNumbers.noAuth }
-  await restoreWatches(parts, asker, watches)
-  // A client with many watches sends several of these. Its zxid must not pass events that the later ones will replay.
+  if (client.caller.rights === undefined) return { error: errorNumbers.noAuth }
+  await restoreWatches(parts, client, watches)
+  // A client with many watches sends several such requests. The zxid must not pass events that later ones will replay.
   return { ...done, zxid: watches.relativeZxid }
 }
 
 function findWatches(
   { watches }: EndpointParts,
-  asker: Asker,
+  client: Asker,
   { op, body }: Extract<Request, { op: 'checkWatches' | 'removeWatches' }>,
 ): Answer {
   const kinds = kindsByType[body.type]
   if (kinds === undefined) return { error: errorNumbers.badArguments }
-  if (!(watches.kindsOf(asker, body.path) & kinds)) return { error: errorNumbers.noWatcher }
-  if (op === 'removeWatches') watches.remove(asker, body.path, kinds)
+  if (!(watches.kindsOf(client, body.path) & kinds)) return { error: errorNumbers.noWatcher }
+  if (op === 'removeWatches') watches.remove(client, body.path, kinds)
   return done
 }
 

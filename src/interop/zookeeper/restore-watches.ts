@@ -9,7 +9,7 @@ import type { ZnodeCaller } from './znodes-types.ts'
 export interface ReturningOwner extends WatchOwner {
   readonly caller: ZnodeCaller
   readonly isClosed: boolean
-  /** Resolves in a later turn of the loop, once the socket has room. */
+  /** Resolves in a later turn of the event loop, once the socket has room. */
   breathe(): Promise<void>
 }
 
@@ -17,10 +17,9 @@ type Watches = RequestOf<'setWatches'> & Partial<RequestOf<'setWatches2'>>
 
 const revisionsPerTurn = 1_000
 
-/**
- * Sets the watches of a client that has reconnected, and tells it what it missed after `relativeZxid`. The present state settles data and child
- * watches, as in ZooKeeper. Only the history shows a node that came and went, and what persistent watches missed.
- */
+// Sets the watches of a ZooKeeper client that has reconnected, and sends the events that it missed after
+// `relativeZxid`. As in ZooKeeper, the present state decides data and child watches. The history is replayed for the
+// rest: a znode that was created and deleted again, and the events of persistent watches.
 export async function restoreWatches(
   parts: EndpointParts,
   owner: ReturningOwner,
@@ -36,17 +35,21 @@ export async function restoreWatches(
   add(watches.exist, watchKinds.data)
   add(persistent, watchKinds.persistent)
   add(recursive, watchKinds.recursive)
-  let told = Math.max(0, relativeZxid)
-  while (returning.size > 0 && told >= model.compactRevision && told < model.revision) {
-    const to = Math.min(model.revision, told + revisionsPerTurn)
-    for (const { events } of model.eventsBetween(znodeKeys, told + 1, to))
+  let replayedRevision = Math.max(0, relativeZxid)
+  while (
+    returning.size > 0 &&
+    replayedRevision >= model.compactRevision &&
+    replayedRevision < model.revision
+  ) {
+    const to = Math.min(model.revision, replayedRevision + revisionsPerTurn)
+    for (const { events } of model.eventsBetween(znodeKeys, replayedRevision + 1, to))
       for (const change of changesOf(events)) returning.fire(change)
-    told = to
-    if (told < model.revision) await owner.breathe()
+    replayedRevision = to
+    if (replayedRevision < model.revision) await owner.breathe()
     if (feed.isBehind) await feed.reached()
     if (owner.isClosed) return
   }
-  // From here on nothing waits, so no change falls between the replay and the feed.
+  // From here on nothing is awaited, so no change falls between the replay and the feed.
   const stillMissing = watches.exist.filter((path) => returning.kindsOf(owner, path) & watchKinds.data)
   add(watches.data, watchKinds.data)
   add(watches.child, watchKinds.child)
@@ -59,7 +62,7 @@ export async function restoreWatches(
       throw refusal('overloaded', 'this node has reached its limit of ZooKeeper watches')
 }
 
-/** Fires one-shot watches by what a node looks like now. */
+/** Fires one-shot watches by a znode's present state. */
 class PresentState {
   readonly #parts: EndpointParts
   readonly #owner: ReturningOwner

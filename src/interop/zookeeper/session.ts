@@ -25,16 +25,15 @@ export interface SessionClaim {
   readonly timeoutMs: number
   /** When the last renewal that is known to have succeeded was sent. */
   readonly renewedMs: number
-  /** At which this connection took the session. Absent for a read-only connection, which renews nothing. */
+  /** The revision at which this connection took the session. Absent for a read-only connection, which never renews. */
   readonly revision?: number
 }
 
-/**
- * A session as one connection holds it.
- *
- * A client counts its timeout from the last answer that it got. So an answer may leave only within the margin after a
- * confirmed renewal was sent: the lease then lasts for a whole timeout after that answer.
- */
+// A ZooKeeper session, as one connection holds it. It is backed by a lease that lasts a margin longer than its
+// timeout.
+//
+// A client counts its timeout from the last answer that it got. So an answer may leave only within the margin after a
+// confirmed renewal was sent: the lease then lasts for a whole timeout after that answer.
 export class Session implements Renewable {
   readonly id: bigint
   readonly lease: LeaseId
@@ -42,11 +41,11 @@ export class Session implements Renewable {
   readonly timeoutMs: number
   readonly revision: number
   readonly isReadOnly: boolean
-  /** Holds for as long as the session lives and no other connection has taken it. */
+  /** A condition that holds for as long as the session lives and no other connection has taken it. */
   readonly fence: Compare
-  /** `moved`: another connection has taken it. */
+  /** `moved` means that another connection has taken the session. */
   state: 'live' | 'moved' | 'ended' = 'live'
-  /** Called when it was renewed or has ended. */
+  /** Called when the session was renewed or has ended. */
   onChange: () => void = () => {}
   readonly #renewals: Renewals
   readonly #marginMs: number
@@ -73,7 +72,7 @@ export class Session implements Renewable {
     return ageMs <= this.#marginMs
   }
 
-  /** The client has been silent, or renewals have failed, for a whole timeout. The lease may end after the margin. */
+  /** Whether the client has been silent, or renewals have failed, for a whole timeout. The lease may soon end. */
   hasLapsed(nowMs: number): boolean {
     return nowMs - this.#renewedMs > this.timeoutMs
   }

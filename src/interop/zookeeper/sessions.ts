@@ -18,21 +18,21 @@ import {
   sessionsPrefix,
 } from './session.ts'
 
-/** The value of a session's key, which hangs on its lease. */
+/** The value of a session's key, which is attached to its lease. */
 interface SessionRecord {
   /** SHA-256 of the password, which is 16 random bytes. */
   readonly passwordHash: string
   readonly timeoutMs: number
-  /** Where the client connected last. */
+  /** The node to which the client connected last. */
   readonly node: number
 }
 
 export const passwordBytes = 16
-/** Set in the ids of sessions that began without a quorum. No lease has it. */
+/** This bit is set in the ids of sessions that began without a quorum. No lease has it. */
 const readOnlyBit = 1n << 62n
 const ownPrefixes = [sessionsPrefix, '/althing/tree/']
 
-/** The sessions that are connected to this node. A session is a lease, and its id is the lease's. */
+/** The ZooKeeper sessions that are connected to this node. A session is a lease, and has that lease's id. */
 export class Sessions {
   readonly #endpointHost: EndpointHost
   readonly #feed: ChangeFeed
@@ -45,7 +45,7 @@ export class Sessions {
     this.#renewals = new Renewals(endpointHost.world, endpointHost.own)
   }
 
-  /** When this resolves, the node's copy holds all that was committed before the call. */
+  /** Begins a session. When this resolves, the node's replica has every write that was committed before the call. */
   async begin(askedTimeoutMs: number): Promise<Session> {
     const { own, world, node } = this.#endpointHost
     const timeoutMs = negotiatedTimeoutMs(askedTimeoutMs)
@@ -56,10 +56,8 @@ export class Sessions {
     return this.#hold({ id: BigInt(lease), password, timeoutMs, renewedMs, revision })
   }
 
-  /**
-   * Takes a session over, with the same promise as {@link begin}. `undefined`: it has expired, the password is wrong,
-   * or the client has seen a zxid that this cluster never had.
-   */
+  // Takes a session over, with the same guarantee as `begin`. Returns `undefined` if it has expired, the password is
+  // wrong, or the client has seen a zxid that this cluster never had.
   async resume(request: ConnectRequest, isWanted: () => boolean): Promise<Session | undefined> {
     const { own, world, node } = this.#endpointHost
     const lease = Number(request.sessionId)
@@ -75,7 +73,7 @@ export class Sessions {
     return this.#hold({ id: request.sessionId, password, timeoutMs: record.timeoutMs, renewedMs, revision })
   }
 
-  /** For a node without a quorum. Throws `unavailable` where its copy is too old for the client. */
+  /** Opens a session on a node without a quorum. Throws `unavailable` if its replica is too old for the client. */
   readOnly(request: ConnectRequest): Session {
     const { random, clock } = this.#endpointHost.world
     const { sessionId, lastZxidSeen } = request
@@ -95,24 +93,24 @@ export class Sessions {
     return new Session(claim, this.#renewals)
   }
 
-  /** Its connection has ended. The session lives on for its timeout. */
+  /** Call this when a session's connection has ended. The session lives on for its timeout. */
   release(session: Session): void {
     this.#renewals.forget(session)
     if (this.#held.get(session.lease) === session) this.#held.delete(session.lease)
   }
 
-  /** Ends the session with its ephemeral nodes, and resolves when this node's copy shows that. */
+  /** Ends the session with its ephemeral znodes, and resolves when this node's replica shows that. */
   async end(session: Session): Promise<void> {
     this.release(session)
     if (session.isReadOnly) return
-    // The node's rights must not delete other keys that someone has hung on this lease: those wait for its end.
+    // The node's permissions must not delete other keys that are attached to this lease. Then it is left to expire.
     const keys = this.#endpointHost.node.host.model.lease(session.lease)?.keys ?? []
     if (!keys.every((key) => ownPrefixes.some((prefix) => key.startsWith(prefix)))) return
     const { revision } = await this.#endpointHost.own.revokeLease(session.lease)
     await this.#feed.reached(revision)
   }
 
-  /** A change of a key below {@link sessionsPrefix}. */
+  /** Handles a change of a key below {@link sessionsPrefix}. */
   follow(event: WatchEvent): void {
     const session = this.#held.get(Number(eventKey(event).slice(sessionsPrefix.length)))
     if (session === undefined || eventRevision(event) <= session.revision) return
@@ -156,7 +154,7 @@ function hashOf(password: Uint8Array): string {
   return createHash('sha256').update(password).digest('base64url')
 }
 
-/** The record, if it is one and the request has its password. */
+/** Returns the session's record, if it is valid and the request has its password. */
 function recordOf(kv: KeyValue | undefined, request: ConnectRequest): SessionRecord | undefined {
   if (kv === undefined || BigInt(kv.lease) !== request.sessionId || request.password === null)
     return undefined

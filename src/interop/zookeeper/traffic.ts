@@ -1,4 +1,4 @@
-/** Frames and latencies of a connection or of the whole door, since the last reset. */
+/** Counts the frames and latencies of a connection or of the whole ZooKeeper endpoint, since the last reset. */
 export class Traffic {
   received = 0
   sent = 0

@@ -2,7 +2,7 @@ import { parentOf } from '../../blocks/tree/tree-path.ts'
 import { eventTypes } from './records.ts'
 import type { ZnodeChange } from './znodes-types.ts'
 
-/** Bits: a connection may have several kinds on one path. A watch on a missing node is a `data` watch. */
+/** Bits, since a connection may have several kinds on one path. A watch on a missing znode is a `data` watch. */
 export const watchKinds = { data: 1, child: 2, persistent: 4, recursive: 8 } as const
 const { data, child, persistent, recursive } = watchKinds
 
@@ -11,17 +11,17 @@ export interface WatchOwner {
   notify(type: number, path: string): void
 }
 
-/** Of one node. */
+/** The limit for one cluster node. */
 export const maxWatches = 1_000_000
 
-/** Who watches which path. An owner gets one event for a change, however many of its watches match. */
+/** Records which ZooKeeper client watches which path. It gets one event per change, however many watches match. */
 export class WatchTable {
   readonly #byPath = new Map<string, Map<WatchOwner, number>>()
   readonly #byOwner = new Map<WatchOwner, Set<string>>()
   #size = 0
   #recursiveCount = 0
 
-  /** Pairs of owner and path. */
+  /** The number of pairs of owner and path. */
   get size(): number {
     return this.#size
   }
@@ -42,7 +42,7 @@ export class WatchTable {
     return this.#byOwner.get(owner) ?? []
   }
 
-  /** False when the table is full. */
+  /** Returns false if the table is full. */
   add(owner: WatchOwner, path: string, kinds: number): boolean {
     const before = this.kindsOf(owner, path)
     if (before === 0) {
@@ -51,10 +51,8 @@ export class WatchTable {
       this.#byOwner.set(owner, (this.#byOwner.get(owner) ?? new Set<string>()).add(path))
     }
     if (kinds & ~before & recursive) this.#recursiveCount++
-    this.#byPath.set(
-      path,
-      (this.#byPath.get(path) ?? new Map<WatchOwner, number>()).set(owner, before | kinds),
-    )
+    const owners = this.#byPath.get(path) ?? new Map<WatchOwner, number>()
+    this.#byPath.set(path, owners.set(owner, before | kinds))
     return true
   }
 
@@ -81,33 +79,29 @@ export class WatchTable {
 
   fire({ type, path, acl }: ZnodeChange): void {
     const isDeleted = type === 'deleted'
-    const told = this.#tell(
-      eventTypes[type],
-      path,
-      data | persistent | recursive | (isDeleted ? child : 0),
-      acl,
-    )
+    const firing = data | persistent | recursive | (isDeleted ? child : 0)
+    const notified = this.#notifyWatchers(eventTypes[type], path, firing, acl)
     if (path === '/') return
     const parent = parentOf(path)
     for (let above = path; this.#recursiveCount > 0 && above !== '/'; ) {
       above = parentOf(above)
       for (const [owner, kinds] of this.#byPath.get(above) ?? []) {
-        if (!(kinds & recursive) || told.has(owner)) continue
-        told.add(owner)
+        if (!(kinds & recursive) || notified.has(owner)) continue
+        notified.add(owner)
         if (owner.mayWatch(path, acl)) owner.notify(eventTypes[type], path)
       }
     }
-    if (type !== 'dataChanged') this.#tell(eventTypes.childrenChanged, parent, child | persistent)
+    if (type !== 'dataChanged') this.#notifyWatchers(eventTypes.childrenChanged, parent, child | persistent)
   }
 
-  #tell(type: number, path: string, wanted: number, acl?: ZnodeChange['acl']): Set<WatchOwner> {
-    const told = new Set<WatchOwner>()
+  #notifyWatchers(type: number, path: string, wanted: number, acl?: ZnodeChange['acl']): Set<WatchOwner> {
+    const notified = new Set<WatchOwner>()
     for (const [owner, kinds] of this.#byPath.get(path) ?? []) {
       if (!(kinds & wanted) || !owner.mayWatch(path, acl)) continue
       this.remove(owner, path, wanted & (data | child))
-      told.add(owner)
+      notified.add(owner)
       owner.notify(type, path)
     }
-    return told
+    return notified
   }
 }

@@ -1,4 +1,5 @@
-/** A session's writes must land in order, so each waits for the one before. A run of pipelined writes goes as one transaction, and costs one commit. */
+// A ZooKeeper session's writes must land in order, so each would wait for the one before. Instead, a run of pipelined
+// writes goes as one transaction, and costs one commit.
 import type { Call, Inbox } from './inbox.ts'
 
 /** ZooKeeper's default for outstanding requests. */
@@ -6,7 +7,7 @@ const maxRunLength = 1_000
 const maxRunBytes = 512 * 1024
 const writes = /^(create|setData|setACL|delete$|multi$)/
 
-/** `first`, and the calls that may share its round: further writes, or further syncs. */
+/** Returns `first`, and takes the calls that may share its round from the inbox: further writes, or further syncs. */
 export function takeRun(first: Call, inbox: Inbox, nowMs: number): Call[] {
   const run = [first]
   const kind = kindOf(first)

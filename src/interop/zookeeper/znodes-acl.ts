@@ -1,4 +1,4 @@
-/** ZooKeeper's access lists: which are valid, and whom they admit. */
+// ZooKeeper's access control lists: which are valid, and whom they admit.
 import { createHash } from 'node:crypto'
 import { BlockList, isIP } from 'node:net'
 import { textFromBytes } from '../../core/base/bytes.ts'
@@ -9,13 +9,14 @@ export const permissionBits = { read: 1, write: 2, create: 4, delete: 8, admin: 
 const allBits = 31
 export const openAcl: readonly AclEntry[] = [{ perms: allBits, scheme: 'world', id: 'anyone' }]
 
-/** Of `user:password`. */
+/** Returns the identity that `user:password` proves. */
 export function digestIdentity(auth: Uint8Array): Identity {
   const [user] = textFromBytes(auth).split(':')
   return { scheme: 'digest', id: `${user}:${createHash('sha1').update(auth).digest('base64')}` }
 }
 
-/** As it is stored: `auth` stands for the identities that the caller has proved, and an open list is left out. Throws `invalidAcl`. */
+// Returns the ACL to store. The scheme `auth` stands for the identities that the caller has proved, and an open list
+// is left out. Throws `invalidAcl`.
 export function storedAcl(
   acl: readonly AclEntry[],
   identities: readonly Identity[],
@@ -50,7 +51,7 @@ export function admits(
   )
 }
 
-/** Only who may change the list sees the hashes of passwords. */
+/** Returns the ACL to show. Only a caller that may change it sees the hashes of passwords. */
 export function shownAcl(
   acl: readonly AclEntry[] | undefined,
   identities: readonly Identity[],
@@ -75,7 +76,7 @@ function matches(entry: AclEntry, { scheme, id }: Identity): boolean {
   return subnetOf(entry.id)?.check(id, isIP(id) === 6 ? 'ipv6' : 'ipv4') === true
 }
 
-/** Of `address` or `address/bits`. */
+/** Parses `address` or `address/bits`. */
 function subnetOf(id: string): BlockList | undefined {
   const [, address = '', bits] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(id) ?? []
   const family = isIP(address)

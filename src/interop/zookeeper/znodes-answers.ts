@@ -1,4 +1,4 @@
-/** The answers to writes. */
+// Builds ZooKeeper's answers to writes that were committed or refused.
 import type { StepResult as PlannedStep } from '../../blocks/tree/tree-plan.ts'
 import { errorNumbers, type StepResult } from './records.ts'
 import { errorNumberOf, replyOf, type SingleRequest } from './znodes-steps.ts'
@@ -21,7 +21,7 @@ export function done(request: WriteRequest, results: readonly PlannedStep[], zxi
   return { zxid, error: ok, body: steps as StepResult[] }
 }
 
-/** `at` is the step that was refused. Throws `cause` if it is no refusal, but a failure of the cluster. */
+/** `at` is the step that was refused. Throws `cause` if that is not a refusal, but a failure of the cluster. */
 export function refused(request: WriteRequest, cause: unknown, at: number, zxid: number): ZnodeWritten {
   const error = errorNumberOf(cause)
   if (request.op !== 'multi' || error === sessionExpired || error === sessionMoved) return { zxid, error }

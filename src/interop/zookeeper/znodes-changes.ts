@@ -20,10 +20,10 @@ import type { ZnodeChange } from './znodes-types.ts'
 /** The keys to watch for {@link changesOf}, with their previous versions. */
 export const znodeKeys: KeySpan = prefixRange(treePrefix)
 
-/** What the events of one revision did to nodes, in the order in which it was asked for. */
+/** Converts the store events of one revision to changes of znodes, in the order in which they were requested. */
 export function changesOf(events: readonly WatchEvent[]): readonly ZnodeChange[] {
   const changes: ZnodeChange[] = []
-  // Notes sort before nodes.
+  // A znode's notes, the keys with its metadata, sort before it. So they are known when its own event comes.
   const facts = new Map<string, KeyValue | undefined>()
   for (const event of events) {
     const key = event.type === 'put' ? event.kv.key : event.key

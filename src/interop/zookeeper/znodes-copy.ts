@@ -16,33 +16,28 @@ import {
 import type { StoreHost } from '../../cluster/store/store-host.ts'
 import type { Watcher } from '../../cluster/store/watch-hub.ts'
 
-/** A copy that has not caught up by itself after so long asks the leader, which fails if there is none. */
+/** A replica that has not caught up by itself after this time asks the leader, which fails if there is none. */
 const catchUpMs = 200
 const missing: PathRead = { node: undefined, numChildren: 0 }
 
-/** The tree in this node's own copy of the store, which may be behind. Nobody's rights are checked here. */
+/** Reads the tree of znodes from this node's own replica, which may be behind. It checks no permissions. */
 export class TreeCopy {
-  /**
-   * By parent: the revision at which a child on a lease last went. The end of a lease writes nothing, so this is part of `pzxid` until the sweeper has
-   * stored it and takes it out.
-   */
+  // By parent: the revision at which a child on a lease was last deleted. The end of a lease writes nothing, so this
+  // is part of `pzxid` until the sweeper has stored it and removes the entry.
   readonly ended = new Map<string, number>()
   readonly #world: World
   readonly #host: StoreHost
   readonly #watcher: Watcher
   #waiting: { readonly revision: number; readonly resolve: (after?: Promise<void>) => void }[] = []
   #timer: Timer | undefined
-  /** Creations come in bursts under one parent. */
+  /** The last parent that was read. Creations come in bursts under one parent. */
   #lastParent: { readonly path: string; readonly revision: number; readonly read: PathRead } | undefined
 
   constructor(world: World, host: StoreHost) {
     this.#world = world
     this.#host = host
-    const request = {
-      ...prefixRange(treePrefix),
-      previous: true,
-      fromRevision: host.model.compactRevision + 1,
-    }
+    const fromRevision = host.model.compactRevision + 1
+    const request = { ...prefixRange(treePrefix), previous: true, fromRevision }
     this.#watcher = host.watches.add(request, {
       push: (batch) => {
         if (batch.kind === 'events') this.#noteEnds(batch.events)
@@ -56,7 +51,7 @@ export class TreeCopy {
     return this.#host.model.revision
   }
 
-  /** Now, or at an earlier revision. */
+  /** Reads a znode now, or at an earlier revision. */
   read(path: string, revision?: number): PathRead {
     const read = revision === undefined ? this.#readNow(path) : this.#readAt(path, revision)
     if (read.counter === undefined) return read
@@ -72,19 +67,19 @@ export class TreeCopy {
     return this.#host.model.range({ key, end, revision, countOnly: true, limit: 1 }).count
   }
 
-  /** However many they are. */
+  /** Returns all keys of the range, without a limit. */
   keysIn(range: KeySpan): readonly KeyValue[] {
     return this.#host.model.keysIn(range)
   }
 
-  /** Resolves when the copy holds every write that was acknowledged before the call. */
+  /** Resolves when the replica has every write that was acknowledged before the call. */
   sync(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#host.group.readBarrier((error) => (error === undefined ? resolve() : reject(error)))
     })
   }
 
-  /** Resolves when the copy holds a committed change of the tree. It usually does, or will in a moment, without being asked. */
+  /** Resolves when the replica has this committed revision. Usually it has, or soon will, without asking the leader. */
   reach(revision: number): Promise<void> | undefined {
     if (this.revision >= revision) return undefined
     this.#timer ??= this.#world.timers.after(catchUpMs, () => this.#stopWaiting())
@@ -102,7 +97,7 @@ export class TreeCopy {
     const last = this.#lastParent
     if (last?.revision === model.revision && last.path === path) return last.read
     const node = model.get(nodeKey(path))
-    // Of a missing node only a counter can matter, which stored data may still hold.
+    // For a missing znode, only a counter can matter, which stored data may still have.
     if (node === undefined && path !== '/' && model.get(counterKey(path)) === undefined) return missing
     const read = this.#counted(path, node, model.keysIn(stateRange(path)))
     if (read.counter !== undefined) this.#lastParent = { path, revision: model.revision, read }
@@ -115,7 +110,7 @@ export class TreeCopy {
     return this.#counted(path, node, model.range({ ...stateRange(path), revision }).kvs, revision)
   }
 
-  /** Only a node that has had children has a counter. */
+  /** Adds the number of children. Only a znode that has had children has a counter. */
   #counted(
     path: string,
     node: KeyValue | undefined,
@@ -147,7 +142,7 @@ export class TreeCopy {
   }
 }
 
-/** Undefined for a key that somebody wrote by hand, and that is no node's. */
+/** Returns `undefined` for a key that was written by hand, and is not a znode's. */
 export function pathOfNode(key: string): string | undefined {
   try {
     const path = pathOf(key, nodesPrefix)

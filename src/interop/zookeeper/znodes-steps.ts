@@ -1,4 +1,4 @@
-/** Between ZooKeeper's records and the tree's steps and nodes. */
+// Translates ZooKeeper's requests to steps of the tree block, and the tree's nodes and errors back.
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { storeLimits } from '../../core/contracts/store.ts'
 import { cversionOf, noData, type TreeNode } from '../../blocks/tree/tree-node.ts'
@@ -12,14 +12,14 @@ import { type WriteName, type WriteRequest, type ZnodeCaller, ZnodeRefusal } fro
 export type SingleRequest = Step | Extract<WriteRequest, { op: 'setACL' }>
 type Creation = Extract<Step, { op: `create${string}` }>
 
-/** ZooKeeper's own nodes, with their children. They are in no store, and cannot be changed. */
+/** ZooKeeper's own znodes, with their children. They are not stored, and cannot be changed. */
 export const builtIn: ReadonlyMap<string, readonly string[]> = new Map([
   ['/zookeeper', ['config', 'quota']],
   ['/zookeeper/config', []],
   ['/zookeeper/quota', []],
 ])
 
-/** By the `flags` of a creation. */
+/** The modes of a creation, by its `flags`. */
 const modes: readonly { readonly kind: NodeKind; readonly sequential: boolean }[] = [
   { kind: 'persistent', sequential: false },
   { kind: 'ephemeral', sequential: false },
@@ -30,7 +30,7 @@ const modes: readonly { readonly kind: NodeKind; readonly sequential: boolean }[
   { kind: 'ttl', sequential: true },
 ]
 const maxTtlMs = 2 ** 40 - 1
-/** ZooKeeper refuses these beside what the tree does. Java counts in UTF-16, so all above U+FFFF is among them. */
+/** Characters that ZooKeeper refuses although the tree allows them. Java uses UTF-16, so all above U+FFFF count. */
 const refusedInNames = /[\u0080-\u009f\ud800-\uf8ff\ufff0-\uffff]/
 
 const conflicts: Readonly<Record<TreeConflict, number>> = {
@@ -58,7 +58,7 @@ export function stepOf(request: SingleRequest, caller: ZnodeCaller, plan: TreePl
   return { op: request.op === 'delete' ? 'delete' : 'check', path, version }
 }
 
-/** With its kind, the data must fit a value of every store that the tree may move to. Throws a {@link ZnodeRefusal}. */
+/** Throws a {@link ZnodeRefusal} unless the data and its kind fit a value of every store that the tree may move to. */
 export function fitting(result: PlannedStep): PlannedStep {
   if ((result.node?.data?.length ?? 0) >= storeLimits.valueBytesMax) throw new ZnodeRefusal('badArguments')
   return result
@@ -79,23 +79,15 @@ function creationOf({ op, body }: Creation, caller: ZnodeCaller, plan: TreePlan)
   }
   if (!sequential && (path === '/' || builtIn.has(path))) throw new ZnodeRefusal('nodeExists')
   if (isWithin(parentOf(path), '/zookeeper')) throw new ZnodeRefusal('noAuth')
-  return {
-    op: 'create',
-    path,
-    data,
-    acl,
-    kind,
-    sequential,
-    ttlMs,
-    lease: kind === 'ephemeral' ? caller.session : 0,
-  }
+  const created = { op: 'create', path, data, acl, kind, sequential, ttlMs } as const
+  return { ...created, lease: kind === 'ephemeral' ? caller.session : 0 }
 }
 
 function isValid(path: string): boolean {
   return isPath(path) && !refusedInNames.test(path)
 }
 
-/** ZooKeeper looks at the parent before it looks at the name. */
+/** ZooKeeper checks the parent before the name, so the parent's error comes first. */
 function expectParent(plan: TreePlan, path: string, permission: 'create' | 'delete'): void {
   if (!path.includes('/')) throw new ZnodeRefusal('badArguments')
   if (!isPath(parentOf(path))) throw new ZnodeRefusal('noNode')
@@ -114,9 +106,9 @@ export function replyOf(
   return op === 'setData' || op === 'setACL' ? { stat } : { path, stat }
 }
 
-/** `revision` stands for that of a planned change. */
+/** Builds a znode's `Stat`. `revision` replaces the placeholder revision of a planned change. */
 export function wireStat(path: string, node: TreeNode, revision = Number.POSITIVE_INFINITY): WireStat {
-  // ZooKeeper counts its own nodes as children that never came.
+  // ZooKeeper counts its own znodes as children, but their creation is not in `cversion`.
   const others = path === '/' ? 1 : (builtIn.get(path)?.length ?? 0)
   return {
     czxid: Math.min(node.czxid, revision),
@@ -150,7 +142,7 @@ export const builtInNode: TreeNode = {
   ttlMs: undefined,
 }
 
-/** ZooKeeper's number for a refusal. Throws the error again if it is none, but a failure of the cluster. */
+/** Returns ZooKeeper's number for a refusal. Rethrows any other error, which is a failure of the cluster. */
 export function errorNumberOf(error: unknown): number {
   if (error instanceof ZnodeRefusal) return error.error
   if (!isAlthingError(error) || error.outcome === 'unknown') throw error

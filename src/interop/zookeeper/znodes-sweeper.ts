@@ -9,19 +9,20 @@ import { pathOfNode, type TreeCopy } from './znodes-copy.ts'
 import type { TreeWriter } from './znodes-writer.ts'
 
 const noteEndsEveryMs = 1_000
-/** Paths that are looked at in one turn of the loop, and changed at once. */
+/** How many paths are handled together, in one turn of the event loop. */
 const pathsAtOnce = 100
 
 export interface SweeperOptions {
   readonly world: World
   readonly copy: TreeCopy
   readonly writer: TreeWriter
-  /** With the rights of the node. */
+  /** The store, with the node's own permissions. */
   readonly store: EndpointStore
   readonly sweepMs: number
 }
 
-/** What the tree needs done when no client asks. Every door does it, each at its own moment; compares make sure that it happens once. */
+// The tree's background work: it deletes expired containers and TTL znodes, and stores when ephemeral children ended.
+// Every endpoint runs it at its own moment, and conditions make each change happen once.
 export class TreeSweeper {
   readonly #options: SweeperOptions
   readonly #closing = new AbortController()
@@ -58,18 +59,14 @@ export class TreeSweeper {
       for (let from = 0; from < paths.length && !signal.aborted; from += pathsAtOnce) {
         const outcomes = await Promise.allSettled(paths.slice(from, from + pathsAtOnce).map(work))
         const failed = outcomes.find((each) => each.status === 'rejected')
-        if (failed !== undefined)
-          reportFailure(
-            world,
-            'could not remove expired znodes; trying again at the next interval',
-            failed.reason,
-          )
+        const message = 'could not remove expired znodes; trying again at the next interval'
+        if (failed !== undefined) reportFailure(world, message, failed.reason)
         await pause(world, 0, signal)
       }
     }
   }
 
-  /** The deepest first: what is above may be empty after them. */
+  /** Lists the containers and TTL znodes, deepest first, since deleting those may empty their parents. */
   #marked(): readonly string[] {
     const marks = this.#options.copy.keysIn(prefixRange(containersPrefix))
     return marks
@@ -82,18 +79,18 @@ export class TreeSweeper {
     const read = copy.read(path)
     const node = nodeFrom(path, read)
     if (node === undefined || !isSwept(node)) {
-      // Stored data may hold the mark of a deleted ttl node.
+      // Stored data may still have the mark of a deleted TTL znode.
       await store.txn({
         compare: [{ target: 'modRevision', key: nodeKey(path), op: '=', value: read.node?.modRevision ?? 0 }],
         then: [{ op: 'delete', key: containerKey(path) }],
       })
     } else if (isSpent(node, world.clock.wallMs())) {
-      // A refusal means that another door was faster, or that the node is in use again.
+      // A refusal means that another endpoint was faster, or that the znode is in use again.
       await writer.commit({ store, changes: [(plan) => [plan.apply({ op: 'expire', path })]] })
     }
   }
 
-  /** Stores when a child ended with its lease, so that `pzxid` outlasts the history. It is forgotten here once the own copy shows it. */
+  /** Stores when a child ended with its lease, so that `pzxid` outlasts the history. A later call drops the entry. */
   async #noteEnd(path: string): Promise<void> {
     const { copy, store } = this.#options
     const { endedAt = 0, ...read } = copy.read(path)

@@ -10,36 +10,38 @@ import type { EndpointStore } from '../endpoints/endpoint-store.ts'
 import type { TreeCopy } from './znodes-copy.ts'
 import { ZnodeRefusal } from './znodes-types.ts'
 
-/** For so long a change is planned again when others were faster. */
+/** For this long, a change is planned again when other writers were faster. */
 const retryForMs = 30_000
 
+/** Changes that should commit together, in order. */
 export interface Run {
   readonly store: EndpointStore
-  /** Must hold too. Once it has failed, each change must throw. */
+  /** A further condition. Once it has failed, each change must throw. */
   readonly fence?: Compare | undefined
   /** Called with each path before it is read. May throw. */
   readonly look?: (path: string) => void
   readonly permit?: TreePlanOptions['permit']
-  /** Each applies its steps, or throws and has no effect. Called once for each attempt. */
+  /** Each function applies its steps, or throws and has no effect. It is called once for each attempt. */
   readonly changes: readonly ((plan: TreePlan) => readonly StepResult[])[]
 }
 
 export type Outcome = { readonly results: readonly StepResult[] } | { readonly refusal: unknown }
 
 export interface Committed {
-  /** Of the first changes of the run, and at least of one. The others have not happened. */
+  /** The outcomes of the run's first changes, at least one. The other changes have not happened. */
   readonly outcomes: readonly Outcome[]
   readonly revision: number
-  /** The time that it was planned with. */
+  /** The time with which the changes were planned. */
   readonly nowMs: number
 }
 
 interface Planned extends Omit<Committed, 'revision'> {
-  /** Undefined: all were refused. */
+  /** `undefined` if all changes were refused. */
   readonly plan: TreePlan | undefined
 }
 
-/** Commits a run of changes in one round of consensus: it plans on the own copy, and plans again if the compares show that the copy was behind. */
+// Commits a run of znode changes in one round of consensus. It plans them on the node's own replica, and plans again
+// if the transaction's conditions show that the replica was behind.
 export class TreeWriter {
   readonly #world: World
   readonly #copy: TreeCopy
@@ -49,7 +51,8 @@ export class TreeWriter {
     this.#copy = copy
   }
 
-  /** Resolves when the own copy holds the changes. A refusal never rests on an outdated copy. Rejects with the store's refusal of the first change. */
+  // Resolves when the node's replica has the changes. A refusal never rests on an outdated replica. Rejects if the
+  // store refuses the first change.
   async commit(run: Run): Promise<Committed> {
     const untilMs = this.#world.clock.monotonicMs() + retryForMs
     let isWide = true
@@ -59,7 +62,7 @@ export class TreeWriter {
       if (plan === undefined && isFresh) return { outcomes, nowMs, revision: this.#copy.revision }
       if (plan !== undefined) {
         const txn = transactionOf(plan, { commutes: true, drawsNumbers: isWide })
-        // A shorter run relies on less, and shows which change the store refuses.
+        // A retry takes half the run, which has fewer conditions, and narrows down a change that the store refuses.
         length = Math.ceil(outcomes.length / 2)
         try {
           const reply = await this.#send(run, txn, isWide)
@@ -67,7 +70,7 @@ export class TreeWriter {
             return { outcomes: numbered(outcomes, txn, reply), nowMs, revision: reply.revision }
         } catch (error) {
           if (!isAlthingError(error) || error.outcome !== 'none' || error.retryable) throw error
-          // A leader of the previous release refuses a wide transaction until it has seen every member.
+          // A leader of release 0.7 refuses a wide transaction until it has seen every member.
           if (isWide && error.code === 'incompatible-peer') isWide = false
           else if (outcomes.length === 1) throw error
           continue
@@ -76,17 +79,11 @@ export class TreeWriter {
       await this.#copy.sync()
       isFresh = true
     }
-    throw new AlthingError(
-      'conflict',
-      `could not change the znodes within ${retryForMs} ms because of concurrent writes`,
-      {
-        outcome: 'none',
-        retryable: true,
-      },
-    )
+    const message = `could not change the znodes within ${retryForMs} ms because of concurrent writes`
+    throw new AlthingError('conflict', message, { outcome: 'none', retryable: true })
   }
 
-  /** Refusals at the head of the run need only a fresh copy, and are answered by themselves. Those behind a change need compares. */
+  /** Refusals at the head of the run need only a fresh replica, and are answered alone. Later ones need conditions. */
   #plan({ look, permit, changes }: Run, length: number): Planned {
     const nowMs = Math.round(this.#world.clock.wallMs())
     const read = (path: string): PathRead => {
@@ -120,26 +117,20 @@ export class TreeWriter {
     try {
       await (txn.then.length === 0 ? this.#copy.sync() : this.#copy.reach(reply.revision))
     } catch (cause) {
-      throw new AlthingError(
-        'unavailable',
-        'the change was committed, but this node has not applied it yet',
-        {
-          outcome: 'unknown',
-          cause,
-        },
-      )
+      const message = 'the change was committed, but this node has not applied it yet'
+      throw new AlthingError('unavailable', message, { outcome: 'unknown', cause })
     }
     return reply
   }
 }
 
-/** No compare can show that a node has some child, or that the caller lacks a right. */
+/** No condition can show that a znode has some child, or that the caller lacks a permission. */
 function isShownByCompares(refusal: unknown): boolean {
   if (isAlthingError(refusal, 'conflict')) return refusal.details?.['reason'] !== 'not-empty'
   return refusal instanceof ZnodeRefusal || isAlthingError(refusal, 'not-found')
 }
 
-/** With the numbers that the store has drawn. */
+/** Renames sequential znodes by the numbers that the store has assigned. */
 function numbered(
   outcomes: readonly Outcome[],
   txn: TreeTransaction,

@@ -1,4 +1,5 @@
-/** ZooKeeper's data on the tree: reads from the node's own copy, and writes through the planner that `althing.tree` uses too. */
+// ZooKeeper's data, on the tree block. Reads use the node's own replica. Writes go through the planner that
+// `althing.tree` uses too.
 import { authorizeRead } from '../../cluster/access/requirements.ts'
 import type { KeyRange } from '../../core/contracts/store.ts'
 import type { TreeNode } from '../../blocks/tree/tree-node.ts'
@@ -35,7 +36,7 @@ import { type Committed, type Outcome, TreeWriter } from './znodes-writer.ts'
 export { changesOf, znodeKeys } from './znodes-changes.ts'
 
 export interface ZnodesOptions {
-  /** How often spent containers and TTL nodes are deleted. Default 60,000, as in ZooKeeper. */
+  /** How often empty containers and expired TTL znodes are deleted. Default 60,000, as in ZooKeeper. */
   readonly sweepMs?: number | undefined
 }
 
@@ -45,19 +46,19 @@ const { ok, noNode, noAuth } = errorNumbers
 
 export class Znodes implements ZnodeService {
   readonly #node: Place['node']
-  readonly #copy: TreeCopy
+  readonly #replica: TreeCopy
   readonly #writer: TreeWriter
   readonly #sweeper: TreeSweeper
 
   constructor({ world, node, own }: Place, { sweepMs = 60_000 }: ZnodesOptions = {}) {
     this.#node = node
-    this.#copy = new TreeCopy(world, node.host)
-    this.#writer = new TreeWriter(world, this.#copy)
-    this.#sweeper = new TreeSweeper({ world, copy: this.#copy, writer: this.#writer, store: own, sweepMs })
+    this.#replica = new TreeCopy(world, node.host)
+    this.#writer = new TreeWriter(world, this.#replica)
+    this.#sweeper = new TreeSweeper({ world, copy: this.#replica, writer: this.#writer, store: own, sweepMs })
   }
 
   get zxid(): number {
-    return this.#copy.revision
+    return this.#replica.revision
   }
 
   read<Name extends ReadName>(caller: ZnodeCaller, name: Name, path: string): ZnodeAnswer<ReplyOf<Name>> {
@@ -109,13 +110,13 @@ export class Znodes implements ZnodeService {
     let committed: Committed
     try {
       const leases = this.#ttlLeases(run.flat())
-      // A lease that has ended has taken its node along, and the plan will find that.
+      // If a lease has ended, its znode is gone too, and the plan will find that.
       if (leases.length > 0)
         await Promise.allSettled(leases.map((lease) => caller.store.keepLeaseAlive(lease)))
       committed = await this.#writer.commit({
         store: caller.store,
         fence: caller.fence,
-        // A refusal tells of a node, so it needs the right to read it. The store checks the other rights.
+        // A refusal reveals a znode, so it needs permission to read it. The store checks the other permissions.
         look: (path) => this.#authorize(caller, () => ({ key: nodeKey(path) })),
         permit: ({ acl }, permission) => {
           if (!admits(acl, permissionBits[permission], caller.identities)) throw new ZnodeRefusal('noAuth')
@@ -129,7 +130,7 @@ export class Znodes implements ZnodeService {
         }),
       })
     } catch (refusal) {
-      // What the store refuses, it refuses as a whole.
+      // The store refuses a transaction as a whole.
       return [refused(requests[0] as WriteRequest, refusal, 0, this.zxid)]
     }
     const { revision: zxid } = committed
@@ -142,12 +143,12 @@ export class Znodes implements ZnodeService {
   }
 
   sync(): Promise<void> {
-    return this.#copy.sync()
+    return this.#replica.sync()
   }
 
   close(): void {
     this.#sweeper.close()
-    this.#copy.close()
+    this.#replica.close()
   }
 
   #checkFence({ fence }: ZnodeCaller): void {
@@ -161,10 +162,10 @@ export class Znodes implements ZnodeService {
     if (builtIn.has(path)) return builtInNode
     if (!isPath(path)) return undefined
     this.#authorize(caller, () => ({ key: nodeKey(path) }))
-    return this.#copy.node(path)
+    return this.#replica.node(path)
   }
 
-  /** A read of the own copy passes through no session of the store, so its rights are checked here. Throws `permission-denied`. */
+  /** Checks permissions, since a read of the node's own replica bypasses the store's. Throws `permission-denied`. */
   #authorize({ principal }: ZnodeCaller, range: () => KeyRange): void {
     const { access } = this.#node
     if (access.isEnabled) authorizeRead(access.principal(principal).rightsIn(undefined), range())
@@ -192,7 +193,7 @@ export class Znodes implements ZnodeService {
     const range = childrenRange(path)
     this.#authorize(caller, () => range)
     const names: string[] = []
-    for (const { key } of this.#copy.keysIn(range)) {
+    for (const { key } of this.#replica.keysIn(range)) {
       const name = key.slice(range.key.length)
       const child = name.includes('%') ? pathOfNode(key) : name
       if (child !== undefined) names.push(nameOf(child))
@@ -205,25 +206,24 @@ export class Znodes implements ZnodeService {
     for (let levels = 1; ; levels++) {
       const range = childrenRange(path, levels)
       this.#authorize(caller, () => range)
-      const count = this.#copy.count(range)
+      const count = this.#replica.count(range)
       if (count === 0) return total
       total += count
     }
   }
 
-  /** The `ttl` nodes of `althing.tree` hang on a lease, and new data starts its time again. */
+  /** Returns the leases of the `ttl` nodes of `althing.tree` that get new data, which starts their time again. */
   #ttlLeases(requests: readonly SingleRequest[]): readonly number[] {
     return requests.flatMap(({ op, body: { path } }) => {
       if (op !== 'setData' || !isPath(path)) return []
       const kv = this.#node.host.model.get(nodeKey(path))
-      return kv !== undefined && kv.lease !== 0 && this.#copy.node(path)?.kind === 'ttl' ? kv.lease : []
+      return kv !== undefined && kv.lease !== 0 && this.#replica.node(path)?.kind === 'ttl' ? kv.lease : []
     })
   }
 
-  /**
-   * The stat of a changed node tells more than the plan compared, such as its version after a `setData` at any version. It is read from the own copy if
-   * the node is still as the change left it. Otherwise the steps are planned again on the state just before the change.
-   */
+  // Corrects the stats of changed znodes, which show more than the plan compared: for example, the version after a
+  // `setData` at any version. If the znode is still as the change left it, its stat is read from the replica.
+  // Otherwise the steps are planned again on the state just before the change.
   #exactOutcomes(
     caller: ZnodeCaller,
     run: readonly (readonly SingleRequest[])[],
@@ -233,11 +233,11 @@ export class Znodes implements ZnodeService {
     if (head === undefined || !('results' in head) || !run.some((steps) => steps.some(isChange)))
       return outcomes
     const first = outcomes.length === 1 && head.results.length === 1 ? head.results[0] : undefined
-    const node = first && this.#copy.node(first.path)
+    const node = first && this.#replica.node(first.path)
     if (first && node?.mzxid === revision && node.pzxid < revision && node.aversion === first.node?.aversion)
       return [{ results: [{ path: first.path, node }] }]
-    const plan = new TreePlan({ read: (path) => this.#copy.read(path, revision - 1), nowMs })
-    const again = (request: SingleRequest, made: PlannedStep): PlannedStep => {
+    const plan = new TreePlan({ read: (path) => this.#replica.read(path, revision - 1), nowMs })
+    const replan = (request: SingleRequest, made: PlannedStep): PlannedStep => {
       const step = stepOf(request, caller, plan)
       const result = plan.apply(step.op === 'create' ? { ...step, path: made.path, sequential: false } : step)
       return isChange(request) ? result : made
@@ -245,11 +245,11 @@ export class Znodes implements ZnodeService {
     try {
       return outcomes.map((outcome, index) =>
         'results' in outcome
-          ? { results: outcome.results.map((made, at) => again(run[index]?.[at] as SingleRequest, made)) }
+          ? { results: outcome.results.map((made, at) => replan(run[index]?.[at] as SingleRequest, made)) }
           : outcome,
       )
     } catch {
-      // That state has just been compacted away. The change itself is made, and must be answered.
+      // That state has just been compacted away. The change itself is committed, and must be answered.
       return outcomes
     }
   }

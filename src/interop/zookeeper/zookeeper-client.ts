@@ -25,7 +25,7 @@ export interface ZooKeeperClientOptions {
   readonly world: Pick<World, 'timers'>
   /** `host:port`. */
   readonly address: string
-  /** Asked of the server, which may grant another. A server that is silent for so long counts as lost. Default 30,000. */
+  /** The timeout to request; the server may grant another. A server silent for that long is lost. Default 30,000. */
   readonly sessionTimeoutMs?: number
   /** `user:password`, for the scheme `digest`. */
   readonly digest?: string | undefined
@@ -50,27 +50,26 @@ interface Call {
 
 const connectWithinMs = 10_000
 const closeWithinMs = 1_000
-/** A list of children can be far longer than the 1 MiB that a server accepts: this holds some millions of names. */
+/** A list of children can be far longer than the 1 MiB that a server accepts. This holds millions of names. */
 const maxReplyBytes = 256 * 1024 * 1024
 const maxCalls = 10_000
 
-/**
- * One session on one connection to a ZooKeeper server. Calls are pipelined: those of one turn of the loop leave in one write. It does not
- * reconnect. When the connection ends, `lost` fires and all calls reject with `unavailable`.
- */
+// A minimal ZooKeeper client: one session on one connection. Calls are pipelined, and those of one turn of the event
+// loop leave in one write. It does not reconnect. When the connection ends, `lost` fires and all calls reject with
+// `unavailable`.
 export class ZooKeeperClient {
   readonly #options: ZooKeeperClientOptions
   readonly #socket: Socket
   readonly #frames = new FrameSplitter()
   readonly #output = new JuteWriter()
-  /** Replies come in this order. */
+  /** The calls in flight, in the order in which their replies come. */
   readonly #calls: Call[] = []
   readonly #lost = new AbortController()
   #opening: Deferred<void> | undefined = createDeferred()
   #sessionId = 0n
   #xid = 0
   #timer: Timer
-  /** Thirds of the session's timeout since the last byte came. */
+  /** How many thirds of the session's timeout have passed since the last byte arrived. */
   #silences = 0
 
   private constructor(options: ZooKeeperClientOptions) {
@@ -192,7 +191,7 @@ export class ZooKeeperClient {
         this.#lose('it has stopped answering')
         return
       }
-      // Its failure shows in `lost`.
+      // If the ping fails, `lost` fires.
       this.call('ping', {}).catch(() => {})
       this.#keepAlive(everyMs)
     })

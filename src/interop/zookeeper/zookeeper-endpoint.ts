@@ -19,7 +19,7 @@ import { WatchTable } from './watch-table.ts'
 import { changesOf, znodeKeys, Znodes } from './znodes.ts'
 
 const checkEveryMs = 200
-/** Clients stay connected through an election. Past this, they are better off at another node. */
+/** Clients stay connected through an election. After this long without a leader, they should try another node. */
 const maxLeaderlessMs = 2_500
 
 /** Serves ZooKeeper's client protocol. Rejects with `unavailable` when the address is taken. */
@@ -106,22 +106,19 @@ class ZooKeeperEndpoint implements EndpointServer, EndpointParts {
   }
 
   #changed(events: readonly WatchEvent[]): void {
-    // Sessions first: a client whose session has ended must not hear of its successor.
+    // Sessions go first, so that a client whose session has ended does not hear of its successor.
     for (const event of events) if (eventKey(event).startsWith(sessionsPrefix)) this.sessions.follow(event)
     if (this.watches.size === 0) return
     for (const change of changesOf(events.filter((event) => isIn(znodeKeys, event))))
       this.watches.fire(change)
   }
 
-  /** Clients come back and set their watches again, which tells them what they missed. */
+  /** Disconnects all clients. They come back and set their watches again, which sends them what they missed. */
   #missed(cause: unknown): void {
     if (this.connections.size === 0) return
-    const fields = { reason: errorText(cause) }
-    this.endpointHost.world.logger.log(
-      'warn',
-      'ZooKeeper clients missed changes and must reconnect; closing their connections so that they restore their watches',
-      fields,
-    )
+    const message =
+      'ZooKeeper clients missed changes and must reconnect; closing their connections so that they restore their watches'
+    this.endpointHost.world.logger.log('warn', message, { reason: errorText(cause) })
     for (const connection of this.connections) connection.cut()
   }
 }

@@ -6,7 +6,7 @@ import { print } from '../../../cli/output.ts'
 import { countingProgress } from '../../../cli/progress.ts'
 import { withStore } from '../../../blocks/command-store.ts'
 
-/** `althing queue import REDIS QUEUE` */
+/** Adds the command `althing queue import REDIS QUEUE`, which moves a BullMQ queue's jobs to Althing. */
 export function registerQueueImportCommand(queues: Command): void {
   addCommand(queues, 'import', {
     about:
@@ -37,9 +37,9 @@ export function registerQueueImportCommand(queues: Command): void {
 }
 
 function formatReport({ moved, left }: QueueImportReport, isDryRun: boolean): string {
-  const all = moved.waiting + moved.prioritized + moved.delayed
+  const total = moved.waiting + moved.prioritized + moved.delayed
   const kinds = `${moved.waiting} waiting, ${moved.prioritized} prioritized, ${moved.delayed} delayed`
-  const rest = Object.entries({
+  const leftBehind = Object.entries({
     active: left.active,
     completed: left.completed,
     failed: left.failed,
@@ -47,8 +47,8 @@ function formatReport({ moved, left }: QueueImportReport, isDryRun: boolean): st
     'too large, or with an id that is too long': left.unfit,
   }).flatMap(([what, count]) => (count === 0 ? [] : [`${count} ${what}`]))
   return textLines([
-    `${isDryRun ? 'would move' : 'moved'} ${all} jobs: ${kinds}`,
-    ...(rest.length === 0 ? [] : [`still in BullMQ: ${rest.join(', ')}`]),
+    `${isDryRun ? 'would move' : 'moved'} ${total} jobs: ${kinds}`,
+    ...(leftBehind.length === 0 ? [] : [`still in BullMQ: ${leftBehind.join(', ')}`]),
     ...(left.schedulers === 0
       ? []
       : [`${left.schedulers} schedulers: recreate them with upsertJobScheduler()`]),

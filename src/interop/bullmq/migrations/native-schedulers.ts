@@ -24,13 +24,8 @@ export async function convertRepeat(
   edit: Edit,
   kv: KeyValue,
 ): Promise<boolean> {
-  const {
-    cron: pattern,
-    timeZone: tz = 'UTC',
-    everyMs: every,
-    lastMs,
-    job,
-  } = headerOf<StoredRepeat>(kv.value)
+  const stored = headerOf<StoredRepeat>(kv.value)
+  const { cron: pattern, timeZone: tz = 'UTC', everyMs: every, lastMs, job } = stored
   const { scheduler: id, opts = {} } = job.bullmq ?? {}
   if (id === undefined) return false
   const nextMs = getNextMillis(lastMs, { pattern, every, tz })

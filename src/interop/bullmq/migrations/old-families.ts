@@ -1,4 +1,5 @@
-// Jobs in the layout of release 0.1, which lists a parent's children under `pending/`. They keep it until they are removed.
+// Supports flows in the layout of release 0.1, which lists a parent's children under `pending/`. Their jobs keep that
+// layout until they are removed.
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { BullKeys, lastName } from '../storage/bull-keys.ts'
 import type { Edit } from '../storage/edit.ts'
@@ -22,7 +23,7 @@ export async function oldPending(edit: Edit, parent: Entry): Promise<readonly Jo
   return kvs.filter(({ key }) => !edit.deletes(key)).map(({ key }) => placeOf(lastName(key)))
 }
 
-/** False if the child was not pending. Its parent may not be converted yet. */
+/** Removes a child from the pending ones, or returns false if it was not there. The parent may be unconverted. */
 export async function settleOldChild(edit: Edit, parent: JobPlace, child: Entry): Promise<boolean> {
   const key = new BullKeys(parent.queue).of('pending', parent.id, jobKey(child))
   if ((await edit.read(key)) === undefined) return false
@@ -30,7 +31,7 @@ export async function settleOldChild(edit: Edit, parent: JobPlace, child: Entry)
   return true
 }
 
-/** Such a job has no note of its logs or children. */
+/** Deletes a job's keys in the old layout, in which its note does not say whether it has logs or children. */
 export function eraseOldKeys(edit: Edit, job: Entry): void {
   if (job.bull.layout === undefined) edit.clear(job.keys.range('logs', job.id))
   if (isOldParent(job))

@@ -29,7 +29,7 @@ interface OldEnded {
   readonly finishedOn: number
 }
 
-/** False: the key stays. */
+/** Converts one old key. Resolves with false if the key must stay. */
 type Convert = (data: QueueData, edit: Edit, kv: KeyValue) => Promise<boolean>
 
 export async function convertOldLayout(data: QueueData): Promise<void> {
@@ -41,7 +41,7 @@ export async function convertOldLayout(data: QueueData): Promise<void> {
   ])
 }
 
-/** A worker's part. */
+/** A worker's periodic part: it also releases old parents whose children have ended, and removes leftover results. */
 export async function sweepOldLayout(data: QueueData): Promise<void> {
   await convertOldLayout(data)
   for await (const { key } of keysIn(data.link.store, data.keys.range('waits')))
@@ -58,10 +58,8 @@ export async function sweepOldLayout(data: QueueData): Promise<void> {
 /** Jobs that had removed themselves left a native result, which would count as a completed job. */
 async function removeBareResults(data: QueueData): Promise<void> {
   const { link, keys, editor } = data
-  const [isUpgraded, isDone] = await readKeys(link.store, [
-    `${link.keys.prefix}upgraded`,
-    keys.of('converted'),
-  ])
+  const markers = [`${link.keys.prefix}upgraded`, keys.of('converted')]
+  const [isUpgraded, isDone] = await readKeys(link.store, markers)
   if (isUpgraded === undefined || isDone !== undefined) return
   const spares = (_: Edit, { isBare, stored }: Entry): boolean => !isBare || stored?.uniqueUntilMs !== 0
   await editEach(data, { state: 'completed' }, { change: erase, spares })
@@ -92,14 +90,8 @@ const convertEnded: Convert = async ({ name: queue, keys }, edit, { key, value }
   // A new job has taken the id.
   if ((await edit.job(entry))?.hasEnded === false) return false
   Object.assign(entry.note, { progress, result: returnvalue, processedOn })
-  edit.include(
-    entry.set({
-      state: 'completed',
-      atMs: Math.floor(finishedOn),
-      attempts: attemptsMade,
-      priority: header.priority,
-    }),
-  )
+  const atMs = Math.floor(finishedOn)
+  edit.include(entry.set({ state: 'completed', atMs, attempts: attemptsMade, priority: header.priority }))
   edit.write(keys.of('order', String(finishedOn).padStart(15, '0'), entry.id), undefined)
   return true
 }

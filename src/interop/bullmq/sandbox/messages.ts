@@ -1,4 +1,4 @@
-// Calls between a worker and its sandbox. Both sides ask and answer.
+// Remote calls in both directions between a worker and its sandbox, the process or thread that runs a processor file.
 import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { exactJson, parseExactJson } from '../../../core/base/exact-json.ts'
 import type { Any } from '../any.ts'
@@ -70,7 +70,7 @@ export class Calls {
   }
 }
 
-/** An error's fields as plain data. */
+/** Returns an error's fields as plain data, which can be sent. */
 export function portable(thrown: unknown): object {
   const error =
     (Object(thrown) as Error).message === undefined ? new Error(String(thrown)) : (thrown as Error)

@@ -1,4 +1,4 @@
-// The process or thread that runs a processor file, one job at a time.
+// The entry point of a sandbox: the process or thread that runs a user's processor file, one job at a time.
 import { parentPort } from 'node:worker_threads'
 import type { Any } from '../any.ts'
 import { Calls, jobMethods, portable } from './messages.ts'
@@ -6,7 +6,7 @@ import { Calls, jobMethods, portable } from './messages.ts'
 let processor: (job: object, token: string, signal: AbortSignal) => unknown
 let cancelling = new AbortController()
 
-const served: Readonly<Record<string, (...args: Any[]) => unknown>> = {
+const methods: Readonly<Record<string, (...args: Any[]) => unknown>> = {
   async load(url: string) {
     // A compiled ES module has its default export one level further down.
     const { default: exported } = (await import(url)) as { default?: { default?: unknown } }
@@ -29,7 +29,7 @@ const served: Readonly<Record<string, (...args: Any[]) => unknown>> = {
 
 const calls = new Calls(
   (envelope) => (parentPort === null ? process.send?.(envelope) : parentPort.postMessage(envelope, [])),
-  (method, args) => served[method]?.(...(args as unknown[])),
+  (method, args) => methods[method]?.(...(args as unknown[])),
 )
 
 const channel: { on(event: 'message', hear: (envelope: unknown) => void): unknown } = parentPort ?? process

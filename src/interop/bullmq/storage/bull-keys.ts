@@ -6,7 +6,7 @@ type Kind =
   | ('ended' | 'order' | 'parents' | 'pending' | 'waits' | 'converted')
 
 /**
- * The store keys beside a queue's jobs:
+ * The store keys that the BullMQ layer keeps for a queue, beside its jobs:
  *
  *     results/PARENT/CHILD           what a child returned
  *     children/PARENT/OUTCOME/CHILD  why it failed: `ignored` or `failed`
@@ -27,12 +27,10 @@ export class BullKeys {
     this.#prefix = `/althing/bullmq/${keySegment('queue', queue)}/`
   }
 
-  /** Returns the store key of a record. */
   of(kind: Kind, ...names: readonly string[]): ByteString {
     return `${this.#prefix}${kind}/${names.map(encodeURIComponent).join('/')}`
   }
 
-  /** Returns the key range that holds records of this kind. */
   range(kind: Kind, ...names: readonly string[]): KeySpan {
     return prefixRange(this.of(kind, ...names, ''))
   }

@@ -39,9 +39,7 @@ export class Edit {
     return this.#commands.length + this.#writes.size === 0 && this.#entries.every(({ change }) => !change)
   }
 
-  /**
-   * Adds a new or already loaded job to this transaction, and returns the object through which to change it.
-   */
+  /** Adds a new or already loaded job to this transaction, and returns the object through which to change it. */
   include(entry: Entry): Entry {
     const known = this.#known.get(nameOf(entry))
     if (entry.stored === undefined && (known?.state === 'removed' || known?.isBare)) entry.replace(known)
@@ -51,7 +49,6 @@ export class Edit {
     return entry
   }
 
-  /** Reads a job. Returns `undefined` if it does not exist. */
   async job(place: JobPlace): Promise<Entry | undefined> {
     if (!this.#known.has(nameOf(place))) await this.load([place])
     const entry = this.#known.get(nameOf(place))
@@ -97,7 +94,6 @@ export class Edit {
     this.apply({ op: 'delete', ...range })
   }
 
-  /** Stages a store operation. */
   apply(operation: Operation): void {
     this.#writes.set(operation.key, operation)
   }
@@ -107,7 +103,6 @@ export class Edit {
     this.#compare.push(compare)
   }
 
-  /** Stages a job command. */
   command(command: JobCommand): void {
     this.#commands.push(command)
   }
@@ -123,7 +118,7 @@ export class Edit {
     const changed = this.#entries.filter(
       ({ change, stored, state }) => change && (stored || state !== 'removed'),
     )
-    for (const entry of changed) this.#tellDependents(entry)
+    for (const entry of changed) this.#notifyDependents(entry)
     const [first] = changed
     const size = changed.length + this.#commands.length + this.#compare.length + this.#writes.size
     if (size === 1 && first?.stored !== undefined && first.queue === this.link.keys.name) {
@@ -141,21 +136,16 @@ export class Edit {
     if (commands.length === 0) return txn === undefined || (await this.link.store.txn(txn)).succeeded
     const outcome = await this.link.batcher.run({ commands, isAtomic: true, txn })
     if (outcome.refused !== undefined) return false
-    for (const [i, [, entries]] of groups.entries()) this.#learn(entries, outcome.replies[i])
+    for (const [i, [, entries]] of groups.entries()) this.#applyReply(entries, outcome.replies[i])
     return true
   }
 
-  /** Native jobs may wait for this one with `after`. */
-  #tellDependents({ queue, id, note, state, hasEnded, change }: Entry): void {
+  /** Notifies the native jobs that wait for this one with `after`. */
+  #notifyDependents({ queue, id, note, state, hasEnded, change }: Entry): void {
     if (note.dependents === undefined || !(hasEnded || state === 'removed')) return
     const isCompleted = state !== 'dead' && change?.event !== undefined
-    for (const write of endNotice(
-      new QueueKeys(queue),
-      keySegment('jobId', id),
-      note.dependents,
-      isCompleted,
-    ))
-      this.apply(write)
+    const writes = endNotice(new QueueKeys(queue), keySegment('jobId', id), note.dependents, isCompleted)
+    for (const write of writes) this.apply(write)
     note.dependents = undefined
   }
 
@@ -165,7 +155,7 @@ export class Edit {
     return size === 0 ? undefined : { compare: this.#compare, then: [...this.#writes.values()] }
   }
 
-  #learn(entries: readonly Entry[], reply: JobReply | undefined): void {
+  #applyReply(entries: readonly Entry[], reply: JobReply | undefined): void {
     for (const [i, entry] of entries.entries()) {
       if (reply?.type === 'add') entry.id ||= reply.ids[i] as string
       if (reply?.type === 'change') this.versions.set(entry, reply.versions[i] as number)
@@ -175,13 +165,10 @@ export class Edit {
 
 function commandOf([name, entries]: readonly [string, readonly Entry[]]): JobCommand {
   const queue = keySegment('queue', name)
-  return entries[0]?.stored === undefined
-    ? { queue, type: 'add', jobs: entries.map((entry) => entry.asAddition()) }
-    : {
-        queue,
-        type: 'change',
-        changes: entries.flatMap((entry) => (entry.stored ? entry.asChange(entry.stored) : [])),
-      }
+  if (entries[0]?.stored === undefined)
+    return { queue, type: 'add', jobs: entries.map((entry) => entry.asAddition()) }
+  const changes = entries.flatMap((entry) => (entry.stored ? entry.asChange(entry.stored) : []))
+  return { queue, type: 'change', changes }
 }
 
 function tooLarge(why: string): Error {

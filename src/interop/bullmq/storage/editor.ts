@@ -11,17 +11,11 @@ import { Entry } from './entry.ts'
 export type Work<T> = (edit: Edit) => T | Promise<T>
 
 export interface EditOptions {
-  /**
-   * Groups transactions that touch the same job or key. Those with the same lane run in order and share
-   * commits, which avoids conflicts.
-   */
+  /** Names a job or key that transactions compete for. Those in one lane run in order, and share commits. */
   readonly lane?: string | undefined
   /** The id of the job being edited. Two edits of one job never share a commit. */
   readonly id?: string
-  /**
-   * The worker's ownership of the running job. It caches the job, which saves a read, and the transaction
-   * updates that copy.
-   */
+  /** The worker's claim on the running job. Its cached job saves a read, and the transaction updates that copy. */
   readonly claim?: Claim | undefined
   /** Called immediately before each attempt to commit. */
   readonly beforeCommit?: (() => void) | undefined
@@ -51,9 +45,9 @@ export class Editor {
     return new Promise((resolve, reject) => {
       const caller = { work, options, resolve, reject }
       const { lane } = options
-      if (lane === undefined) void this.#settle([caller])
+      if (lane === undefined) void this.#commitWithRetries([caller])
       else if (this.#lanes.has(lane)) this.#lanes.get(lane)?.push(caller)
-      else void detached(() => this.#serve(lane, [caller]))
+      else void detached(() => this.#drainLane(lane, [caller]))
     })
   }
 
@@ -74,27 +68,27 @@ export class Editor {
     return first.concat(await this.runAll(items.slice(half), work, options))
   }
 
-  async #serve(lane: string, waiting: Caller[]): Promise<void> {
+  async #drainLane(lane: string, waiting: Caller[]): Promise<void> {
     this.#lanes.set(lane, waiting)
     while (waiting.length > 0) {
       const ids = waiting.slice(0, this.#link.maxStepJobs).map(({ options }) => options.id)
       const repeated = ids.findIndex((id, i) => id !== undefined && ids.indexOf(id) < i)
-      await this.#settle(waiting.splice(0, repeated < 0 ? ids.length : repeated))
+      await this.#commitWithRetries(waiting.splice(0, repeated < 0 ? ids.length : repeated))
     }
     this.#lanes.delete(lane)
   }
 
-  async #settle(callers: readonly Caller[]): Promise<void> {
+  async #commitWithRetries(callers: readonly Caller[]): Promise<void> {
     const { world } = this.#link
     try {
       for (let tries = 0; !(await this.#attempt(callers, tries === 0)); tries++)
         if (tries >= instantRetries)
           await pause(world, backoffMs(world.random, raceBackoff, tries - instantRetries), undefined, true)
     } catch (error) {
-      const isOfAll = isAlthingError(error) && (error.retryable || error.outcome === 'unknown')
+      const concernsAllCallers = isAlthingError(error) && (error.retryable || error.outcome === 'unknown')
       for (const caller of callers) {
-        if (isOfAll || callers.length === 1) caller.reject(error)
-        else await this.#settle([caller])
+        if (concernsAllCallers || callers.length === 1) caller.reject(error)
+        else await this.#commitWithRetries([caller])
       }
     }
   }
@@ -104,7 +98,7 @@ export class Editor {
     const claims: Claim[] = []
     for (const { options } of callers) if (options.claim?.isOver === false) claims.push(options.claim)
     const mayBeStale = trustsClaims && claims.length > 0
-    // Only a commit proves that a claim is up to date.
+    // Only a commit proves that a cached job is up to date, so each is included even if nothing changes it.
     if (mayBeStale) for (const { job } of claims) edit.include(Entry.of(this.#link.keys.name, job)).set()
     const results: unknown[] = []
     try {

@@ -73,14 +73,14 @@ export interface BullNote extends Mutable<JobNote> {
 
 export type BullEvent = readonly [name: string, fields?: object]
 
-/** Begins an event text that lists BullMQ's events. */
+/** The first character of an event text that lists BullMQ's events. */
 export const eventsMark = '!'
 
 export function eventText(events: readonly BullEvent[]): string {
   return eventsMark + exactJson(events)
 }
 
-/** A decoded job. Within an `Edit` it also collects the changes to store. */
+/** A stored job, decoded for the BullMQ layer. Within an `Edit`, it also collects the changes to store. */
 export class Entry implements JobPlace {
   readonly queue: string
   /** The job's id. It is empty until the queue assigns one. */
@@ -131,15 +131,12 @@ export class Entry implements JobPlace {
     return this.state === 'waiting' && this.priority !== 0 ? 'prioritized' : bullStates[this.state]
   }
 
-  /** Whether the job has finished. */
   get hasEnded(): boolean {
     return this.state === 'completed' || this.state === 'dead'
   }
 
-  /**
-   * True for a finished job that was added through Althing's own queue API, and of which only the result
-   * remains, or that a native worker has kept despite `removeOnComplete`. Its id can be reused.
-   */
+  // True if this finished job's id can be reused: it was added through the native API and only its result remains, or
+  // a native worker has kept it despite `removeOnComplete`.
   get isBare(): boolean {
     const { removeOnComplete } = this.bull.opts
     const isUnwanted =
@@ -152,7 +149,6 @@ export class Entry implements JobPlace {
     return 0 - (this.change?.priority ?? this.stored?.priority ?? 0)
   }
 
-  /** The job's attempt count. */
   get attempts(): number {
     return this.change?.attempts ?? this.stored?.attempts ?? 0
   }
@@ -163,8 +159,7 @@ export class Entry implements JobPlace {
   }
 
   /**
-   * Stages a change to the job's fields and progress details. Without fields, it only makes the transaction
-   * fail if another writer changes this job.
+   * Stages a change of the job. Without fields, it only makes the transaction fail if another writer changes the job.
    */
   set(fields?: Omit<JobChange, 'id'>): this {
     this.change = Object.assign(this.change ?? {}, fields)
@@ -182,11 +177,8 @@ export class Entry implements JobPlace {
   /** Marks this new job as the replacement of the stored job `former`. */
   replace(former: Entry): void {
     this.stored = former.stored
-    this.change = {
-      ...this.change,
-      attempts: this.change?.attempts ?? 0,
-      priority: this.change?.priority ?? 0,
-    }
+    const { attempts = 0, priority = 0 } = this.change ?? {}
+    this.change = { ...this.change, attempts, priority }
     this.#hasNewBody = true
     former.change = undefined
   }

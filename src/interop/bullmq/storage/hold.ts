@@ -16,12 +16,9 @@ export class Hold {
   readonly cancelling = new LazySignal()
   /** Resolves when this worker no longer holds the job. */
   readonly over = createDeferred<void>()
-  /**
-   * True once the processor has returned, so that the request for the next job can be sent together with this
-   * job's completion.
-   */
+  /** True once the processor has returned, so that the claim of the next job can be sent with this job's completion. */
   hasReturned = false
-  /** This process has taken the job out of the state `active`. */
+  /** True once this process has taken the job out of the state `active`. */
   hasMoved = false
   /** Called when the lock expires. It is set only for locks that are not renewed automatically. */
   onExpiry: (() => void) | undefined
@@ -50,10 +47,7 @@ export class Hold {
     this.over.resolve()
   }
 
-  /**
-   * Runs a write of the job's outcome, and retries it while the store is unavailable or full, so that the job
-   * does not have to run again.
-   */
+  /** Writes the job's outcome, and retries while the store is unavailable or full, so the job need not run again. */
   async store(write: () => Promise<boolean>): Promise<boolean> {
     const hasMoved = await write().catch(async (error: unknown) => {
       const again = (): Promise<boolean> => insist(this.#owner.link.world, this.#owner.closing, write)
@@ -71,17 +65,20 @@ export function tokenOf({ worker, delivery }: StoredJob): string {
   return `${worker}:${delivery}`
 }
 
-/** Why the caller may not end this job. A job object from a worker is bound to its delivery. Others need its token, or `0`. */
+// Returns an error if the caller may not end this job. A job object from a worker is bound to its delivery. Any other
+// caller needs the delivery's token, or `0`.
 export function lockError(
   { id, stored, state, note }: Entry,
   call: string,
   token: string,
-  own?: Hold,
+  ownHold?: Hold,
 ): Error | undefined {
   if (state !== 'active' || stored === undefined)
     return token === '0' ? jobErrors.notIn('active', id, call) : jobErrors.notHeld(id, call)
   const tokens = [tokenOf(stored), note.lock?.[0] === stored.delivery ? note.lock[1] : undefined]
   const isHolder =
-    own === undefined ? token === '0' || tokens.includes(token) : isSameDelivery(own.claim.job, stored)
+    ownHold === undefined
+      ? token === '0' || tokens.includes(token)
+      : isSameDelivery(ownHold.claim.job, stored)
   return isHolder ? undefined : jobErrors.heldByAnother(id, call)
 }

@@ -7,7 +7,7 @@ import { jobKey, type JobPlace, queueOf } from './job-place.ts'
 import { newEntry, type NewJob } from './new-job.ts'
 import type { QueueData } from './queue-data.ts'
 
-/** Adds the jobs in order, parents before their children. Returns their ids: for a duplicate, that of the earlier job. */
+/** Adds BullMQ jobs in order, parents before their children. Returns their ids: for a duplicate, the earlier job's. */
 export async function addJobs(
   data: QueueData,
   jobs: readonly NewJob[],
@@ -29,21 +29,24 @@ export async function addJobs(
   return (await data.editor.runAll(jobs, addAll, { lane })).map(({ id }) => id)
 }
 
-/** Siblings race for their parent, and duplicates for their key. */
+/** Returns the editor lane for a job that would conflict: siblings over their parent, duplicates over their key. */
 export function sharedLane({ parent, deduplication }: NewJob['opts']): string | undefined {
   if (parent) return `${parent.queue}:${parent.id}`
   return deduplication ? `duplicates ${deduplication.id}` : undefined
 }
 
 async function add(edit: Edit, job: NewJob, nowMs: number): Promise<JobPlace> {
-  const { parent: named, deduplication } = job.opts
-  const parent = named ? await edit.job({ queue: queueOf(named.queue), id: named.id }) : undefined
-  if (named && parent === undefined) throw jobErrors.missingParent(`${named.queue}:${named.id}`, 'addJob')
-  const known = job.id === '' ? undefined : await edit.job(job)
-  if (known?.isBare === false) {
-    if (parent !== undefined) await adoptKnown(edit, parent, known)
+  const { parent: parentOption, deduplication } = job.opts
+  const parent = parentOption
+    ? await edit.job({ queue: queueOf(parentOption.queue), id: parentOption.id })
+    : undefined
+  if (parentOption && parent === undefined)
+    throw jobErrors.missingParent(`${parentOption.queue}:${parentOption.id}`, 'addJob')
+  const existing = job.id === '' ? undefined : await edit.job(job)
+  if (existing?.isBare === false) {
+    if (parent !== undefined) await adoptExisting(edit, parent, existing)
     edit.tell(job.queue, 'duplicated', { jobId: job.id })
-    return known
+    return existing
   }
   const owner = deduplication ? await deduplicate(edit, job, deduplication) : undefined
   if (owner !== undefined) return { queue: job.queue, id: owner }
@@ -54,14 +57,14 @@ async function add(edit: Edit, job: NewJob, nowMs: number): Promise<JobPlace> {
   return entry
 }
 
-async function adoptKnown(edit: Edit, parent: Entry, child: Entry): Promise<void> {
-  const present = await parentOf(edit, child)
-  if (present === parent) return
-  if (present === undefined && child !== parent) {
+async function adoptExisting(edit: Edit, parent: Entry, child: Entry): Promise<void> {
+  const currentParent = await parentOf(edit, child)
+  if (currentParent === parent) return
+  if (currentParent === undefined && child !== parent) {
     adopt(edit, parent, child)
     if (child.state === 'completed') await settleAndRelease(edit, child, 'processed')
   } else if (parent.note.family?.expected) {
-    // A flow goes on without a child that belongs to another.
+    // A flow continues without a child that belongs to another parent.
     familyOf(edit, parent).expected -= 1
     await releaseIfReady(edit, parent)
   } else throw jobErrors.otherParent(jobKey(parent))

@@ -1,4 +1,4 @@
-// A parent's children, in the forms that BullMQ reports.
+// Lists and counts a parent job's children, in the forms that BullMQ reports.
 import type { Any } from '../any.ts'
 import type { Edit } from './edit.ts'
 import { childrenOf, outcomeRange, outcomesOf, pendingCount } from './job-family.ts'
@@ -57,11 +57,11 @@ export async function dependencyRows(
 export async function dependencyCounts(
   edit: Edit,
   place: JobPlace,
-  asked: Partial<Record<DependencyKind, boolean>>,
+  requested: Partial<Record<DependencyKind, boolean>>,
 ): Promise<Record<DependencyKind, number>> {
   const counts = {} as Record<DependencyKind, number>
   const parent = await edit.job(place)
-  for (const kind of kindsIn(asked)) {
+  for (const kind of kindsIn(requested)) {
     if (parent === undefined) counts[kind] = 0
     else if (kind === 'unprocessed') counts[kind] = await pendingCount(edit, parent)
     else counts[kind] = (await edit.link.store.range({ ...outcomeRange(place, kind), countOnly: true })).count
@@ -69,7 +69,7 @@ export async function dependencyCounts(
   return counts
 }
 
-function kindsIn(asked: Partial<Record<DependencyKind, unknown>>): readonly DependencyKind[] {
+function kindsIn(requested: Partial<Record<DependencyKind, unknown>>): readonly DependencyKind[] {
   const all = Object.keys(cursors) as DependencyKind[]
-  return all.some((kind) => asked[kind]) ? all.filter((kind) => asked[kind]) : all
+  return all.some((kind) => requested[kind]) ? all.filter((kind) => requested[kind]) : all
 }

@@ -1,3 +1,4 @@
+// BullMQ's `deduplication` option. A store key names the job that owns each deduplication id.
 import { fateOf, holdsId, type IdOwner } from '../../../blocks/queues/job-duplicates.ts'
 import type { DeduplicationOptions } from '../job-options.ts'
 import { BullKeys } from './bull-keys.ts'
@@ -7,7 +8,7 @@ import { erase } from './erase.ts'
 import { newEntry, type NewJob } from './new-job.ts'
 
 interface Owner extends IdOwner {
-  /** Added when the job ends. */
+  /** The duplicate to add when the owner's job ends. */
   readonly next?: NewJob
 }
 
@@ -19,7 +20,7 @@ export async function ownerOf(edit: Edit, queue: string, id: string): Promise<Ow
   return owner && holdsId(owner, job?.state, edit.nowMs) ? owner : undefined
 }
 
-/** Returns the id of the job that makes this one a duplicate. Otherwise this one takes the deduplication id. */
+/** Returns the id of the job that makes this one a duplicate. Otherwise this job takes the deduplication id. */
 export async function deduplicate(
   edit: Edit,
   job: NewJob,
@@ -37,18 +38,18 @@ export async function deduplicate(
     edit.write(key, { job: job.id, untilMs })
     return undefined
   }
-  const tell = (jobId: string, deduplicatedJobId: string): void =>
+  const emitDeduplicated = (jobId: string, deduplicatedJobId: string): void =>
     edit.tell(queue, 'deduplicated', { jobId, deduplicationId: id, deduplicatedJobId })
   if (earlier && fate === 'replace') {
     erase(edit, earlier.tell('removed', { prev: 'delayed' }))
     edit.write(key, { job: job.id, untilMs: extend || untilMs === undefined ? untilMs : owner.untilMs })
-    tell(job.id, owner.job)
+    emitDeduplicated(job.id, owner.job)
     return undefined
   }
   if (earlier && fate === 'follow') edit.write(key, { job: earlier.set().id, next: job })
   else if (replace) return owner.job
   else if (extend && ttl > 0) edit.write(key, { ...owner, untilMs })
-  tell(owner.job, job.id)
+  emitDeduplicated(owner.job, job.id)
   return owner.job
 }
 
@@ -61,7 +62,7 @@ export async function passOnId(edit: Edit, entry: Entry, id: string): Promise<vo
   if (next !== undefined && (await edit.job(next)) === undefined) edit.include(newEntry(next, edit.nowMs))
 }
 
-/** With `jobId`, only if that job has it. */
+/** Frees a deduplication id, and returns whether it was taken. With `jobId`, it does so only if that job has it. */
 export async function freeId(edit: Edit, queue: string, id: string, jobId?: string): Promise<boolean> {
   const owner = await ownerOf(edit, queue, id)
   if (owner === undefined || owner.job !== (jobId ?? owner.job)) return false

@@ -1,4 +1,5 @@
-// Parents and children. A child's end and its effect on the parent are one commit.
+// The parents and children of BullMQ's flows. A parent's note counts its pending children. To settle a child is to
+// record its outcome with the parent, which happens in the commit that ends the child.
 import type { KeySpan } from '../../../core/base/bytes.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
@@ -12,7 +13,7 @@ import { jobKey, type JobPlace } from './job-place.ts'
 
 export type KeptOutcome = Exclude<ChildOutcome, 'dropped'>
 
-/** Every child's end rewrites the parent's note, so that stays small. */
+/** Every child's end rewrites the parent's note, so the note lists only this many. Others go to pages in keys. */
 const maxListed = 50
 const maxPage = 500
 
@@ -34,37 +35,38 @@ export function adopt(edit: Edit, parent: Entry, child: Entry): void {
 }
 
 export async function parentOf(edit: Edit, child: Entry): Promise<Entry | undefined> {
-  const link = child.bull.parent
-  const parent = link && (await edit.job(link))
-  const isOwn = link?.family === undefined ? isOldParent(parent) : parent?.note.family?.name === link.family
+  const parentRef = child.bull.parent
+  const parent = parentRef && (await edit.job(parentRef))
+  const isOwn =
+    parentRef?.family === undefined ? isOldParent(parent) : parent?.note.family?.name === parentRef.family
   return isOwn ? parent : undefined
 }
 
-/** Records the outcome of a pending child. Returns its parent if that was waiting for it. */
+/** Records the outcome of a pending child. Returns its parent if that was waiting for the child. */
 export async function settle(edit: Edit, child: Entry, outcome: ChildOutcome): Promise<Entry | undefined> {
-  const link = child.bull.parent
-  if (link === undefined || child.note.outcome !== undefined) return undefined
+  const parentRef = child.bull.parent
+  if (parentRef === undefined || child.note.outcome !== undefined) return undefined
   const parent = await parentOf(edit, child)
-  if (link.family === undefined) {
-    if (!(await settleOldChild(edit, link, child))) return undefined
+  if (parentRef.family === undefined) {
+    if (!(await settleOldChild(edit, parentRef, child))) return undefined
   } else if (parent === undefined) return undefined
   else familyOf(edit, parent).pending -= 1
   const { note } = child.set()
   note.outcome = outcome
   const value = outcome === 'processed' ? note.result : note.failure?.message
-  if (outcome !== 'dropped') edit.write(outcomeKey(link, outcome, child), value ?? null)
+  if (outcome !== 'dropped') edit.write(outcomeKey(parentRef, outcome, child), value ?? null)
   if (outcome === 'failed' && parent !== undefined) familyOf(edit, parent).failed += 1
   return parent?.set()
 }
 
-/** Settles a child, and starts the parent if it was the last. */
+/** Settles a child, and releases the parent if this was its last pending child. */
 export async function settleAndRelease(edit: Edit, child: Entry, outcome: ChildOutcome): Promise<boolean> {
   const parent = await settle(edit, child, outcome)
   if (parent !== undefined) await releaseIfReady(edit, parent)
   return parent !== undefined
 }
 
-/** By default the parent waits on, since the child can be retried. */
+/** Applies a failed child's policy to its parent. By default the parent waits on, since the child can be retried. */
 export async function childFailed(edit: Edit, child: Entry): Promise<void> {
   const { opts } = child.bull
   if (opts.failParentOnFailure) {
@@ -79,7 +81,7 @@ export async function childFailed(edit: Edit, child: Entry): Promise<void> {
   else if (opts.removeDependencyOnFailure) await settleAndRelease(edit, child, 'dropped')
 }
 
-/** A child that is retried is pending again. */
+/** Makes a child that is retried pending again. */
 export async function reopen(edit: Edit, child: Entry): Promise<void> {
   const { outcome } = child.note
   if (outcome === undefined || outcome === 'dropped') return
@@ -90,7 +92,8 @@ export async function reopen(edit: Edit, child: Entry): Promise<void> {
   adopt(edit, parent, child)
 }
 
-/** A flow that is added twice brings back children that have completed and were removed. A parent that started before them would fail. */
+// Blocks the parent again for a child that has completed, was removed, and is added a second time with its flow. A
+// parent that started before that child would fail.
 export async function awaitAgain(edit: Edit, parent: Entry, child: Entry): Promise<void> {
   if (parent.state !== 'waiting' && parent.state !== 'delayed') return
   const key = outcomeKey(parent, 'processed', child)
@@ -114,16 +117,13 @@ export async function pendingCount(edit: Edit, parent: Entry): Promise<number> {
   return pending + expected + (await oldPending(edit, parent)).length
 }
 
-/** The children that still exist. */
+/** Returns the children that still exist. */
 export async function childrenOf(edit: Edit, parent: Entry): Promise<readonly Entry[]> {
   const { list = [], pages = 0 } = parent.note.family ?? {}
   const range = parent.keys.range('children', parent.id, 'list')
   const kvs = pages === 0 ? [] : (await readWholeRange(edit.link.store, range)).kvs
-  const places = [
-    ...kvs.flatMap((kv) => recordIn<JobPlace[]>(kv)),
-    ...list,
-    ...(await oldPending(edit, parent)),
-  ]
+  const inPages = kvs.flatMap((kv) => recordIn<JobPlace[]>(kv))
+  const places = [...inPages, ...list, ...(await oldPending(edit, parent))]
   await edit.load(places)
   const children = new Set<Entry>()
   for (const place of places) {
@@ -133,7 +133,7 @@ export async function childrenOf(edit: Edit, parent: Entry): Promise<readonly En
   return [...children]
 }
 
-/** Results or failure messages, by job key. */
+/** Returns the children's results or failure messages, by job key. */
 export async function outcomesOf(
   { link }: Edit,
   parent: JobPlace,

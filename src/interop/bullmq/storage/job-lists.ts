@@ -1,4 +1,4 @@
-// The jobs of a queue by BullMQ's states.
+// Counts, lists and edits a queue's jobs by BullMQ's states.
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { JobQuery, QueueStatus } from '../../../core/contracts/job-store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
@@ -37,12 +37,12 @@ export function countOf({ counts, prioritized }: QueueStatus, type: JobType): nu
   return type in selections ? counts[selections[type as JobState].state] : 0
 }
 
-/** Both ends are included, and negative ones count from the back. */
+/** Slices as Redis does: both ends are included, and negative ones count from the back. */
 export function sliceOf<T>(items: readonly T[], start: number, end: number): T[] {
   return items.slice(start, end === -1 ? undefined : end + 1)
 }
 
-/** The ends are those of {@link sliceOf}. */
+/** Lists the jobs of one state. `start` and `end` work as in {@link sliceOf}. */
 export async function listJobs(
   { link, name }: QueueData,
   type: JobType,
@@ -59,12 +59,8 @@ export async function listJobs(
   const found: Entry[] = []
   for (let from: Partial<JobQuery> = { offset }; selection !== undefined && found.length < wanted; ) {
     const limit = Math.min(maxPage, wanted - found.length)
-    const { jobs, cursor } = await link.jobs.list(link.queue, {
-      ...selection,
-      ...from,
-      limit,
-      isDescending: !isAscending,
-    })
+    const query = { ...selection, ...from, limit, isDescending: !isAscending }
+    const { jobs, cursor } = await link.jobs.list(link.queue, query)
     found.push(...jobs.map((job) => Entry.of(name, job)))
     if (cursor === undefined) break
     from = { cursor }
@@ -72,21 +68,22 @@ export async function listJobs(
   return found
 }
 
+/** A change to apply to many jobs: to at most `most`, and not to those that it `spares`. */
 export interface Pass {
   change(edit: Edit, entry: Entry): unknown
   spares?(edit: Edit, entry: Entry): boolean | Promise<boolean>
   readonly most?: number
-  /** Of ended jobs: the pass stops at those that ended later. */
+  /** For finished jobs: the pass stops at the first one that finished later. */
   readonly untilMs?: number | undefined
 }
 
-/** Changes the jobs of a state page by page, oldest first, and no more than it had at the start. Returns their ids. */
+/** Changes a state's jobs page by page, oldest first, and no more than it had at the start. Returns their ids. */
 export async function editEach(data: QueueData, selection: Selection, pass: Pass): Promise<string[]> {
   const { link, editor, name: queue } = data
   const { untilMs = Infinity } = pass
-  const most = Math.min(pass.most ?? Infinity, (await link.status()).counts[selection.state])
+  const maxJobs = Math.min(pass.most ?? Infinity, (await link.status()).counts[selection.state])
   const ids: string[] = []
-  if (most <= 0) return ids
+  if (maxJobs <= 0) return ids
   const editPart = async (edit: Edit, part: readonly { queue: string; id: string }[]): Promise<string[]> => {
     await edit.load(part)
     const changed: string[] = []
@@ -103,9 +100,9 @@ export async function editEach(data: QueueData, selection: Selection, pass: Pass
       .filter(({ atMs }) => atMs <= untilMs)
       .map(({ id }) => ({ queue, id: decodeURIComponent(id) }))
     const isLast = places.length < jobs.length
-    while (places.length > 0 && ids.length < most)
-      ids.push(...(await editor.runAll(places.splice(0, most - ids.length), editPart)))
-    if (isLast || ids.length >= most) break
+    while (places.length > 0 && ids.length < maxJobs)
+      ids.push(...(await editor.runAll(places.splice(0, maxJobs - ids.length), editPart)))
+    if (isLast || ids.length >= maxJobs) break
   }
   return ids
 }

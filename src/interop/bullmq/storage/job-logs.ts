@@ -1,9 +1,11 @@
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
+import type { Edit } from './edit.ts'
+import type { Entry } from './entry.ts'
 import type { EditOptions } from './editor.ts'
 import type { QueueData } from './queue-data.ts'
 
-/** Returns how many rows the job has. */
+/** Appends a line to a BullMQ job's log, which has one store key for each line. Returns the number of lines. */
 export async function addLog(
   data: QueueData,
   id: string,
@@ -12,22 +14,18 @@ export async function addLog(
   options?: EditOptions,
 ): Promise<number> {
   const key = data.keys.of('logs', id, data.ids.v7())
-  await data.editJob(
-    id,
-    'addLog',
-    (entry, edit) => {
-      entry.set().note.hasLogs = true
-      edit.apply({ op: 'put', key, value: Buffer.from(String(row)) })
-    },
-    options,
-  )
+  const append = (entry: Entry, edit: Edit): void => {
+    entry.set().note.hasLogs = true
+    edit.apply({ op: 'put', key, value: Buffer.from(String(row)) })
+  }
+  await data.editJob(id, 'addLog', append, options)
   const { count } = await data.link.store.range({ ...data.keys.range('logs', id), countOnly: true })
   if (!keep || count <= keep) return count
   await trimLogs(data, id, keep)
   return keep
 }
 
-/** Keeps the newest rows. */
+/** Deletes all but the newest `keep` lines. */
 export async function trimLogs({ link, keys }: QueueData, id: string, keep: number): Promise<void> {
   const range = keys.range('logs', id)
   const { kvs } = await readWholeRange(link.store, { ...range, keysOnly: true })

@@ -1,4 +1,4 @@
-// How a job leaves the state `active`, and how an ended one comes back.
+// BullMQ's state changes: how a job leaves the state `active`, and how a finished job is retried.
 import { resultInNote } from '../../../blocks/queues/job-end.ts'
 import { type JobFailure, valueIn } from '../../../blocks/queues/job-record.ts'
 import { jobErrors } from '../errors.ts'
@@ -13,7 +13,7 @@ import type { JobPlace } from './job-place.ts'
 export interface Failure {
   readonly failure: JobFailure
   readonly stacktrace: string[]
-  /** Before the next attempt. Negative: there is none. */
+  /** The delay before the next attempt. It is negative if there is none. */
   readonly delayMs: number
 }
 
@@ -22,12 +22,12 @@ export interface RetryOpts {
   readonly resetAttemptsStarted?: boolean
 }
 
-/** Readers of events get a longer result from the job. */
+/** A longer result is left out of the event, and readers get it from the job. */
 const maxEventResultChars = 16 * 1024
-/** Beside a longer result, stack traces may not fit the note. */
+/** Beside a longer result, stack traces may not fit into the job's note. */
 const maxTracedResultChars = 512 * 1024
 
-/** `result` is JSON. */
+/** Completes a job, and removes it unless `isKept`. `result` is JSON. */
 export async function complete(edit: Edit, entry: Entry, result: string, isKept: boolean): Promise<void> {
   const { note, bull, id } = entry
   if (note.family !== undefined || isOldParent(entry)) {
@@ -36,10 +36,8 @@ export async function complete(edit: Edit, entry: Entry, result: string, isKept:
   }
   note.result = valueIn(result)
   if (result.length > maxTracedResultChars) Object.assign(note, { stacktrace: undefined, failure: undefined })
-  entry.set({
-    state: 'completed',
-    event: isKept && result.length > maxEventResultChars ? resultInNote : result || 'null',
-  })
+  const event = isKept && result.length > maxEventResultChars ? resultInNote : result || 'null'
+  entry.set({ state: 'completed', event })
   if (bull.parent !== undefined) await settleAndRelease(edit, entry, 'processed')
   if (bull.opts.deduplication) await passOnId(edit, entry, bull.opts.deduplication.id)
   if (!isKept) erase(edit, entry)
@@ -67,13 +65,13 @@ export async function fail(
   erase(edit, entry.set({ ifDelivery: undefined }))
 }
 
-/** This start uses no attempt. */
+/** Gives the job its attempt back, and counts the start separately. */
 export function refund(entry: Entry): Entry {
   entry.note.extraStarts = (entry.note.extraStarts ?? 0) + 1
   return entry.set({ attempts: entry.attempts - 1 })
 }
 
-/** False: no child, or not this child, is pending. */
+/** Blocks a job until its children have ended. Returns false if no child, or not the child `only`, is pending. */
 export async function awaitChildren(edit: Edit, entry: Entry, only?: JobPlace): Promise<boolean> {
   if (entry.note.family?.failed) throw jobErrors.failedChild(entry.id, 'moveToWaitingChildren')
   if ((await pendingCount(edit, entry)) === 0) return false
@@ -85,7 +83,7 @@ export async function awaitChildren(edit: Edit, entry: Entry, only?: JobPlace): 
   return true
 }
 
-/** Its worker is gone. A scheduler's job may stall any number of times. */
+/** Requeues a job whose worker is gone. A scheduler's job may stall any number of times. */
 export async function stall(edit: Edit, entry: Entry, maxStalls: number): Promise<void> {
   const { note, bull } = entry
   const isScheduled =

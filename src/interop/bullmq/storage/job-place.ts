@@ -1,4 +1,5 @@
-// BullMQ names a queue `PREFIX:NAME`. That is its name here too, less the default prefix.
+// Converts the names of queues and jobs. BullMQ names a queue `PREFIX:NAME`, and a job `PREFIX:NAME:ID`. A queue has
+// the same name in Althing, but without the default prefix `bull`.
 
 export interface JobPlace {
   readonly queue: string

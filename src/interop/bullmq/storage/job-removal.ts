@@ -1,3 +1,4 @@
+// Removes BullMQ jobs and whole queues, and updates the parents of the removed jobs.
 import type { KeySpan } from '../../../core/base/bytes.ts'
 import { refuseOwn } from '../../../core/contracts/own-names.ts'
 import { storedStates } from '../../../core/contracts/job-store.ts'
@@ -11,7 +12,7 @@ import { editEach } from './job-lists.ts'
 import { isNextOfScheduler } from './job-schedulers.ts'
 import type { QueueData } from './queue-data.ts'
 
-/** False if the job or one of these children is active. */
+/** Removes a job, and optionally its descendants. Returns false if any of them is active. */
 export async function removeJob(data: QueueData, id: string, withChildren: boolean): Promise<boolean> {
   refuseOwn('queue', data.name, 'remove a job of')
   const view = new Edit(data.link)
@@ -30,7 +31,7 @@ export async function removeUnprocessedChildren(data: QueueData, id: string): Pr
   if (root !== undefined) await removeAll(data, (await treeOf(view, root, hasNotBegun)).slice(1))
 }
 
-/** Removes a job without an event. A parent in the same queue goes with its last child. */
+/** Removes a job without an event. A parent in the same queue is removed with its last child. */
 export async function purge(edit: Edit, entry: Entry): Promise<void> {
   refuseOwn('queue', entry.queue, 'purge')
   const parent = await detach(edit, entry)
@@ -50,7 +51,7 @@ export async function obliterate(data: QueueData): Promise<void> {
   await link.run({ commands: [{ queue: link.queue, type: 'drop' }] })
 }
 
-/** Parents come first, so that removing their children does not start them. */
+/** Lists a job and its descendants. Parents come first, so that removing their children does not start them. */
 async function treeOf(
   view: Edit,
   root: Entry,
@@ -62,7 +63,7 @@ async function treeOf(
   return [...tree]
 }
 
-/** For each job, whether it is gone. One that has started meanwhile stays. */
+/** Returns for each job whether it is gone. A job that has started meanwhile stays. */
 function removeAll({ editor }: QueueData, places: readonly Entry[]): Promise<boolean[]> {
   return editor.runAll(places, async (edit, part) => {
     await edit.load(part)

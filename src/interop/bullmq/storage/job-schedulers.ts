@@ -1,4 +1,4 @@
-// A scheduler has one job in the queue. The worker that takes it adds the next one.
+// BullMQ's job schedulers. A scheduler has one job in the queue, and the worker that starts it adds the next one.
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
@@ -29,13 +29,13 @@ export interface JobSchedulerJson<DataType = Any> extends Omit<Repeat, 'count' |
   readonly template: { readonly data: DataType; readonly opts: JobsOptions }
 }
 
-/** In `schedulers/ID`. Its `id` is the scheduler's. */
+/** The record in the key `schedulers/ID`. Its `id` is the scheduler's. */
 export interface Scheduler extends NewJob {
-  /** `count` includes the job for `nextMs`. */
+  /** Its `count` includes the job for `nextMs`. */
   readonly repeat: Repeat
   readonly nextMs: number
   readonly iterations: number
-  /** The time zone of a pattern without `tz`, if not the local one. Applications upsert at each start, and its times must not shift. */
+  /** The time zone of a migrated pattern without `tz`. It is kept, so that the upsert at each start shifts no times. */
   readonly defaultTz?: string | undefined
 }
 
@@ -83,9 +83,8 @@ export async function advanceScheduler(
   if (scheduler === undefined || placeAt(place, scheduler.nextMs).id !== jobId) return
   const nextMs = await freeTime(edit, scheduler, strategy, scheduler.nextMs)
   if (nextMs === undefined) return
-  edit.include(
-    newEntry(schedule(edit, { ...scheduler, nextMs, iterations: scheduler.iterations + 1 }), edit.nowMs),
-  )
+  const next = schedule(edit, { ...scheduler, nextMs, iterations: scheduler.iterations + 1 })
+  edit.include(newEntry(next, edit.nowMs))
 }
 
 /** Stores the scheduler, and returns the job for its `nextMs`. */
@@ -99,13 +98,13 @@ export function schedule(edit: Edit, scheduler: Scheduler): NewJob {
   return { ...place, name, data, opts, scheduler: scheduler.id }
 }
 
-/** The next time that has no job yet, other than `own`. */
+/** Returns the scheduler's next time that has no job yet, not counting `ownJob`. */
 async function freeTime(
   edit: Edit,
   scheduler: Omit<Scheduler, 'nextMs'>,
   strategy: RepeatStrategy = getNextMillis,
   lastMs?: number,
-  own?: Entry,
+  ownJob?: Entry,
 ): Promise<number | undefined> {
   const { repeat, name } = scheduler
   const { every, count = 0, limit, endDate = Infinity } = repeat
@@ -116,7 +115,7 @@ async function freeTime(
     if (typeof ms !== 'number' || !(ms <= endDate)) return undefined
     afterMs = Math.max(Math.ceil(ms), fromMs, (afterMs ?? -1) + 1)
     const taken = await edit.job(placeAt(scheduler, afterMs))
-    if (taken === undefined || taken === own) return afterMs
+    if (taken === undefined || taken === ownJob) return afterMs
   }
 }
 
@@ -135,7 +134,7 @@ export async function isNextOfScheduler(edit: Edit, { queue, id, bull, hasEnded 
   return scheduler !== undefined && placeAt(scheduler, scheduler.nextMs).id === id
 }
 
-/** The earliest first. */
+/** Lists the schedulers, by their next time. */
 export async function listSchedulers({ link, keys }: QueueData): Promise<readonly Scheduler[]> {
   const { kvs } = await readWholeRange(link.store, keys.range('schedulers'))
   return kvs.map((kv) => recordIn<Scheduler>(kv)).sort((a, b) => a.nextMs - b.nextMs)
@@ -151,15 +150,8 @@ export async function sweepSchedulers(data: QueueData, strategy?: RepeatStrategy
   }
 }
 
-export function schedulerJson({
-  id,
-  name,
-  data,
-  opts,
-  repeat,
-  nextMs,
-  iterations,
-}: Scheduler): JobSchedulerJson {
+export function schedulerJson(scheduler: Scheduler): JobSchedulerJson {
+  const { id, name, data, opts, repeat, nextMs, iterations } = scheduler
   const { pattern, every, tz, limit, startDate, endDate } = repeat
   const offset = every ? repeat.offset || nextMs % every : 0
   const times = withDefaults({}, { pattern, every, tz, limit, startDate, endDate, offset })

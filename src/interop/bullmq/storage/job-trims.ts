@@ -6,8 +6,9 @@ import { erase } from './erase.ts'
 import { settleAndRelease } from './job-family.ts'
 import type { QueueData } from './queue-data.ts'
 
+/** One pass, with the strictest limits of the callers that share it. */
 interface Round {
-  /** How many ends wait for it. About as many jobs will go. */
+  /** How many finished jobs wait for this pass. About as many old ones will be removed. */
   ends: number
   count: number
   age: number
@@ -16,16 +17,14 @@ interface Round {
 
 const maxPage = 1_000
 
-/**
- * Removes finished jobs that exceed the retention count or age, deletes their logs and updates their parent
- * jobs. Concurrent callers share one pass.
- */
+// Implements `removeOnComplete` and `removeOnFail`: it removes the finished jobs beyond a count or age, with their
+// logs, and updates their parents. Concurrent callers share one pass.
 export class JobTrims {
   readonly #data: QueueData
   readonly #state: 'completed' | 'dead'
   #next: Round | undefined
   #last: Promise<void> = Promise.resolve()
-  readonly #early = new Map<string, Promise<boolean>>()
+  readonly #pendingTrims = new Map<string, Promise<boolean>>()
 
   constructor(data: QueueData, state: 'completed' | 'dead') {
     this.#data = data
@@ -38,31 +37,22 @@ export class JobTrims {
    */
   keepWithEnd({ count: keep, age, limit = maxPage }: KeepJobs): Promise<boolean> {
     const { link, keys, world } = this.#data
-    // A limit counts for each end.
-    if (
-      limit !== maxPage ||
-      ![keep ?? 0, age ?? 0].every((bound) => Number.isSafeInteger(bound) && bound >= 0)
-    )
-      return Promise.resolve(false)
+    // A custom `limit` applies to each finished job, so such a trim cannot be shared.
+    const areWhole = [keep ?? 0, age ?? 0].every((bound) => Number.isSafeInteger(bound) && bound >= 0)
+    if (limit !== maxPage || !areWhole) return Promise.resolve(false)
     const name = `${keep} ${age}`
     const send = async (): Promise<boolean> => {
       await new Promise<void>((resolve) => world.timers.immediate(resolve))
-      this.#early.delete(name)
+      this.#pendingTrims.delete(name)
       const ageMs = typeof age === 'number' ? age * 1_000 : undefined
-      const trim = {
-        queue: link.queue,
-        type: 'trim',
-        state: this.#state,
-        most: maxPage,
-        keep,
-        ageMs,
-      } as const
+      const { queue } = link
+      const trim = { queue, type: 'trim', state: this.#state, most: maxPage, keep, ageMs } as const
       const outcome = await link.batcher.run({ commands: [trim], unlessKeysIn: keys.ofJobs })
       const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
       return reply?.type === 'trim' && reply.ids.length < maxPage
     }
-    const trimmed = this.#early.get(name) ?? send().catch(() => false)
-    this.#early.set(name, trimmed)
+    const trimmed = this.#pendingTrims.get(name) ?? send().catch(() => false)
+    this.#pendingTrims.set(name, trimmed)
     return trimmed
   }
 
@@ -84,7 +74,7 @@ export class JobTrims {
     const state = this.#state
     this.#next = undefined
     for (let [limit, removed] = [Math.min(ends + 1, maxPage), 0]; ; limit = Math.min(limit * 4, maxPage)) {
-      // Counting after listing errs towards keeping when another process trims too.
+      // The count is read after the list, so that a trim by another process makes this one keep more, not less.
       const { jobs, cursor } = await link.jobs.list(link.queue, { state, limit })
       const { counts, nowMs } = await link.status()
       const old = jobs.filter(
@@ -104,9 +94,9 @@ export class JobTrims {
       if (isFirstTry) for (const entry of listed) edit.include(entry)
       isFirstTry = false
       await edit.load(listed)
-      for (const each of listed) {
-        const entry = await edit.job(each)
-        if (entry === undefined || entry.stored?.version !== each.stored?.version) continue
+      for (const listedJob of listed) {
+        const entry = await edit.job(listedJob)
+        if (entry === undefined || entry.stored?.version !== listedJob.stored?.version) continue
         await settleAndRelease(edit, entry, 'dropped')
         erase(edit, entry)
       }

@@ -3,13 +3,13 @@ import { backoffOf, type JobsOptions } from '../job-options.ts'
 import { type BullHeader, Entry } from './entry.ts'
 import type { JobPlace } from './job-place.ts'
 
-/** With an empty id, the queue numbers it. */
+/** A checked BullMQ job that is about to be added. If its id is empty, the queue numbers it. */
 export interface NewJob extends JobPlace {
   readonly name: string
-  /** As JSON. */
+  /** The job's data as JSON. */
   readonly data: string
   readonly opts: JobsOptions
-  /** It waits for so many children, which follow it. */
+  /** How many children the job waits for. They are added after it. */
   readonly children?: number | undefined
   readonly scheduler?: string | undefined
 }
@@ -23,7 +23,7 @@ export function newEntry(job: NewJob, nowMs: number): Entry {
   return entry.toDelayed(notBeforeMs, job.opts.timestamp ? undefined : entry.delay)
 }
 
-/** The native fields let native workers and the console handle the job too. */
+/** Builds the job's header. Its native fields let native workers and the console handle the job too. */
 export function headerOf({ name, opts, scheduler }: NewJob, nowMs: number): BullHeader {
   const atMs = opts.timestamp || nowMs
   const delayMs = Number(opts.delay)

@@ -19,10 +19,11 @@ import { Entry } from './entry.ts'
 import type { Hold } from './hold.ts'
 import { JobTrims } from './job-trims.ts'
 
-const known = new WeakMap<Althing, Map<string, QueueData>>()
-const maxKnown = 1_000
+/** Only a cache, by the client that the user passes as `connection`. That client knows nothing of this layer. */
+const handlesByClient = new WeakMap<Althing, Map<string, QueueData>>()
+const maxHandles = 1_000
 
-/** A process's access to one queue. Its queues, workers and jobs share it. */
+/** A process's storage handle for one BullMQ queue. Its `Queue`, `Worker` and `Job` objects share it. */
 export class QueueData {
   readonly althing: Althing
   readonly name: string
@@ -39,10 +40,10 @@ export class QueueData {
 
   /** Returns the shared handle for a queue. A handle evicted from the cache remains usable. */
   static of(althing: Althing, name: string): QueueData {
-    const queues = known.get(althing) ?? new Map<string, QueueData>()
+    const queues = handlesByClient.get(althing) ?? new Map<string, QueueData>()
     const data = queues.get(name) ?? new QueueData(althing, name)
-    if (queues.size > maxKnown) queues.clear()
-    known.set(althing, queues.set(name, data))
+    if (queues.size > maxHandles) queues.clear()
+    handlesByClient.set(althing, queues.set(name, data))
     return data
   }
 
@@ -57,10 +58,7 @@ export class QueueData {
     this.ids = new Uuids(this.world)
   }
 
-  /**
-   * Migrates the queue from the legacy layout on first use. If this process cannot write, a worker does so
-   * later.
-   */
+  /** Migrates the queue from the legacy layout on first use. If this process cannot write, a worker does so later. */
   ready(): Promise<this> {
     this.#ready ??= detached(() => convertOldLayout(this)).then(
       () => this,
@@ -78,7 +76,6 @@ export class QueueData {
     return Math.floor(this.world.clock.wallMs())
   }
 
-  /** Reads a job. Returns `undefined` if it does not exist. */
   async find(id: string | number): Promise<Entry | undefined> {
     const stored = await this.link.get(keySegment('jobId', String(id)))
     return stored === undefined || stored.state === 'cancelled' ? undefined : Entry.of(this.name, stored)
@@ -100,10 +97,7 @@ export class QueueData {
     return this.editor.run(editFound, { id, lane, beforeCommit, claim: this.holds.get(id)?.claim })
   }
 
-  /**
-   * Moves due jobs to the waiting state before this process's next change. If that fails, the next claim
-   * moves them.
-   */
+  /** Moves due jobs to the waiting state before this process's next change. If that fails, the next claim does. */
   promoteDueJobs(): void {
     const claim = { queue: this.link.queue, type: 'claim', worker: 'none', most: 0 } as const
     this.link.run({ commands: [claim] }).catch(() => {})
@@ -118,10 +112,7 @@ export class QueueData {
     })
   }
 
-  /**
-   * Serializes a value with `JSON.stringify`, as BullMQ does. Throws `too-large` if it exceeds the size
-   * limit.
-   */
+  /** Serializes a value with `JSON.stringify`, as BullMQ does. Throws `too-large` beyond the size limit. */
   json(what: 'data' | 'result', value: unknown): string {
     const text = resultJson(what, value, 'quiet')
     assertFits(what, Buffer.byteLength(text), limitsOf(this.link.store.capabilities))

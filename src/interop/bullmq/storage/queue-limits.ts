@@ -9,11 +9,11 @@ export interface RateLimit {
   readonly duration: number
 }
 
-/** In `limits/`. The queue's limits follow from it. */
+/** BullMQ's limits, as stored in the key `limits/`. The job store's limits are derived from them. */
 export interface Limits {
   readonly concurrency?: number | undefined
   readonly rate?: RateLimit | undefined
-  /** Of the running workers. `rate` overrides it. */
+  /** The `limiter` option of the running workers. `rate` overrides it. */
   readonly limiter?: RateLimit | undefined
 }
 
@@ -28,7 +28,7 @@ export async function readLimits({ editor, keys }: QueueData): Promise<Limits> {
   return (await editor.run((edit) => edit.read<Limits>(keys.of('limits')))) ?? {}
 }
 
-/** Replaces the rest of the rate's window. */
+/** Pauses the queue for this time, which replaces the rest of the rate limit's window. */
 export async function holdQueue({ link }: QueueData, expireTimeMs: number): Promise<void> {
   const holds = [0, checkMs('expireTimeMs', expireTimeMs)]
   await link.run({
@@ -37,7 +37,7 @@ export async function holdQueue({ link }: QueueData, expireTimeMs: number): Prom
   })
 }
 
-/** Without `isRecorded` it writes no key, and so works in a full store. */
+/** Changes the limits. If `isRecorded` is false, it writes no store key, and so works in a full store. */
 export function changeLimits(
   { editor, keys, link }: QueueData,
   change: Limits,

@@ -1,4 +1,4 @@
-// Ended jobs a minute, for workers with the option `metrics`.
+// Counts the jobs that finish in each minute, for workers with BullMQ's `metrics` option.
 import { sliceOf } from './job-lists.ts'
 import type { QueueData } from './queue-data.ts'
 

@@ -3,11 +3,12 @@ import type { CallInput } from '../grpc/grpc-call.ts'
 import { encodeHeaders } from '../grpc/http2/hpack.ts'
 import type { Http2Stream, StreamListener } from '../grpc/http2/http2-stream.ts'
 
-/** A request of HTTP/1.1 or HTTP/2, and its answer in JSON. Its listener must be set at once. Once it is closed, calls do nothing. */
+// One HTTP/1.1 or HTTP/2 request to the JSON gateway, and its answer. Set its listener at once. After it closes,
+// calls do nothing.
 export interface Exchange extends CallInput {
   readonly method: string
   readonly url: string
-  /** The whole answer. */
+  /** Sends the whole answer. */
   answer(status: number, json: object): void
   begin(status: number): void
   /** Returns `false` when the caller should wait for `drained`. */
@@ -65,7 +66,7 @@ export class Http1Exchange implements Exchange {
 
   end(last?: string): void {
     this.#response.end(last)
-    // The next request of the connection comes after the rest of this one.
+    // Discard the rest of this request's body, so that the connection's next request can be read.
     this.resume()
   }
 }

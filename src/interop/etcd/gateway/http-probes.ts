@@ -1,4 +1,5 @@
-/** etcd's `GET /health` and `GET /version`, which load balancers and Kubernetes ask at the clients' port without signing in. */
+// etcd's `GET /health` and `GET /version`. Load balancers and Kubernetes call them on the client port, without
+// signing in.
 import { settledWithin } from '../../../core/contracts/waiting.ts'
 import type { EndpointHost } from '../../endpoints/endpoint-host.ts'
 import { etcdVersion, isFull } from '../maintenance-service.ts'
@@ -26,10 +27,7 @@ async function problemOf({ node, world }: EndpointHost, query: URLSearchParams):
   if (query.get('serializable') === 'true') return ''
   if (node.host.group.leader === 0) return 'RAFT NO LEADER'
   let isConfirmed = false
-  await settledWithin(
-    world,
-    node.access.caughtUp().then(() => (isConfirmed = true)),
-    quorumWithinMs,
-  )
+  const confirming = node.access.caughtUp().then(() => (isConfirmed = true))
+  await settledWithin(world, confirming, quorumWithinMs)
   return isConfirmed ? '' : 'RAFT NO QUORUM'
 }

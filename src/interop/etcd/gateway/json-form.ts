@@ -6,7 +6,7 @@ import type { JsonMessage } from './json-message.ts'
 import { JsonReader } from './json-reader.ts'
 
 export interface JsonMethod {
-  /** Of gRPC. */
+  /** The path of the gRPC method. */
   readonly path: string
   readonly request: JsonMessage
   readonly response: JsonMessage
@@ -33,7 +33,7 @@ const httpStatuses: Readonly<Record<GrpcCode, number>> = {
   unauthenticated: 401,
 }
 
-/** A call in the form of etcd's gateway. Each response of a stream is one line and one chunk: some clients parse chunk by chunk. */
+/** Encodes one call for etcd's JSON gateway. Each streamed response is one line and one chunk, as some clients need. */
 export class JsonForm implements CallForm {
   readonly reader: JsonReader
   readonly #exchange: Exchange

@@ -12,9 +12,9 @@ import { JsonForm, type JsonMethod, refuse } from './json-form.ts'
 import { JsonMessage } from './json-message.ts'
 import { jsonRoutes, streams } from './json-schema.ts'
 
-/** A client of HTTP/2 begins with `PRI`, which is no method of HTTP/1.1. */
+/** An HTTP/2 client begins with `PRI`, which is not a method of HTTP/1.1. */
 const prefaceStart = 'PRI'
-/** For the head of a connection's first request. */
+/** The time limit for the headers of a connection's first request. */
 const maxOpeningMs = 10_000
 const maxPipelined = 100
 const closeWithinMs = 3_000
@@ -36,11 +36,11 @@ export const jsonMethods: ReadonlyMap<string, JsonMethod> = new Map(
 interface Http1Connection {
   readonly origin: CallerOrigin
   readonly opening: Timer
-  /** Not yet answered in full. */
+  /** The requests that are not fully answered yet. */
   readonly exchanges: Set<Exchange>
 }
 
-/** What etcd serves beside gRPC on its clients' port: the v3 API as JSON, through the handlers of gRPC, and the probes. */
+/** Serves the rest of etcd's client port: the v3 API as JSON, through the gRPC handlers, and the health probes. */
 export class JsonGateway {
   readonly #endpointHost: EndpointHost
   readonly #grpc: GrpcServer
@@ -66,10 +66,10 @@ export class JsonGateway {
       this.#connections.delete(socket)
       for (const exchange of exchanges) exchange.listener?.closed()
     })
-    const look = (): void => {
+    const sniffProtocol = (): void => {
       const start = socket.read(prefaceStart.length) as Buffer | null
       if (start === null) return
-      socket.off('readable', look)
+      socket.off('readable', sniffProtocol)
       if (start.length < prefaceStart.length || this.#isClosing) return void socket.destroy()
       socket.unshift(start)
       if (start.toString('latin1') === prefaceStart) {
@@ -80,7 +80,7 @@ export class JsonGateway {
         this.#http.emit('connection', socket)
       }
     }
-    socket.on('readable', look)
+    socket.on('readable', sniffProtocol)
   }
 
   /** Never rejects. */
@@ -89,25 +89,19 @@ export class JsonGateway {
     const probe = probes.get(path)
     const method = jsonMethods.get(/^\/v3(?:beta)?\/(.*)/.exec(path)?.[1] ?? '')
     const verbs = probe === undefined ? ['POST'] : ['GET', 'HEAD']
-    if (probe === undefined && method === undefined)
-      refuse(
-        exchange,
-        new GrpcError('notFound', "althing: only etcd's v3 API, /health and /version are served here"),
-      )
+    const unknownPath = "althing: only etcd's v3 API, /health and /version are served here"
+    if (probe === undefined && method === undefined) refuse(exchange, new GrpcError('notFound', unknownPath))
     else if (!verbs.includes(exchange.method))
       refuse(exchange, new GrpcError('unimplemented', `althing: ${path} takes ${verbs[0]}`), 405)
     else if (probe !== undefined)
       exchange.answer(...(await probe(this.#endpointHost, new URLSearchParams(query))))
-    // Any site could post to this machine. Browsers name the page's origin, and programs name none.
+    // Any web site could post to this machine. Browsers send the page's origin, and other clients send none.
     else if (exchange.headers.get('origin') !== undefined)
       refuse(exchange, new GrpcError('permissionDenied', 'althing: web pages may not call the etcd API'))
-    else if (method !== undefined)
-      await this.#grpc.run(
-        method.path,
-        exchange,
-        origin,
-        new JsonForm(exchange, method, this.#grpc.messageBytesMax),
-      )
+    else if (method !== undefined) {
+      const form = new JsonForm(exchange, method, this.#grpc.messageBytesMax)
+      await this.#grpc.run(method.path, exchange, origin, form)
+    }
   }
 
   /** Ends each connection of HTTP/1.1 once its requests are answered. */

@@ -5,7 +5,7 @@ import { enums, messages } from './json-schema.ts'
 
 interface Field {
   readonly name: string
-  /** Requests may use it too. */
+  /** The name in camel case, which requests may use too. */
   readonly camelName: string
   readonly number: number
   readonly type: string
@@ -22,7 +22,7 @@ const enumNumbers = { min: -(2n ** 31n), max: 2n ** 31n - 1n }
 export class JsonMessage {
   readonly fields: readonly Field[]
 
-  /** `text` is in the form of `json-schema.ts`. */
+  /** `text` lists the fields in the notation of `json-schema.ts`. */
   constructor(text: string) {
     let number = 0
     this.fields = [...text.matchAll(/(\w+):(\w+)(\[\])?(?:=(\d+))?/g)].map(
@@ -41,7 +41,7 @@ export class JsonMessage {
     return asBuffer(writer.finish())
   }
 
-  /** Of bytes that we have encoded ourselves: 64-bit integers become texts, and bytes Base64. */
+  /** Converts a message that we have encoded ourselves. 64-bit integers become strings, and bytes Base64. */
   decode(bytes: Uint8Array): object {
     const reader = new BinaryReader(bytes)
     const json: Record<string, unknown> = {}
@@ -60,7 +60,7 @@ export class JsonMessage {
     if (type === 'int64' || type === 'uint64') return String(reader[type]())
     if (type === 'uint32' || type === 'bool' || type === 'string') return reader[type]()
     if (type === 'bytes') return asBuffer(reader.bytes()).toString('base64')
-    const inner = named.get(type)
+    const inner = messagesByName.get(type)
     if (inner !== undefined) return inner.decode(reader.bytes())
     const number = reader.int32()
     return enums[type]?.[number] ?? number
@@ -68,24 +68,24 @@ export class JsonMessage {
 
   #write(writer: BinaryWriter, json: unknown, place: string): void {
     if (typeof json !== 'object' || json === null || Array.isArray(json))
-      throw misfit(place, json, 'an object')
+      throw invalidField(place, json, 'an object')
     for (const field of this.fields) {
       const { [field.name]: spelled, [field.camelName]: camel } = json as Readonly<Record<string, unknown>>
       const value = camel ?? spelled ?? undefined
       if (value === undefined) continue
-      if (field.isList && !Array.isArray(value)) throw misfit(field.name, value, 'a list')
+      if (field.isList && !Array.isArray(value)) throw invalidField(field.name, value, 'a list')
       for (const each of field.isList ? (value as unknown[]) : [value])
         JsonMessage.#writeOne(writer, field, each)
     }
   }
 
   static #writeOne(writer: BinaryWriter, { name, number, type }: Field, value: unknown): void {
-    const inner = named.get(type)
+    const inner = messagesByName.get(type)
     if (inner !== undefined) {
       inner.#write(writer.tag(number, WireType.LengthDelimited).fork(), value, name)
       writer.join()
     } else if (type === 'bytes' || type === 'string') {
-      if (typeof value !== 'string') throw misfit(name, value, 'a string')
+      if (typeof value !== 'string') throw invalidField(name, value, 'a string')
       writer
         .tag(number, WireType.LengthDelimited)
         .bytes(type === 'bytes' ? fromBase64(name, value) : Buffer.from(value))
@@ -93,11 +93,11 @@ export class JsonMessage {
   }
 }
 
-const named = new Map(Object.entries(messages).map(([name, text]) => [name, new JsonMessage(text)]))
+const messagesByName = new Map(Object.entries(messages).map(([name, text]) => [name, new JsonMessage(text)]))
 
 function varintOf(name: string, type: string, value: unknown): bigint {
   if (type === 'bool') {
-    if (typeof value !== 'boolean') throw misfit(name, value, 'true or false')
+    if (typeof value !== 'boolean') throw invalidField(name, value, 'true or false')
     return BigInt(value)
   }
   const names = enums[type]
@@ -108,22 +108,20 @@ function varintOf(name: string, type: string, value: unknown): bigint {
   const integer =
     isDigits || typeof value === 'bigint' || Number.isInteger(value) ? BigInt(value as string) : undefined
   if (integer !== undefined && integer >= min && integer <= max) return integer
-  throw misfit(
-    name,
-    value,
-    names === undefined ? `an integer from ${min} to ${max}` : `one of ${names.join(', ')}`,
-  )
+  const allowed = names === undefined ? `an integer from ${min} to ${max}` : `one of ${names.join(', ')}`
+  throw invalidField(name, value, allowed)
 }
 
-/** Node.js skips what is not Base64, so a key that was sent as plain text would become another key. Line breaks pass, as `base64` makes them. */
+// Decodes Base64 strictly. Node.js skips invalid characters, which would turn a key sent as plain text into another
+// key. Line breaks pass, because the `base64` command writes them.
 function fromBase64(name: string, given: string): Buffer {
   const text = given.replace(/[\r\n]/g, '')
   if (text.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(text))
-    throw misfit(name, given, 'Base64 with padding')
+    throw invalidField(name, given, 'Base64 with padding')
   return Buffer.from(text, 'base64')
 }
 
-function misfit(name: string, value: unknown, allowed: string): GrpcError {
+function invalidField(name: string, value: unknown, allowed: string): GrpcError {
   const isText = typeof value === 'string' || typeof value === 'object'
   const shown = isText
     ? JSON.stringify(value, (_, part) => (typeof part === 'bigint' ? String(part) : part))

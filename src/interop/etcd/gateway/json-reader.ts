@@ -3,13 +3,13 @@ import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { GrpcError } from '../grpc/grpc-error.ts'
 import type { JsonMessage } from './json-message.ts'
 
-/** Three levels for each of the 128 transactions that etcd lets nest, and some more. */
+/** Three levels for each of the 128 transactions that etcd lets nest, and a margin. */
 const maxDepth = 400
 const quote = 0x22
 const backslash = 0x5c
 const space = 0x20
 
-/** Cuts a body into JSON objects, which follow each other with or without white space, and translates them. */
+/** Splits a request body into JSON objects, and translates each to a protocol buffer. */
 export class JsonReader {
   heldBytes = 0
   readonly #message: JsonMessage
@@ -35,7 +35,7 @@ export class JsonReader {
     this.heldBytes = bytes
   }
 
-  /** `undefined` until a message is whole. Throws a `GrpcError`. */
+  /** Returns `undefined` until a message is complete. Throws a `GrpcError`. */
   next(isInputOver: boolean): Buffer | undefined {
     const isWhole = this.#scan()
     // Base64 and white space make the text longer than the message.
@@ -53,14 +53,14 @@ export class JsonReader {
     return message
   }
 
-  /** Goes on to the end of the first object or list. */
+  /** Scans on to the end of the first object or list. Returns whether it has reached that. */
   #scan(): boolean {
     const held = this.#held
     while (this.#scanned < this.heldBytes) {
       const byte = held[this.#scanned++] ?? 0
       if (byte === quote) this.#isInText = !this.#isInText
       else if (this.#isInText) this.#scanned += Number(byte === backslash)
-      // Square and curly brackets differ in this one bit.
+      // Square and curly brackets differ only in the bit 0x20, so each test matches both.
       else if ((byte | space) === 0x7b && ++this.#depth > maxDepth)
         throw malformed(`it is nested over ${maxDepth} deep`)
       else if ((byte | space) === 0x7d && --this.#depth <= 0) return true
@@ -69,10 +69,8 @@ export class JsonReader {
   }
 
   #tooLarge(bytes: number): GrpcError {
-    return new GrpcError(
-      'resourceExhausted',
-      `grpc: received message larger than max (${bytes} vs. ${this.#maxMessageBytes})`,
-    )
+    const message = `grpc: received message larger than max (${bytes} vs. ${this.#maxMessageBytes})`
+    return new GrpcError('resourceExhausted', message)
   }
 }
 

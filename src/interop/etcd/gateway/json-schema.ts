@@ -1,7 +1,5 @@
-/**
- * etcd's v3 API as its JSON gateway spells it. A field is `name:type`, and has the number after that of the field before it, unless it says `name:type=N`.
- * A list is `type[]`.
- */
+// The messages of etcd's v3 API, as its JSON gateway spells them. A field is `name:type`, and a list `name:type[]`.
+// Fields are numbered in order, unless one says `name:type=N`.
 export const enums: Readonly<Record<string, readonly string[]>> = {
   SortOrder: ['NONE', 'ASCEND', 'DESCEND'],
   SortTarget: ['KEY', 'VERSION', 'CREATE', 'MOD', 'VALUE'],
@@ -17,7 +15,7 @@ export const enums: Readonly<Record<string, readonly string[]>> = {
 const header = 'header:Header'
 const range = 'key:bytes range_end:bytes'
 
-/** Those that fields name. */
+/** The message types that fields refer to. */
 export const messages: Readonly<Record<string, string>> = {
   Header: 'cluster_id:uint64 member_id:uint64 revision:int64 raft_term:uint64',
   KeyValue: 'key:bytes create_revision:int64 mod_revision:int64 version:int64 value:bytes lease:int64',
@@ -46,7 +44,7 @@ export const messages: Readonly<Record<string, string>> = {
   LeaderKey: 'name:bytes key:bytes rev:int64 lease:int64',
 }
 
-/** The gRPC method, and the fields of its request and of its response. Without a response, it has only a header. */
+/** The gRPC method, and the fields of its request and response. The default response has only a header. */
 export type JsonRoute = readonly [method: string, request: string, response?: string]
 
 const named = (name: string): string => messages[name] ?? ''

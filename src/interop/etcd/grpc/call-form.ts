@@ -3,12 +3,12 @@ import { type GrpcError, grpcCodes } from './grpc-error.ts'
 import { encodeHeaders } from './http2/hpack.ts'
 import type { Http2Stream } from './http2/http2-stream.ts'
 
-/** How the messages and the status of one call travel. */
+/** The wire format of one call's messages and status: gRPC's own, or that of the JSON gateway. */
 export interface CallForm {
   readonly reader: {
     readonly heldBytes: number
     add(chunk: Buffer): void
-    /** `undefined` until a message is whole. Throws a `GrpcError`. */
+    /** Returns `undefined` until a message is complete. Throws a `GrpcError`. */
     next(isInputOver: boolean): Buffer | undefined
   }
   /** Sends the headers, if they have not gone yet. */
@@ -26,7 +26,7 @@ const responseHeaders = encodeHeaders({
 })
 const okTrailers = encodeHeaders({ 'grpc-status': '0' })
 
-/** gRPC's own form. */
+/** gRPC's own wire format. */
 export class GrpcForm implements CallForm {
   readonly reader: MessageReader
   readonly #stream: Http2Stream

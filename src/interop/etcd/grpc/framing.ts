@@ -1,7 +1,8 @@
+// gRPC's framing: the length prefix of its messages, and the encodings of its timeout and status text.
 import { gunzipSync } from 'node:zlib'
 import { GrpcError } from './grpc-error.ts'
 
-/** A flag for compression, and the length. */
+/** A message's prefix is a flag for compression, and the length. */
 const prefixBytes = 5
 const maxStatusTextLength = 1_000
 const timeoutUnitsMs: Readonly<Record<string, number>> = {
@@ -21,11 +22,11 @@ export function frame(message: Uint8Array): Buffer {
   return framed
 }
 
-/** Cuts the bytes of a call into its messages. */
+/** Splits the bytes of a call into its messages. */
 export class MessageReader {
   readonly #maxMessageBytes: number
   readonly #encoding: string | undefined
-  /** The first `#heldBytes` of it have come and are not read yet. */
+  /** A buffer whose first `#heldBytes` bytes have arrived and are not read yet. */
   #held: Buffer | undefined
   #heldBytes = 0
 
@@ -50,7 +51,7 @@ export class MessageReader {
     this.#heldBytes = bytes
   }
 
-  /** `undefined` until a message is whole. Throws a `GrpcError`; for one that is too long, as soon as its length is known. */
+  /** Returns `undefined` until a message is complete. Throws a `GrpcError`, for a long one once its length is known. */
   next(): Buffer | undefined {
     const held = this.#held
     if (held === undefined || this.#heldBytes < prefixBytes) return undefined
@@ -64,18 +65,15 @@ export class MessageReader {
     this.#heldBytes -= end
     this.#held = this.#heldBytes === 0 ? undefined : held.subarray(end)
     const message = held.subarray(prefixBytes, end)
-    return held[0] === 0 ? message : this.#expand(held[0], message)
+    return held[0] === 0 ? message : this.#decompress(held[0], message)
   }
 
-  #expand(flag: number | undefined, message: Buffer): Buffer {
+  #decompress(flag: number | undefined, message: Buffer): Buffer {
     if (flag !== 1) throw new GrpcError('internal', `grpc: received unexpected payload format ${flag}`)
     if (this.#encoding === undefined || this.#encoding === 'identity')
       throw new GrpcError('internal', 'grpc: compressed flag set with identity or empty encoding')
-    if (this.#encoding !== 'gzip')
-      throw new GrpcError(
-        'unimplemented',
-        `grpc-encoding is "${this.#encoding}", but must be gzip or identity`,
-      )
+    const unsupported = `grpc-encoding is "${this.#encoding}", but must be gzip or identity`
+    if (this.#encoding !== 'gzip') throw new GrpcError('unimplemented', unsupported)
     try {
       return gunzipSync(message, { maxOutputLength: this.#maxMessageBytes })
     } catch (error) {
@@ -95,7 +93,7 @@ export function timeoutMsOf(text: string): number {
   return Number.parseInt(text, 10) * unitMs
 }
 
-/** A text as the trailer `grpc-message` carries it. */
+/** Percent-encodes a text for the trailer `grpc-message`. */
 export function statusText(text: string): string {
   return Buffer.from(text.slice(0, maxStatusTextLength))
     .toString('latin1')

@@ -5,7 +5,7 @@ import { timeoutMsOf } from './framing.ts'
 import { type GrpcCode, GrpcError } from './grpc-error.ts'
 import type { StreamListener } from './http2/http2-stream.ts'
 
-/** The request of a call, as it comes. */
+/** The incoming stream of a call's request. */
 export interface CallInput {
   readonly headers: { get(name: string): string | undefined }
   listener: StreamListener | undefined
@@ -16,14 +16,14 @@ export interface CallInput {
 /** What the calls of one server share. */
 export interface CallHost {
   readonly world: World
-  /** Bytes of unread requests that may still be held. */
+  /** How many more bytes of unread requests the server may buffer. */
   roomBytes: number
 }
 
 /** A timer holds no more than 2^31 ms. A client that waits longer cancels by itself. */
 const maxTimedMs = 2 ** 31 - 1
 
-/** One call, in bytes: messages in, messages out, and a status at the end. */
+/** One gRPC call on the server, as bytes: messages in, messages out, and a status at the end. */
 export class GrpcCall implements StreamListener {
   readonly origin: CallerOrigin
   /** Called when the call is over. Cheaper than {@link signal}. */
@@ -63,12 +63,12 @@ export class GrpcCall implements StreamListener {
     return this.#isEnded
   }
 
-  /** Of a call that is over. */
+  /** The call's status, once it is over. */
   get outcome(): GrpcCode | 'ok' {
     return this.#outcome
   }
 
-  /** Until the client's deadline, if it has set one. */
+  /** The time until the client's deadline, if it has set one. */
   get remainingMs(): number | undefined {
     return this.#deadlineMs === undefined
       ? undefined
@@ -79,7 +79,7 @@ export class GrpcCall implements StreamListener {
     return this.#stream.headers.get(name)
   }
 
-  /** Starts the time that the client allows. Throws a `GrpcError`. */
+  /** Starts the timer for the client's deadline. Throws a `GrpcError`. */
   keepDeadline(): void {
     const text = this.metadata('grpc-timeout')
     const timeoutMs = text === undefined ? Number.POSITIVE_INFINITY : timeoutMsOf(text)
@@ -91,7 +91,7 @@ export class GrpcCall implements StreamListener {
     )
   }
 
-  /** The next message; `undefined` when no more will come. One caller at a time. Rejects with a `GrpcError`. */
+  /** Returns the next message, or `undefined` after the last. One caller at a time. Rejects with a `GrpcError`. */
   async receive(): Promise<Buffer | undefined> {
     while (!this.#isEnded) {
       const message = this.#reader.next(this.#isInputOver)
@@ -112,7 +112,7 @@ export class GrpcCall implements StreamListener {
     return undefined
   }
 
-  /** Resolves when the client has room for more, or the call is over. A sender that waits for it holds no more than one message. */
+  /** Resolves when the client has room for more, or the call is over. So a sender buffers at most one message. */
   send(message: Uint8Array): Promise<void> | undefined {
     if (this.#isEnded) return undefined
     if (this.#form.write(message)) return undefined
@@ -127,7 +127,7 @@ export class GrpcCall implements StreamListener {
     if (!this.#isEnded) this.#form.begin()
   }
 
-  /** Ends the call well, after `last`. Does nothing once the call is over. */
+  /** Ends the call successfully, after `last`. Does nothing once the call is over. */
   finish(last?: Uint8Array): void {
     if (this.#isEnded) return
     this.#outcome = 'ok'
@@ -150,7 +150,7 @@ export class GrpcCall implements StreamListener {
     if (this.#host.roomBytes < 0)
       this.fail(new GrpcError('resourceExhausted', 'grpc: too many unread requests'))
     else if (this.#wake !== undefined) this.#wake()
-    // Nobody asks for more: HTTP/2's flow control holds the client back.
+    // No handler is reading, so let HTTP/2's flow control hold the client back.
     else this.#stream.pause()
   }
 

@@ -11,7 +11,7 @@ import type { Http2Stream } from './http2/http2-stream.ts'
 export interface GrpcRoute {
   /** `/package.Service/Method`. */
   readonly path: string
-  /** It may go on for ever, so a server that closes ends it at once. */
+  /** True if a call may go on for ever, so that a closing server ends it at once. */
   readonly isEndless: boolean
   /** Resolves with the last message, if there is one. */
   serve(call: GrpcCall): Promise<Uint8Array | undefined>
@@ -21,13 +21,13 @@ export interface GrpcServerOptions {
   readonly world: World
   readonly routes: readonly GrpcRoute[]
   readonly messageBytesMax: number
-  /** The status for what a route has thrown. */
+  /** Returns the status for an error that a route has thrown. */
   statusOf(error: unknown): GrpcError
   /** Called when a route's call is over. `outcome` is `ok` or a code of gRPC. */
   answered(path: string, outcome: string, startedMs: number): void
   /** The status of calls that are ended because the server closes. */
   readonly closing: GrpcError
-  /** Answers a request that is no call of gRPC. Never rejects. */
+  /** Answers a request that is not a gRPC call. Never rejects. */
   servePlain(stream: Http2Stream, origin: CallerOrigin): Promise<void>
 }
 
@@ -38,7 +38,7 @@ const maxUnreadBytes = 256 * mebibyte
 const maxUnsentBytes = 256 * mebibyte
 const closeWithinMs = 3_000
 
-/** gRPC over HTTP/2, on connections that are accepted and secured elsewhere. */
+/** A gRPC server over HTTP/2. Its connections are accepted and secured elsewhere. */
 export class GrpcServer {
   readonly messageBytesMax: number
   readonly #options: GrpcServerOptions
@@ -68,22 +68,16 @@ export class GrpcServer {
         const { headers } = stream
         const isCall =
           headers.get(':method') === 'POST' && headers.get('content-type')?.startsWith('application/grpc')
-        if (isCall)
-          void this.run(
-            headers.get(':path') ?? '',
-            stream,
-            origin,
-            new GrpcForm(stream, this.messageBytesMax),
-            done,
-          )
-        else void this.#options.servePlain(stream, origin).finally(done)
+        if (!isCall) return void this.#options.servePlain(stream, origin).finally(done)
+        const form = new GrpcForm(stream, this.messageBytesMax)
+        void this.run(headers.get(':path') ?? '', stream, origin, form, done)
       },
     })
     this.#connections.set(socket, connection)
     socket.on('close', () => this.#connections.delete(socket))
   }
 
-  /** Tells clients to go elsewhere, and lets the calls under way finish. Idempotent. */
+  /** Tells clients to go elsewhere, and lets the calls in flight finish. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#drain()
     return this.#closed
@@ -98,7 +92,7 @@ export class GrpcServer {
     for (const connection of this.#connections.values()) connection.destroy()
   }
 
-  /** Serves one call, whatever carries it. Never rejects. */
+  /** Serves one call, over HTTP/2 or the JSON gateway. Never rejects. */
   async run(
     path: string,
     input: CallInput,

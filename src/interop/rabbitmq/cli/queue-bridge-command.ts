@@ -6,7 +6,7 @@ import { print } from '../../../cli/output.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
 import { withStore } from '../../../blocks/command-store.ts'
 
-/** `althing queues bridge URL QUEUE --to QUEUE`, until SIGTERM or SIGINT. */
+/** Adds the command `althing queues bridge URL QUEUE --to QUEUE`, which runs until SIGTERM or SIGINT. */
 export function registerQueueBridgeCommand(queues: Command): void {
   addCommand(queues, 'bridge', {
     about: 'move messages between a RabbitMQ queue and an Althing queue until stopped',
@@ -20,12 +20,13 @@ export function registerQueueBridgeCommand(queues: Command): void {
       const name = to ?? from
       if (name === undefined || (to !== undefined && from !== undefined))
         throw invalidArgument('--to', to, 'set, unless you pass --from')
-      const there = rabbit(rabbitmq, { queue })
+      const rabbitQueue = rabbit(rabbitmq, { queue })
       return withStore(target, async (althing) => {
         const stopping = new AbortController()
         const stopped = untilStopped().then(() => stopping.abort())
-        const here = althing.queues.open(name)
-        const ends = to === undefined ? { from: here, to: there } : { from: there, to: here }
+        const althingQueue = althing.queues.open(name)
+        const ends =
+          to === undefined ? { from: althingQueue, to: rabbitQueue } : { from: rabbitQueue, to: althingQueue }
         const bridge = await althing.queues.bridge({ ...ends, signal: stopping.signal })
         await print(target.json, { event: 'connected' }, 'connected; stop it with Ctrl-C\n')
         await stopped

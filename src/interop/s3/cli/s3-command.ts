@@ -32,7 +32,7 @@ Example:
   $ althing s3 --keys s3.keys
 `
 
-/** `althing s3`: serves files to S3's clients, until SIGTERM or SIGINT. */
+/** Adds the command `althing s3`, which serves files to S3 clients until SIGTERM or SIGINT. */
 export function registerS3Command(program: Command): void {
   const about = 'serve files to S3 clients, such as the AWS SDKs and rclone'
   withAcceptOption(addCommand(program, 's3', { about, isLocal: true, takes, more, run: runS3 }))

@@ -5,10 +5,11 @@ import { Http2Error } from './frames.ts'
 /** Enough to cancel every call of a full connection twice. */
 const maxPoints = 20_000
 const pointsPerMs = 1
-/** Clients answer DATA with updates of both windows, and with a ping that measures the line. */
+/** Clients answer DATA with updates of both windows, and with a ping that measures the bandwidth. */
 const pointsPerReplyFrame = 4
 
-/** Bounds the frames that carry no request: pings, settings, resets, window updates, empty and unknown frames. Time and replies earn a client more of them. */
+// A token bucket for the HTTP/2 frames that carry no request: pings, settings, resets, window updates, empty and
+// unknown frames. Each costs the client points, which time and replies earn back.
 export class FloodGuard {
   readonly #clock: Clock
   readonly #writer: Pick<FrameWriter, 'replyFrames'>

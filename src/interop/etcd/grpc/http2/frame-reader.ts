@@ -15,13 +15,13 @@ const maxHeaderBlockFrames = 64
 const priorityBytes = 5
 const nothing: Buffer = Buffer.alloc(0)
 
-interface FrameForm {
-  /** Absent: it may be about a stream or the connection. */
+interface FrameRule {
+  /** Whether the frame must name a stream. If absent, it may concern a stream or the connection. */
   readonly hasStream?: boolean
   readonly fits?: (bytes: number, flags: number) => boolean
 }
 
-const forms: Readonly<Record<number, FrameForm>> = {
+const rules: Readonly<Record<number, FrameRule>> = {
   [frameTypes.data]: { hasStream: true },
   [frameTypes.headers]: { hasStream: true },
   [frameTypes.priority]: { hasStream: true, fits: (bytes) => bytes === priorityBytes },
@@ -35,14 +35,15 @@ const forms: Readonly<Record<number, FrameForm>> = {
   [frameTypes.windowUpdate]: { fits: (bytes) => bytes === 4 },
 }
 
-/** Cuts a client's bytes into well-formed frames. HEADERS comes out with its CONTINUATIONs joined, and without padding and priority. */
+// Splits a client's bytes into valid frames. A HEADERS frame comes out joined with its CONTINUATION frames, and
+// without padding and priority.
 export class FrameReader {
   #bytes = nothing
   #at = 0
   #hasPreface = false
   #unfinished: { readonly first: Frame; readonly parts: Buffer[]; bytes: number } | undefined
 
-  /** Call `next` until it has no more before adding again: then less than one frame is held. */
+  /** Call `next` until it returns nothing before you add again. Then less than one frame is buffered. */
   add(chunk: Buffer): void {
     this.#bytes = this.#bytes.length === 0 ? chunk : Buffer.concat([this.#bytes, chunk])
   }
@@ -65,11 +66,10 @@ export class FrameReader {
     if (bytes.length - at < frameHeadBytes) return undefined
     const first = bytes.readUInt32BE(at)
     const length = first >>> 8
-    if (length > payloadBytesMax)
-      throw new Http2Error(
-        'frameSize',
-        `an HTTP/2 frame has ${length} bytes, but the limit is ${payloadBytesMax}`,
-      )
+    if (length > payloadBytesMax) {
+      const text = `an HTTP/2 frame has ${length} bytes, but the limit is ${payloadBytesMax}`
+      throw new Http2Error('frameSize', text)
+    }
     const end = at + frameHeadBytes + length
     if (end > bytes.length) return undefined
     this.#at = end
@@ -119,16 +119,13 @@ export class FrameReader {
 
 function checked(frame: Frame): Frame {
   const { type, flags, streamId, payload } = frame
-  const form = forms[type]
-  if (form?.hasStream === (streamId === 0))
+  const rule = rules[type]
+  if (rule?.hasStream === (streamId === 0))
     throw new Http2Error('protocol', `an HTTP/2 frame of type ${type} may not be on stream ${streamId}`)
-  if (form?.fits?.(payload.length, flags) === false)
+  if (rule?.fits?.(payload.length, flags) === false)
     throw new Http2Error('frameSize', `an HTTP/2 frame of type ${type} may not have ${payload.length} bytes`)
-  if (type === frameTypes.pushPromise)
-    throw new Http2Error(
-      'protocol',
-      'the client sent an HTTP/2 PUSH_PROMISE frame, which only servers may send',
-    )
+  const pushText = 'the client sent an HTTP/2 PUSH_PROMISE frame, which only servers may send'
+  if (type === frameTypes.pushPromise) throw new Http2Error('protocol', pushText)
   if (type === frameTypes.priority) checkPriority(streamId, payload)
   return frame
 }

@@ -11,27 +11,27 @@ import {
 } from './frames.ts'
 
 export interface DataSource {
-  /** Writes one frame of DATA with at most `maxBytes`. Returns whether it waits for another turn. */
+  /** Writes one DATA frame of at most `maxBytes`. Returns whether the source has more to write. */
   writeNext(maxBytes: number): boolean
 }
 
-/** While so many bytes wait for the socket, DATA stays with its streams. */
+/** While this many bytes wait for the socket, DATA stays with its streams. */
 const maxBacklogBytes = 1024 * 1024
-/** Past this, the client is not read until it reads: it could ask for acknowledgements without end. */
+/** Beyond this, we stop reading until the client reads. Otherwise it could ask for acknowledgements without end. */
 const pauseAtBytes = 2 * maxBacklogBytes
 const emptyTable = Buffer.of(0x20)
 
-/** Gathers the frames of one connection, and gives them to the socket once per turn of the event loop. Streams take turns, frame by frame. */
+/** Gathers one HTTP/2 connection's frames, and writes them once per event loop turn. Streams take turns by frame. */
 export class FrameWriter {
-  /** Bytes of DATA that the client takes on the connection. */
+  /** How many more bytes of DATA the client accepts on the connection. */
   windowBytes = windowBytesDefault
-  /** Bytes of DATA that the client takes on a new stream. */
+  /** How many bytes of DATA the client accepts on a new stream. */
   streamWindowBytes = windowBytesDefault
-  /** Bytes that all streams hold. */
+  /** The bytes that all streams have buffered. */
   unsentBytes = 0
-  /** Frames of HEADERS and DATA so far. */
+  /** The number of HEADERS and DATA frames so far. */
   replyFrames = 0
-  /** The client has set the size of its header table, and the next block must confirm one (RFC 7541, section 4.2). */
+  /** True if the client has set its header table's size, which the next block must confirm (RFC 7541, 4.2). */
   owesTableSize = false
   readonly #socket: Duplex
   readonly #timers: Timers
@@ -71,7 +71,7 @@ export class FrameWriter {
     this.frame(frameTypes.data, isLast ? frameFlags.endStream : 0, streamId, payload)
   }
 
-  /** Gives the source turns until it wants no more. */
+  /** Gives the source turns to write until it has no more. */
   offer(source: DataSource): void {
     this.#sources.add(source)
     this.flushSoon()

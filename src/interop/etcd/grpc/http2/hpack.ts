@@ -1,19 +1,20 @@
 import { Http2Error } from './frames.ts'
 import { fromHuffman } from './huffman.ts'
 
-/* HPACK (RFC 7541). Requests are read with all of it. Replies use no table, so their bytes are the same on every connection. */
+// HPACK, the header compression of HTTP/2 (RFC 7541). Requests may use all of it. Replies use no table, so their
+// bytes are the same on every connection.
 
 export interface Field {
   readonly name: string
   readonly value: string
-  /** HTTP/2 allows its characters. A field from the table is not looked at again. */
+  /** Whether HTTP/2 allows its characters. It is stored, so that a field from the table is not checked again. */
   readonly isValid: boolean
 }
 
 /** The default, which this server never changes. */
 const maxTableBytes = 4_096
 const fieldOverheadBytes = 32
-/** No index or length needs more, and so sums stay exact. */
+/** No index or length needs more bits, and so sums stay exact. */
 const maxIntegerShift = 21
 const validName = /^:?[a-z0-9!#$%&'*+.^_`|~-]+$/
 const invalidInValue = /[\0\r\n]/
@@ -36,7 +37,7 @@ const staticTable: readonly Field[] = `
 /** Reads the header blocks of one connection, in their order. */
 export class HeaderDecoder {
   readonly #maxListBytes: number
-  /** The newest is last. */
+  /** The dynamic table, with the newest entry last. */
   readonly #table: Field[] = []
   #tableBytes = 0
   #maxTableBytes = maxTableBytes
@@ -47,7 +48,8 @@ export class HeaderDecoder {
     this.#maxListBytes = maxListBytes
   }
 
-  /** `undefined`: the list is too large. It is still read to its end, so the table stays like the client's. Throws an `Http2Error`. */
+  // Returns `undefined` if the list is too large. It is still read to its end, to keep the table in step with the
+  // client's. Throws an `Http2Error`.
   decode(block: Buffer): Field[] | undefined {
     this.#block = block
     this.#at = 0
@@ -85,11 +87,10 @@ export class HeaderDecoder {
   }
 
   #resize(bytes: number): void {
-    if (bytes > maxTableBytes)
-      throw new Http2Error(
-        'compression',
-        `the HPACK table was resized to ${bytes} bytes, but the limit is ${maxTableBytes}`,
-      )
+    if (bytes > maxTableBytes) {
+      const text = `the HPACK table was resized to ${bytes} bytes, but the limit is ${maxTableBytes}`
+      throw new Http2Error('compression', text)
+    }
     this.#maxTableBytes = bytes
     this.#evict()
   }
@@ -126,7 +127,7 @@ export class HeaderDecoder {
   }
 }
 
-/** A block of headers whose names and values are ASCII. */
+/** Encodes a block of headers whose names and values are ASCII. */
 export function encodeHeaders(fields: Readonly<Record<string, string>>): Buffer {
   const encoded = Object.entries(fields).map(([name, value]) => `\0${literal(name)}${literal(value)}`)
   return Buffer.from(encoded.join(''), 'latin1')

@@ -26,23 +26,23 @@ import { isRegular, requestHeadersOf } from './request-headers.ts'
 export interface Http2Options {
   readonly world: Pick<World, 'clock' | 'timers' | 'logger'>
   readonly maxStreams: number
-  /** While its streams hold more than this, a connection gets no new ones. */
+  /** While its streams buffer more than this, a connection gets no new ones. */
   readonly maxUnsentBytes: number
-  /** Calls `done` once, when it works on the request no more. That may be long after the client has reset the stream. */
+  /** Must call `done` once, when work on the request ends. That may be long after the client has reset the stream. */
   serve(stream: Http2Stream, done: () => void): void
 }
 
 const maxHeaderListBytes = 16 * 1024
-/** It is given back on receipt. The windows of the streams hold a client back. */
+/** This window is refilled as data arrives. The windows of the streams are what holds a client back. */
 const connectionWindowBytes = 4 * 1024 * 1024
 const greetWithinMs = 10_000
 /** A connection that has not answered one ping by the time of the next is cut. */
 const pingEveryMs = 30_000
 /** The client gets this long to read the last frames and hang up. */
 const lingerMs = 2_000
-/** Frames may still be on their way for streams that were reset here. */
+/** Frames may still be in flight for streams that this side has reset. */
 const maxResetsRemembered = 1_024
-/** New settings make the connection look at all its streams. */
+/** The flood guard's price for SETTINGS, which make the connection visit all its streams. */
 const settingsPoints = 100
 const nothing = Buffer.alloc(0)
 
@@ -85,7 +85,7 @@ export class Http2Connection implements StreamHost {
     socket.resume()
   }
 
-  /** Tells the client to go elsewhere, and ends the connection after the streams under way. Idempotent. */
+  /** Tells the client to go elsewhere, and ends the connection after the streams in flight. Idempotent. */
   close(): void {
     if (this.#state === 'draining' || this.#state === 'ended') return
     this.#state = 'draining'
@@ -117,13 +117,8 @@ export class Http2Connection implements StreamHost {
     } catch (error) {
       if (error instanceof Http2Error) this.#goAway(error.code, error.message)
       else {
-        this.#options.world.logger.log(
-          'error',
-          'an HTTP/2 connection to the etcd API failed, and is being closed',
-          {
-            error: errorText(error),
-          },
-        )
+        const message = 'an HTTP/2 connection to the etcd API failed, and is being closed'
+        this.#options.world.logger.log('error', message, { error: errorText(error) })
         this.#goAway('internal', '')
       }
       this.#end()
@@ -195,10 +190,8 @@ export class Http2Connection implements StreamHost {
     if (stream === undefined) {
       if (this.#resets.has(streamId)) return
       const code = streamId === this.#lastSeenId ? 'streamClosed' : 'protocol'
-      throw new Http2Error(
-        code,
-        `HTTP/2 stream ${streamId} cannot be opened after stream ${this.#lastSeenId}`,
-      )
+      const text = `HTTP/2 stream ${streamId} cannot be opened after stream ${this.#lastSeenId}`
+      throw new Http2Error(code, text)
     }
     stream.takeTrailers(isValid)
   }
@@ -244,7 +237,7 @@ export class Http2Connection implements StreamHost {
     this.writer.frame(frameTypes.settings, frameFlags.ack, 0, nothing)
   }
 
-  /** `undefined`: it is closed. */
+  /** Returns `undefined` if the stream is closed. */
   #streamOf(streamId: number): Http2Stream | undefined {
     if (streamId > this.#lastSeenId || streamId % 2 === 0)
       throw new Http2Error('protocol', `HTTP/2 stream ${streamId} was never opened`)
@@ -285,10 +278,7 @@ export class Http2Connection implements StreamHost {
 }
 
 function checkWindow(bytes: number): number {
-  if (bytes > maxWindowBytes)
-    throw new Http2Error(
-      'flowControl',
-      `a flow-control window has ${bytes} bytes, but the limit is ${maxWindowBytes}`,
-    )
-  return bytes
+  if (bytes <= maxWindowBytes) return bytes
+  const text = `a flow-control window has ${bytes} bytes, but the limit is ${maxWindowBytes}`
+  throw new Http2Error('flowControl', text)
 }

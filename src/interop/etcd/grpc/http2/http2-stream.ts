@@ -15,31 +15,31 @@ export interface StreamListener {
 /** What a stream needs of its connection. */
 export interface StreamHost {
   readonly writer: FrameWriter
-  /** The stream is closed. With a code, the client must be told. */
+  /** Called when the stream has closed. With a code, the client must be sent a reset. */
   forget(streamId: number, code: Http2Code | undefined): void
 }
 
-/** Of a request, the client may send so much more than was taken. */
+/** How many bytes of a request the client may send beyond those that were consumed. */
 export const receiveWindowBytes = 256 * 1024
-/** From here on, `write` asks its caller to wait. */
+/** With this many bytes queued, `write` asks its caller to wait. */
 const queuedBytesHigh = 64 * 1024
 
-/** One request and its reply, with flow control in both directions. Once it is closed, calls do nothing. */
+/** One HTTP/2 request and its reply, with flow control in both directions. Once it is closed, calls do nothing. */
 export class Http2Stream implements DataSource {
   readonly headers: RequestHeaders
   /** Must be set before the call that hands the stream over returns. */
   listener: StreamListener | undefined
   readonly #id: number
   readonly #host: StreamHost
-  /** By `content-length`, if the request has one. */
+  /** The bytes still to come, if the request has a `content-length`. */
   #expectedBytes: number | undefined
-  /** Received, and not yet given back to the client's window. */
+  /** The bytes that were received, and not yet given back to the client's window. */
   #owedBytes = 0
   #isPaused = false
   #isInputOver = false
-  /** What the client's updates have added to the first window, less what was sent. */
+  /** The bytes that the client's updates have added to the initial window, minus those that were sent. */
   #creditBytes = 0
-  /** Those before `#queueAt` are sent. */
+  /** The chunks to send. Those before `#queueAt` have been sent. */
   #queue: Buffer[] = []
   #queueAt = 0
   #queuedBytes = 0
@@ -60,7 +60,7 @@ export class Http2Stream implements DataSource {
     return this.#hasResponded
   }
 
-  /** Bytes of DATA that the client takes on this stream. Its settings can make that negative. */
+  /** How many more bytes of DATA the client accepts on this stream. Its settings can make that negative. */
   get windowBytes(): number {
     return this.#host.writer.streamWindowBytes + this.#creditBytes
   }
@@ -93,7 +93,7 @@ export class Http2Stream implements DataSource {
     this.#finish()
   }
 
-  /** The client may fill its window, which is passed on, and gets no new one until `resume`. */
+  /** Stops refilling the client's window until `resume`. The rest of the current window is still delivered. */
   pause(): void {
     this.#isPaused = true
   }
@@ -115,7 +115,7 @@ export class Http2Stream implements DataSource {
     this.listener?.closed()
   }
 
-  /** For the connection: a part of the request. `frameBytes` includes the padding. */
+  /** Receives a part of the request from the connection. `frameBytes` includes the padding. */
   take(chunk: Buffer, frameBytes: number, isLast: boolean): void {
     if (this.#isInputOver) return this.close('streamClosed')
     this.#owedBytes += frameBytes
@@ -125,19 +125,19 @@ export class Http2Stream implements DataSource {
       if (isLast ? this.#expectedBytes !== 0 : this.#expectedBytes < 0) return this.close('protocol')
     }
     this.#isInputOver = isLast
-    // A copy, or one byte could keep all that the socket has read with it.
+    // Pass on a copy, or one byte could keep the socket's whole read buffer alive.
     if (chunk.length > 0) this.listener?.received(Buffer.from(chunk))
     if (isLast && !this.#isClosed) this.listener?.inputEnded()
     this.#giveBack()
   }
 
-  /** For the connection: a second block of headers, which can only end the request. */
+  /** Receives a second block of headers from the connection, which can only end the request. */
   takeTrailers(isValid: boolean): void {
     if (isValid || this.#isInputOver) this.take(Buffer.alloc(0), 0, true)
     else this.close('protocol')
   }
 
-  /** For the connection: the client's WINDOW_UPDATE. */
+  /** Receives the client's WINDOW_UPDATE from the connection. */
   widen(bytes: number): void {
     this.#creditBytes += bytes
     if (bytes === 0) this.close('protocol')

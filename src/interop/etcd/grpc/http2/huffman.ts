@@ -3,10 +3,8 @@ import { Http2Error } from './frames.ts'
 const ascii = (text: string): Buffer => Buffer.from(text, 'latin1')
 const hex = (digits: string): Buffer => Buffer.from(digits, 'hex')
 
-/**
- * The bytes of HPACK's Huffman code (RFC 7541, appendix B) by the length of their codes. The code is canonical: its codes count upwards in this order. The
- * last one, 30 ones, stands for the end and may not appear.
- */
+// The bytes of HPACK's Huffman code (RFC 7541, appendix B), by the length of their codes. The code is canonical: its
+// codes count upwards in this order. The last one, 30 ones, stands for the end and may not appear.
 const bytesByBits: Readonly<Record<number, Buffer>> = {
   5: ascii('012aceiost'),
   6: ascii(' %-./3456789=A_bdfghlmnpru'),
@@ -34,12 +32,12 @@ const minBits = 5
 const maxBits = 30
 const counts = Uint8Array.from({ length: maxBits + 1 }, (_, bits) => bytesByBits[bits]?.length ?? 0)
 
-/** Each byte becomes one character. Throws an `Http2Error`. */
+/** Decodes a Huffman-coded header. Each byte becomes one character. Throws an `Http2Error`. */
 export function fromHuffman(bytes: Buffer, start: number, end: number): string {
   const text = Buffer.allocUnsafe(Math.ceil((8 * (end - start)) / minBits))
   let length = 0
   let bits = 0
-  // It counts from the first code of this length.
+  // The bits read so far, as an offset from the first code of their length.
   let offset = 0
   for (let at = 8 * start; at < 8 * end; at++) {
     offset = 2 * offset + (((bytes[at >> 3] as number) >> (7 - (at & 7))) & 1)

@@ -1,6 +1,6 @@
 import type { Field } from './hpack.ts'
 
-/** By name. Of a name that is repeated, the first value. */
+/** A request's headers by name. For a repeated name, this has the first value. */
 export type RequestHeaders = ReadonlyMap<string, string>
 
 const pseudoNames: ReadonlySet<string> = new Set([':method', ':scheme', ':path', ':authority'])
@@ -12,10 +12,8 @@ const namesOfHttp1: ReadonlySet<string> = new Set([
   'upgrade',
 ])
 
-/**
- * `undefined`: the request is malformed (RFC 9113, sections 8.2 and 8.3). The form of `:authority` is not checked: etcd's Go client 3.4 sends a whole URL
- * there.
- */
+// Validates an HTTP/2 request's headers, and returns `undefined` if they are malformed (RFC 9113, sections 8.2 and
+// 8.3). The form of `:authority` is not checked, because etcd's Go client 3.4 sends a whole URL there.
 export function requestHeadersOf(fields: readonly Field[]): RequestHeaders | undefined {
   const headers = new Map<string, string>()
   let isPastPseudo = false
@@ -32,7 +30,7 @@ export function requestHeadersOf(fields: readonly Field[]): RequestHeaders | und
   return headers.get(':method') && headers.get(':scheme') && headers.get(':path') ? headers : undefined
 }
 
-/** Whether it may stand after the pseudo-headers, or in trailers. */
+/** Whether the field may follow the pseudo-headers, or be a trailer. */
 export function isRegular({ name, value, isValid }: Field): boolean {
   return isValid && name[0] !== ':' && !namesOfHttp1.has(name) && (name !== 'te' || value === 'trailers')
 }
