@@ -225,6 +225,7 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
   assertKnownOptions(options, optionNames)
   warnOfOtherEngines(kind.schemes[0], options)
   if (options.logger !== undefined) applicationLogger(options.logger)
+  // In a dry start, a tool loads the application only to see what it defines. The client then connects to nothing.
   const dryRun = dryStartKey in options ? undefined : dryStart()
   if (dryRun !== undefined) {
     dryRun.opened(typeof target === 'string' ? target : undefined)
@@ -379,6 +380,7 @@ export class Althing {
   #isLeaving = false
   #hasCheckedPuts = false
 
+  // Defines `althing.queues`, `althing.locks` and so on as getters, one for each service in the list of blocks.
   static {
     for (const name of Object.keys(blocks) as BlockName[])
       Object.defineProperty(Althing.prototype, name, {

@@ -373,8 +373,8 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'access-not-checked',
     file: 'cluster/serving/session-access.ts',
-    find: 'if (this.control.isEnabled) authorizeRead(this.#rights(principal), range)',
-    replace: '',
+    find: 'authorizeRead(this.#rights(principal), range)',
+    replace: 'void principal',
     source: 'etcd CVE-2026-44283: reads inside of transactions that nobody checked',
     expected: ['access-is-refused'],
     quick: true,
@@ -515,7 +515,7 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'zookeeper-move-trusts-one-reading',
     file: 'interop/zookeeper/source/zookeeper-migration.ts',
-    find: '!isStill || pass.tally.differences > 0',
+    find: '!isUnchanged || pass.tally.differences > 0',
     replace: 'pass.tally.differences > 0',
     source: 'ZooKeeper has no reads at a revision',
     test: 'interop/zookeeper/source/zookeeper-migration.test.ts',

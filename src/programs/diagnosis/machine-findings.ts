@@ -60,8 +60,8 @@ function loopFinding({ id, vitals }: NodeStatus): Finding[] {
   if (delay === undefined) return []
   const message = `event loop of node ${id}: delay p99 ${shownMs(delay.p99Ms)}, longest ${shownMs(delay.maxMs)}`
   const p99Ms = vitals?.sustainedP99Ms?.loop ?? delay.p99Ms
-  const worst = Math.max(p99Ms * (loopDelayMsProblem / loopDelayMsWarning), delay.maxMs)
-  if (worst < loopDelayMsProblem) return [ok('event-loop', message, { node: id })]
+  const isHealthy = p99Ms < loopDelayMsWarning && delay.maxMs < loopDelayMsProblem
+  if (isHealthy) return [ok('event-loop', message, { node: id })]
   const advice =
     'give the machine more CPU, or move other work off it. A loop that is blocked for the election timeout causes an election'
   return [

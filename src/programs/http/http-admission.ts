@@ -29,6 +29,7 @@ export function admittedListener(
   const patterns = routes
     .filter(isVital)
     .map(({ method, path }) => `${method} ${path.replaceAll(/\{\w+\}/g, '[^/?]+')}`)
+  // Matches "METHOD /url" for the vital routes, and for all that is outside the API, such as the console's files.
   const exempt = new RegExp(`^(?:\\w+ /(?!api/|v1/)|(?:${patterns.join('|')})(?:\\?|$))`, 'i')
   // The admission of each response. Node.js owns the responses, so they cannot carry it as a field.
   const passes = new WeakMap<object, Pass>()

@@ -9,6 +9,7 @@ import { Histogram } from '../../core/metrics/histogram.ts'
 const secondsBounds = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60] as const
 /** Operations beyond this many names are counted together, under `otherName`. */
 const maxNames = 500
+const sampledFlag = 1
 const otherName = 'althing.other.other'
 
 class OperationMetrics extends Histogram {
@@ -88,7 +89,7 @@ export class OperationMeter {
       metrics.failures.set(code, (metrics.failures.get(code) ?? 0) + 1)
     }
     // Only failed or sampled traces are kept, so only they make useful exemplars.
-    if (context !== undefined && (hasFailed || (context.flags & 1) === 1)) {
+    if (context !== undefined && (hasFailed || (context.flags & sampledFlag) !== 0)) {
       const labelSet = { trace_id: context.traceId }
       metrics.exemplars[bucket] = { labelSet, value: seconds, timestamp: clock.wallMs() / 1_000 }
     }

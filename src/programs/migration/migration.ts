@@ -295,6 +295,7 @@ export class Migration {
     return { store, log: this.#topics && store, blobs: this.#blobs?.isShared === false ? store : undefined }
   }
 
+  /** Repeats the comparison and the final copies until the old store has stayed unchanged through one whole pass. */
   async #cutOver(copiedTopics: TopicsPass | undefined): Promise<MigrationReport> {
     const { from, range } = this.#options
     const queues = jobMoverOf(this.#options)
@@ -309,14 +310,15 @@ export class Migration {
       const tally = await this.#pass('comparing', revision, { survey })
       const blobs = await this.#blobs?.pass(true)
       const isEqual = tally !== undefined && tally.differences + (blobs?.differences ?? 0) === 0
-      const before = topics?.state
+      const earlierTopics = topics?.state
       topics = await this.#topics?.pass()
-      if (!isEqual || topics?.state !== before || (await this.#newestRevision()) !== revision) continue
+      if (!isEqual || topics?.state !== earlierTopics || (await this.#newestRevision()) !== revision) continue
       assertNoOpenTransaction(topics)
       await this.#topics?.lowerOffsets(topics?.topics ?? [])
-      const { expiring, left, hasRuns } = await this.#carryOver(revision, survey)
+      const { expiring, left, areRunsEqual } = await this.#carryOver(revision, survey)
       await queues.copy()
-      if (!hasRuns || (await workflows.survey()).state !== tables.state) continue
+      // Jobs, runs and keys are checked again, since they may have changed during the copies above.
+      if (!areRunsEqual || (await workflows.survey()).state !== tables.state) continue
       if ((await queues.survey()).state !== state) continue
       if (await this.#wasWrittenSince(revision, tally.keys)) continue
       const taken = { range, survey, topics: topics?.topics ?? [], blobs: blobs?.blobs ?? 0 }
@@ -357,7 +359,7 @@ export class Migration {
     await carry.order()
     const copiedAt = await this.#newestRevision(to)
     await carry.records(copiedAt)
-    const hasRuns = await runMoverOf(this.#options).copy(carry.moveAt(copiedAt), async (changes) => {
+    const areRunsEqual = await runMoverOf(this.#options).copy(carry.moveAt(copiedAt), async (changes) => {
       if (changes.length > 0) await writer.write(changes as readonly Change[], writer.marker)
     })
     // Compacts, so that an old watch gets a resync instead of the copy's steps. A range shares its history.
@@ -365,7 +367,7 @@ export class Migration {
       await patiently(world, undefined, () => to.compact(copiedAt)).catch((error: unknown) => {
         if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'compacted')) throw error
       })
-    return { expiring, left: carry.left, hasRuns }
+    return { expiring, left: carry.left, areRunsEqual }
   }
 
   /** Whether the old store has changed since `revision`. Expired leases do not count. */

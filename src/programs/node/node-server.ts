@@ -109,12 +109,8 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   const plugins = await loadPlugins<BackgroundPlugin>(declared('background'))
   const { tls, clusterId } = options
   const baseWorld = options.world ?? createNodeWorld({ dataFolder: options.dataFolder, tls })
-  const vitals = new Vitals(
-    onTicks(baseWorld),
-    new NodeLoopDelayMeter(),
-    certificatesOf(options, baseWorld),
-    processorUse(),
-  )
+  const certificates = certificatesOf(options, baseWorld)
+  const vitals = new Vitals(onTicks(baseWorld), new NodeLoopDelayMeter(), certificates, processorUse())
   let http: HttpServer | undefined
   const findings = (): readonly Finding[] => http?.findings ?? []
   const metrics: NodeMetrics = new NodeMetrics({
@@ -132,10 +128,9 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   if (options.http !== undefined) void Promise.all([import('../http/http-server.ts'), loadBlockMetrics()])
   let node: ClusterNode
   let endpoints: NodeEndpoints | undefined
+  const endpointStatus = () => (hasEndpoints(options) ? endpoints?.status : [])
   try {
-    node = await openNode(options, world, metrics, readVitals, () =>
-      hasEndpoints(options) ? endpoints?.status : [],
-    )
+    node = await openNode(options, world, metrics, readVitals, endpointStatus)
   } catch (error) {
     vitals.close()
     recovery.close()

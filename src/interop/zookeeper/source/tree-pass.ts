@@ -18,6 +18,7 @@ export interface TreePassOptions {
 
 /** Each read may return 1 MiB. */
 const readsAtOnce = 128
+const allPermissions = 0b11111
 
 /** One pass that reads ZooKeeper's nodes, and makes the copy equal to them. Its methods reject once `signal` fires. */
 export class TreePass {
@@ -122,7 +123,7 @@ function stampOf({ czxid, mzxid, pzxid, aversion }: WireStat): string {
 /** Containers and TTL nodes look like persistent ones to a client. */
 function restoredOf(path: string, { data, acl, stat }: SourceNode): RestoredNode {
   const { ctime, mtime, version, aversion, cversion, numChildren } = stat
-  const isOpen = acl.length === 1 && acl[0]?.scheme === 'world' && acl[0].perms === 31
+  const isOpen = acl.length === 1 && acl[0]?.scheme === 'world' && acl[0].perms === allPermissions
   // `cversion` is twice the number of children ever created, minus those left. It overflows from 2^30 on.
   const births = (cversion + numChildren) >>> 1
   return { path, data, acl: isOpen ? undefined : acl, ctime, mtime, version, aversion, births }

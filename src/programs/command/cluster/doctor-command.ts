@@ -141,6 +141,7 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
     return { members, nowMs: world.clock.wallMs(), disk, accepted }
   })
   const { members } = examination
+  // Reading the store needs a leader. If the first read fails, the second is not tried.
   const workerResults = leaderAmong(members) && (await read('hosts and workers', examineWorkers))
   const workResults =
     workerResults &&

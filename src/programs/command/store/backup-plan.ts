@@ -65,6 +65,7 @@ function oneGroup(sources: readonly BackupSource[], wanted: string): number {
 }
 
 function bestOf(sources: readonly BackupSource[]): BackupSource {
-  const rank = ({ isReady, role }: BackupSource): number => (isReady ? 0 : 2) + (role === 'leader' ? 1 : 0)
-  return [...sources].sort((a, b) => rank(a) - rank(b))[0] as BackupSource
+  const ready = sources.filter(({ isReady }) => isReady)
+  const candidates = ready.length > 0 ? ready : sources
+  return candidates.find(({ role }) => role !== 'leader') ?? (candidates[0] as BackupSource)
 }

@@ -4,6 +4,7 @@ import type { Timer, World } from '../../../core/contracts/world.ts'
 
 /** The interval between snapshots, while anyone listens. */
 export const liveIntervalMs = 1_000
+const minPauseMs = 100
 
 /** Shares one snapshot a second among all consoles, while any listens. A slow listener skips to the newest. */
 export class LiveFeed {
@@ -30,6 +31,7 @@ export class LiveFeed {
   async *follow(signal: AbortSignal): AsyncGenerator<string> {
     this.#listeners += 1
     this.#run()
+    // A stale snapshot counts as seen, so that the listener waits for the next. -1 means that none is.
     let seenMs = this.#isFresh() ? -1 : (this.#latest?.atMs ?? -1)
     try {
       while (!signal.aborted) {
@@ -75,7 +77,7 @@ export class LiveFeed {
     }
     const spentMs = this.#world.clock.monotonicMs() - startedMs
     if (this.#isClosed) return
-    this.#timer = this.#world.timers.after(Math.max(100, liveIntervalMs - spentMs), () => {
+    this.#timer = this.#world.timers.after(Math.max(minPauseMs, liveIntervalMs - spentMs), () => {
       if (this.#listeners > 0) void this.#takeOne()
       else this.#isRunning = false
     })
