@@ -1,4 +1,5 @@
-import { AlthingError, asAlthingError, invalidArgument, withOutcome } from '../../core/contracts/errors.ts'
+import { type Fields, conflict } from '../operating/call-fields.ts'
+import { refusal, asAlthingError, invalidArgument, withOutcome } from '../../core/contracts/errors.ts'
 import type { Clock, Random } from '../../core/contracts/world.ts'
 import { type Grant, isSameRange } from './grants.ts'
 import type { Passwords } from './passwords.ts'
@@ -37,7 +38,6 @@ export interface AccessCallsOptions {
   readonly passwords?: Passwords
 }
 
-type Fields = Readonly<Record<string, unknown>>
 type Call<Answer> = (argument: unknown) => Promise<Answer>
 
 interface Change {
@@ -121,7 +121,7 @@ export class AccessCalls {
       const root = this.#user(rootUser)
       const roles = new Set([...(root?.roles ?? []), rootRole])
       return [
-        { key: settingsKey, value: { ...this.#settingsOr(settings), isEnabled: true } },
+        { key: settingsKey, value: { ...this.#settingsOrNew(settings), isEnabled: true } },
         { key: usersPrefix + rootUser, value: { ...(root ?? this.#newUser([])), roles: [...roles] } },
         {
           key: tokensPrefix + token.id,
@@ -135,15 +135,15 @@ export class AccessCalls {
   /** Enables access control for the existing users, without a new token. One of them must be able to disable it. */
   async #enableForUsers(): Promise<{ isEnabled: boolean }> {
     await this.#change((settings) => {
-      this.#assertSomebodyIsRoot([], true)
-      return [{ key: settingsKey, value: { ...this.#settingsOr(settings), isEnabled: true } }]
+      this.#assertRootRemains([], true)
+      return [{ key: settingsKey, value: { ...this.#settingsOrNew(settings), isEnabled: true } }]
     })
     return { isEnabled: true }
   }
 
   async #disable(): Promise<{ isEnabled: boolean }> {
     await this.#change((settings) => [
-      { key: settingsKey, value: { ...this.#settingsOr(settings), isEnabled: false } },
+      { key: settingsKey, value: { ...this.#settingsOrNew(settings), isEnabled: false } },
     ])
     return { isEnabled: false }
   }
@@ -179,6 +179,7 @@ export class AccessCalls {
         .list<TokenRecord>(tokensPrefix)
         .filter(({ value }) => value.user === name)
         .map(({ key }) => key)
+      // The plan runs again for each part that is written, and then finds fewer tokens.
       count = Math.max(count, tokens.length)
       return [usersPrefix + name, ...tokens].map((key) => ({ key, value: undefined }))
     })
@@ -226,7 +227,7 @@ export class AccessCalls {
     await this.#change(() => {
       const user = this.#requireUser(name)
       if (!user.roles.includes(role))
-        throw new AlthingError('not-found', `the user ${name} does not have the role ${role}`, notApplied)
+        throw refusal('not-found', `the user ${name} does not have the role ${role}`)
       const roles = user.roles.filter((other) => other !== role)
       return [{ key: usersPrefix + name, value: { ...user, roles } }]
     })
@@ -262,7 +263,7 @@ export class AccessCalls {
         plainGrant(grant),
       ]
       if (grants.length > 1_000)
-        throw new AlthingError('too-large', `role ${name} has reached the limit of 1000 grants`, notApplied)
+        throw refusal('too-large', `role ${name} has reached the limit of 1000 grants`)
       return [{ key: rolesPrefix + name, value: { version: 1, grants } }]
     })
     return { name }
@@ -271,17 +272,14 @@ export class AccessCalls {
   /** Removes the grant on exactly this range. */
   async #revoke({ name, grant }: Fields): Promise<{ name: string }> {
     validateName('name', name)
+    // Only the range matters here, but a valid grant needs at least one permission.
     const range = { rights: ['read'], ...(grant as object) }
     validateGrant(range)
     await this.#change(() => {
       const { grants } = this.#requireRole(name)
       const kept = grants.filter((other) => !isSameRange(other, range))
       if (kept.length === grants.length)
-        throw new AlthingError(
-          'not-found',
-          `role ${name} has no grant on exactly this key or prefix`,
-          notApplied,
-        )
+        throw refusal('not-found', `role ${name} has no grant on exactly this key or prefix`)
       return [{ key: rolesPrefix + name, value: { version: 1, grants: kept } }]
     })
     return { name }
@@ -334,7 +332,7 @@ export class AccessCalls {
     validateName('id', id)
     await this.#change(() => {
       if (this.#store.get(tokensPrefix + id) === undefined)
-        throw new AlthingError('not-found', `there is no token ${id}`, notApplied)
+        throw refusal('not-found', `there is no token ${id}`)
       return [{ key: tokensPrefix + id, value: undefined }]
     })
     return { id }
@@ -366,26 +364,25 @@ export class AccessCalls {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const settings = this.#store.get<AccessSettings>(settingsKey)
       const changes = plan(settings?.value)
-      this.#assertSomebodyIsRoot(changes, settings?.value.isEnabled === true)
+      this.#assertRootRemains(changes, settings?.value.isEnabled === true)
       const settingsChange = changes.find(({ key }) => key === settingsKey)
       const guard = {
         key: settingsKey,
-        value: settingsChange?.value ?? this.#settingsOr(settings?.value),
+        value: settingsChange?.value ?? this.#settingsOrNew(settings?.value),
         modRevision: settings?.modRevision ?? 0,
       }
       const others = changes.filter(({ key }) => key !== settingsKey)
       if (await this.#store.change([guard, ...others.slice(-maxWritten)]))
         return Math.max(0, others.length - maxWritten)
     }
-    throw new AlthingError(
+    throw refusal(
       'conflict',
       'the update kept conflicting with concurrent changes to users and roles; try again',
-      notApplied,
     )
   }
 
   /** Throws if the changes would leave access control on without any root user that can sign in. */
-  #assertSomebodyIsRoot(changes: readonly Change[], isEnabled: boolean): void {
+  #assertRootRemains(changes: readonly Change[], isEnabled: boolean): void {
     if (!isEnabled) return
     const recordsAfter = <T>(prefix: string): Map<string, T> => {
       const records = new Map(this.#store.list<T>(prefix).map(({ key, value }) => [key, value]))
@@ -418,15 +415,11 @@ export class AccessCalls {
   async #hash(password: unknown) {
     if (typeof password !== 'string') throw invalidArgument('password', typeof password, 'a string')
     if (this.#passwords === undefined)
-      throw new AlthingError(
-        'permission-denied',
-        'this node does not support passwords: use tokens',
-        notApplied,
-      )
+      throw refusal('permission-denied', 'this node does not support passwords: use tokens')
     return this.#passwords.hash(password)
   }
 
-  #settingsOr(settings: AccessSettings | undefined): AccessSettings {
+  #settingsOrNew(settings: AccessSettings | undefined): AccessSettings {
     if (settings !== undefined) return settings
     const nodeKey = Buffer.from(this.#random.bytes(32)).toString('base64url')
     return { version: 1, isEnabled: false, nodeKey }
@@ -454,14 +447,14 @@ export class AccessCalls {
 
   #requireUser(name: string): UserRecord {
     const user = this.#user(name)
-    if (user === undefined) throw new AlthingError('not-found', `there is no user ${name}`, notApplied)
+    if (user === undefined) throw refusal('not-found', `there is no user ${name}`)
     return user
   }
 
   #requireRole(name: string): RoleRecord {
     if (name === rootRole) throw conflict('the role root is built in and cannot be changed')
     const role = this.#role(name)
-    if (role === undefined) throw new AlthingError('not-found', `there is no role ${name}`, notApplied)
+    if (role === undefined) throw refusal('not-found', `there is no role ${name}`)
     return role
   }
 
@@ -471,18 +464,11 @@ export class AccessCalls {
 
   #requireRoom(prefix: string): void {
     if (this.#store.list(prefix).length >= maxRecords)
-      throw new AlthingError(
+      throw refusal(
         'too-large',
         `the limit of ${maxRecords} users, roles or tokens is reached: remove unused ones`,
-        notApplied,
       )
   }
-}
-
-const notApplied = { outcome: 'none' } as const
-
-function conflict(message: string): AlthingError {
-  return new AlthingError('conflict', message, notApplied)
 }
 
 function rolesFrom(value: unknown): readonly string[] {

@@ -190,10 +190,10 @@ export class AccessControl {
     const { remoteAddress } = origin
     this.#guard.admit(remoteAddress)
     await this.caughtUp()
-    const found = this.#tokenRef(text)
-    if (found !== undefined) return found
+    const ref = this.#tokenRef(text)
+    if (ref !== undefined) return ref
     this.#guard.failed(remoteAddress)
-    throw unauthenticated('the token is not valid: it is unknown, revoked or expired')
+    throw refusal('unauthenticated', 'the token is not valid: it is unknown, revoked or expired')
   }
 
   #tokenRef(text: string): PrincipalRef | undefined {
@@ -217,7 +217,7 @@ export class AccessControl {
     }
     if (ref === undefined) {
       this.#guard.failed(remoteAddress, user)
-      throw unauthenticated('the user name or password is incorrect')
+      throw refusal('unauthenticated', 'the user name or password is incorrect')
     }
     this.#guard.succeeded(remoteAddress, user)
     return ref
@@ -234,7 +234,8 @@ export class AccessControl {
 
   async #checkPassword(name: string, password: string): Promise<PrincipalRef | undefined> {
     const { passwords } = this.#options
-    if (passwords === undefined) throw unauthenticated('this node does not support passwords: use a token')
+    if (passwords === undefined)
+      throw refusal('unauthenticated', 'this node does not support passwords: use a token')
     const user = this.#state.user(name)
     const matches = await passwords.matches(password, user?.password)
     return matches && user !== undefined ? ['user', name, user.epoch] : undefined
@@ -275,8 +276,4 @@ export class AccessControl {
     if (nextMs === undefined) return
     this.#expiry = timers.after(Math.min(maxExpiryDelayMs, nextMs - nowMs), () => this.#changed())
   }
-}
-
-function unauthenticated(message: string): AlthingError {
-  return refusal('unauthenticated', message)
 }

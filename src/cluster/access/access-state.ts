@@ -101,8 +101,8 @@ export class AccessState {
     switch (ref[0]) {
       case 'token': {
         const token = this.#tokens.get(ref[1])
-        if (token === undefined || (token.expiresAtMs ?? Number.POSITIVE_INFINITY) <= nowMs) return undefined
-        return this.#principalOf(token.user)
+        const isExpired = token?.expiresAtMs !== undefined && token.expiresAtMs <= nowMs
+        return token === undefined || isExpired ? undefined : this.#principalOf(token.user)
       }
       case 'user':
         return this.#users.get(ref[1])?.epoch === ref[2] ? this.#principalOf(ref[1]) : undefined

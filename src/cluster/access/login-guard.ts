@@ -9,7 +9,7 @@ interface Failures {
   lastMs: number
   /** The user that the latest failures named, and how many of them did. */
   user: string | undefined
-  ofUser: number
+  countForUser: number
 }
 
 /** The failures allowed without a delay, since a misconfigured client tries a few times before anyone notices. */
@@ -50,24 +50,22 @@ export class LoginGuard {
     const recent = failures !== undefined && nowMs - failures.lastMs <= forgetMs ? failures : undefined
     const count = (recent?.count ?? 0) + 1
     const name = user !== undefined && user.length <= maxNameChars ? user : undefined
-    const ofUser = (recent !== undefined && recent.user === name ? recent.ofUser : 0) + 1
+    const countForUser = (recent !== undefined && recent.user === name ? recent.countForUser : 0) + 1
     const excess = count - freeFailures
     const delayMs = excess <= 0 ? 0 : doubledMs(delays, excess - 1)
+    // Reinsert, so that the map's first address is the one that failed longest ago.
     this.#failures.delete(host)
-    this.#failures.set(host, { count, untilMs: nowMs + delayMs, lastMs: nowMs, user: name, ofUser })
-    if (this.#failures.size <= maxAddresses) return
-    for (const oldest of this.#failures.keys()) {
-      this.#failures.delete(oldest)
-      return
-    }
+    this.#failures.set(host, { count, untilMs: nowMs + delayMs, lastMs: nowMs, user: name, countForUser })
+    if (this.#failures.size > maxAddresses)
+      this.#failures.delete(this.#failures.keys().next().value as string)
   }
 
   /** Forgives only this user's failures. Otherwise one known password would allow guessing all others freely. */
   succeeded(remoteAddress: string, user: string): void {
     const failures = this.#failures.get(hostOf(remoteAddress))
     if (failures?.user !== user) return
-    failures.count -= failures.ofUser
-    failures.ofUser = 0
+    failures.count -= failures.countForUser
+    failures.countForUser = 0
     if (failures.count <= freeFailures) failures.untilMs = 0
   }
 }

@@ -1,3 +1,4 @@
+import { ownGroup } from '../groups/group-host.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { type StoreState, writeSnapshot } from '../../core/model/snapshot.ts'
@@ -113,9 +114,10 @@ export class OpenBackups {
     })
   }
 
+  /** Freezes a store's state for a backup. If blocks keep data outside the store, it pins that data first. */
   async begin(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['group', 'withoutAccess', 'serializable', 'joint'])
-    const hosted = this.#find(fields['group'] ?? 1)
+    const hosted = this.#find(fields['group'] ?? ownGroup)
     const withoutAccess = optionalFlag(fields, 'withoutAccess') ?? false
     const settings = { withoutAccess, isJoint: optionalFlag(fields, 'joint') ?? false }
     await this.admit(hosted.host, fields)
@@ -124,11 +126,13 @@ export class OpenBackups {
       ? (await salvageStore(this.options.world, hosted.host)).freeze()
       : undefined
     const state = salvaged ?? hosted.host.model.freeze()
-    const held = hosted.group === 1 ? this.options.sources.flatMap((each) => each.toHold?.(state) ?? []) : []
+    const held =
+      hosted.group === ownGroup ? this.options.sources.flatMap((each) => each.toHold?.(state) ?? []) : []
     if (held.length === 0) return this.#freeze(hosted, salvaged, settings, held)
     try {
       // Without a quorum nothing can be pinned, but no node deletes anything either.
       if (!isSerializable) for (const each of held) await each.hold()
+      // Catch up again, so that the frozen state is newer than the pins.
       await this.admit(hosted.host, fields)
       return this.#freeze(hosted, salvaged, settings, held)
     } catch (error) {
@@ -229,22 +233,20 @@ export class OpenBackups {
     const { nodeId, clusterId, version, sources } = this.options
     const state = backupState(salvaged ?? host.model.freeze(), withoutAccess)
     // Without a quorum, this node's default store may be too old to compare with.
-    let defaultState = group === 1 ? state : undefined
-    if (salvaged === undefined) defaultState ??= this.#find(1).host.model.freeze()
+    let defaultState = group === ownGroup ? state : undefined
+    if (salvaged === undefined) defaultState ??= this.#find(ownGroup).host.model.freeze()
     const listed: Record<string, Plain> = {}
     for (const each of sources) Object.assign(listed, each.list(state))
     for (const each of held) Object.assign(listed, each.freeze(state, salvaged !== undefined))
     const id = this.add(storeChunks(state), () => held.forEach((each) => each.release()), held, isJoint)
     const { revision, compactRevision, current } = state.keys
     const origin = { id, clusterId, node: nodeId, version, group, name }
-    const index = host.group.appliedIndex
-    const size = { keys: current.size, leases: state.leases.ttls.size }
+    const position = { revision, compactRevision, index: host.group.appliedIndex }
     return {
       ...origin,
-      revision,
-      compactRevision,
-      index,
-      ...size,
+      ...position,
+      keys: current.size,
+      leases: state.leases.ttls.size,
       ...listed,
       groups: groupsIn(state, sources).map((each) => ({ ...each })),
       elsewhere: defaultState === undefined ? [] : partsElsewhere(state, defaultState, sources),

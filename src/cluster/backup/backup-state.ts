@@ -34,7 +34,10 @@ export function withoutPrefix(tree: VersionMap, prefix: string): VersionMap {
 
 export function hasPrefix(tree: VersionMap, prefix: string): boolean {
   let isFound = false
-  tree.scan(prefix, prefixEnd(prefix) ?? null, () => !(isFound = true))
+  tree.scan(prefix, prefixEnd(prefix) ?? null, () => {
+    isFound = true
+    return false
+  })
   return isFound
 }
 

@@ -56,7 +56,7 @@ export class CallWindow {
     const nowMs = this.#world.clock.monotonicMs()
     if (nowMs > this.#narrowUntilMs) queue.concurrency = maxWindow
     let settle: Settle<number> | undefined
-    let refused: unknown
+    let rejection: unknown
     const timeoutMs = deadlineMs - nowMs
     let pending: PendingCall | undefined
     const movedDeadlineMs = (): number => pending?.deadlineMs(deadlineMs, timeoutMs) ?? deadlineMs
@@ -68,11 +68,11 @@ export class CallWindow {
       },
       start: () => settle?.resolve(movedDeadlineMs()),
       refuse: (error) => {
-        refused = error
+        rejection = error
         settle?.reject(error)
       },
     })
-    if (ticket === undefined) throw refused
+    if (ticket === undefined) throw rejection
     const abandoned = (): void => void queue.cancel(ticket)
     const bursts = { begin: () => (pending = this.bursts.begin(options, true)) }
     const limits = { timeoutMs, bursts, outcome: () => 'none' as const, abandoned }
@@ -82,6 +82,7 @@ export class CallWindow {
     return entered
   }
 
+  /** Ends a call. While the calls in flight keep within a lowered limit, every fourth reply raises it by one. */
   leave(): void {
     const queue = this.#queue
     if (queue.concurrency < maxWindow && queue.running <= queue.concurrency + 1) queue.concurrency += 0.25

@@ -173,6 +173,7 @@ class Call<T> {
     return this.#request.isLocal === true ? this.#pool.nearest() : this.#pool.ready()
   }
 
+  /** Sends one attempt. If the node stays silent, it drops the connection, and the call is retried elsewhere. */
   #send(connection: RpcConnection): void {
     const { method, body, isLocal, isFinishing, holdMs = 0 } = this.#request
     const sentMs = this.#world.clock.monotonicMs()
@@ -181,21 +182,23 @@ class Call<T> {
     let id = 0
     let isSettled = false
     this.#isInFlight = true
-    const { framesReceived } = connection
-    // One caller's short deadline must not cost all other callers their connection.
-    const hasShortDeadline = (): boolean =>
-      remainingMs < (connection.framesReceived > framesReceived ? attemptTimeoutMs : minSilenceMs)
+    const framesAtStart = connection.framesReceived
     const waitMs = Math.min(Math.max(attemptTimeoutMs, holdMs + attemptTimeoutMs / 2), remainingMs)
     let isFirstWait = true
     const checkSilence = (): void => {
+      const nowMs = this.#world.clock.monotonicMs()
+      const isAnsweringOthers = connection.framesReceived > framesAtStart
+      // One caller's short deadline must not cost all other callers their connection.
+      const hasShortDeadline = remainingMs < (isAnsweringOthers ? attemptTimeoutMs : minSilenceMs)
       // After this process has stalled, timers fire before a waiting reply is read.
-      const wasPaused = isFirstWait && this.#world.clock.monotonicMs() - sentMs > waitMs + attemptTimeoutMs
+      const wasPaused = isFirstWait && nowMs - sentMs > waitMs + attemptTimeoutMs
       isFirstWait = false
       // Keep waiting for a busy node, since reconnecting would send it every call in flight again.
-      const isBusy = connection.isBusy || hasShortDeadline() || wasPaused
-      const movedMs = connection.framesReceived > framesReceived ? this.#pending?.movedMs : undefined
-      const extraWaitMs =
-        attemptTimeoutMs - (isBusy ? 0 : this.#world.clock.monotonicMs() - (movedMs ?? -Infinity))
+      const isExcused = connection.isBusy || hasShortDeadline || wasPaused
+      // In a burst, the silence counts from the last answer to a call ahead of this one.
+      const movedMs = isAnsweringOthers ? this.#pending?.movedMs : undefined
+      const silentMs = movedMs === undefined ? attemptTimeoutMs : nowMs - movedMs
+      const extraWaitMs = isExcused ? attemptTimeoutMs : attemptTimeoutMs - silentMs
       if (extraWaitMs >= 1) {
         this.#timer = this.#world.timers.after(extraWaitMs, checkSilence)
         return
@@ -209,24 +212,19 @@ class Call<T> {
       )
     }
     this.#timer = this.#world.timers.after(waitMs, checkSilence)
-    id = connection.request(
-      method,
-      remainingMs,
-      isFinishing === true || this.#wasShed ? finishingFlag : 0,
-      body,
-      {
-        done: (error, reply) => {
-          if (isSettled) return
-          isSettled = true
-          this.#timer?.cancel()
-          if (error === undefined && isLocal === true)
-            this.#pool.answered(connection, this.#world.clock.monotonicMs() - sentMs)
-          if (error === undefined) return this.#succeeded(reply)
-          this.#failure ??= { sinceMs: sentMs, leader }
-          this.#failed(error, connection)
-        },
+    const flags = isFinishing === true || this.#wasShed ? finishingFlag : 0
+    id = connection.request(method, remainingMs, flags, body, {
+      done: (error, reply) => {
+        if (isSettled) return
+        isSettled = true
+        this.#timer?.cancel()
+        if (error === undefined && isLocal === true)
+          this.#pool.answered(connection, this.#world.clock.monotonicMs() - sentMs)
+        if (error === undefined) return this.#succeeded(reply)
+        this.#failure ??= { sinceMs: sentMs, leader }
+        this.#failed(error, connection)
       },
-    )
+    })
   }
 
   #succeeded(body: unknown): void {

@@ -50,7 +50,7 @@ import {
   decodeStoreReply,
 } from '../../core/model/wire.ts'
 import { defaultTimeoutMs, withDeadline } from '../store/deadline.ts'
-import { closedError, CommandStore } from '../store/command-store.ts'
+import { noSession, closedError, CommandStore } from '../store/command-store.ts'
 import { allLeases, type LeasePage } from '../store/lease-pages.ts'
 import { unwrapReply } from '../store/unwrap-reply.ts'
 import { problemOfWatch } from '../store/watch-validation.ts'
@@ -138,12 +138,8 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
 
   /** Connects to a node. Rejects with `unavailable` if none is reachable within the timeout. */
   async connect(options: CallOptions = {}): Promise<void> {
-    await this.#read(
-      methods.status,
-      options,
-      () => {},
-      () => null,
-    )
+    const noBody = (): null => null
+    await this.#read(methods.status, options, () => {}, noBody)
   }
 
   /** Reads a key or a range of keys. See {@link Store.range}. */
@@ -287,7 +283,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   }
 
   protected override async readSerializable(txn: TxnMutation, options: CallOptions): Promise<TxnReply> {
-    const command = encodeCommand({ session: 0, sequence: 0, acknowledged: 0, ...txn })
+    const command = encodeCommand({ ...noSession, ...txn })
     const reply = await this.#read(methods.readTxn, options, replyFrom, () => [command, 'serializable'])
     return unwrapReply(reply, 'txn').reply
   }
@@ -342,6 +338,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     return this.#call(method, encoded, undefined, decode, options, { isLocal })
   }
 
+  /** Sends a write in this client's session, once the limit on calls in flight allows it. */
   protected override async mutate(mutation: StoreMutation, options: CallOptions): Promise<StoreReply> {
     validateMutation(mutation)
     if (this.#isClosed) throw closedError('none')
@@ -360,12 +357,8 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
       if (this.#stamps === stamps) this.#stamps = undefined
       if (error.outcome !== 'none') throw error
       // The session was evicted while idle. The command was never applied, so it can be sent in a new session.
-      return await this.#mutateInSession(
-        await this.#sessionWithin(deadlineMs, options),
-        stable,
-        deadlineMs,
-        options,
-      )
+      stamps = await this.#sessionWithin(deadlineMs, options)
+      return await this.#mutateInSession(stamps, stable, deadlineMs, options)
     } finally {
       this.#window.leave()
     }
@@ -435,23 +428,15 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     { isLocal = false, timeoutMs = options.timeoutMs ?? this.#timeoutMs },
   ): Promise<T> {
     const isNewWork = (): boolean => mutation === undefined || !this.#window.finishesWork(mutation)
-    const request = {
-      method,
-      body,
-      isMutation: mutation !== undefined,
-      isNewWork,
-      isLocal,
-      bursts: this.#window.bursts,
-      decode,
-      options,
-      timeoutMs,
-    }
+    const { bursts } = this.#window
+    const isMutation = mutation !== undefined
+    const request = { method, body, isMutation, isNewWork, isLocal, bursts, decode, options, timeoutMs }
     return callCluster(this.#world, this.#pool, request)
   }
 }
 
 function ownCopy(mutation: StoreMutation): StoreMutation {
-  const bytes = encodeCommand({ session: 0, sequence: 0, acknowledged: 0, ...mutation })
+  const bytes = encodeCommand({ ...noSession, ...mutation })
   return decodeClientCommand(bytes) as StoreMutation
 }
 

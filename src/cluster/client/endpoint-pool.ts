@@ -49,6 +49,9 @@ const foreignRetryMs = 5_000
 /** The most distinct connection failures that an error message lists. */
 const maxReasons = 3
 
+/** The costs of nodes without a connection. Both rank after every connected node, and a troubled one ranks last. */
+const unopenedCost = Number.MAX_VALUE / 2
+const troubledCost = Number.MAX_VALUE
 /** Errors that every node would return. They are reported in preference to failures to connect. */
 const clusterWideErrors: readonly ErrorCode[] = [
   'incompatible-peer',
@@ -127,8 +130,8 @@ export class EndpointPool {
     let oldest: RpcConnection | undefined
     let oldestMs = Number.POSITIVE_INFINITY
     for (const [address, { connection }] of this.#open) {
+      if (!this.#known.isTroubled(address, nowMs)) return connection
       const atMs = this.#known.troubleAtMs(address, nowMs)
-      if (atMs === Number.NEGATIVE_INFINITY) return connection
       if (atMs >= oldestMs) continue
       oldest = connection
       oldestMs = atMs
@@ -198,7 +201,7 @@ export class EndpointPool {
       const isTroubled = open === undefined && this.#known.isTroubled(address, nowMs)
       if (open === undefined && !isTroubled && !this.isClosed) this.#dialInBackground(address)
       const cost =
-        open?.load.cost(open.connection.requestsInFlight, nowMs) ?? Number.MAX_VALUE / (isTroubled ? 1 : 2)
+        open?.load.cost(open.connection.requestsInFlight, nowMs) ?? (isTroubled ? troubledCost : unopenedCost)
       if (cost >= bestCost) continue
       best = address
       bestCost = cost

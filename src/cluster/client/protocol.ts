@@ -205,6 +205,7 @@ export function encodeRefusal(error: AlthingError): Uint8Array {
 /** Throws the node's refusal, or `incompatible-peer`, or `corrupt`. */
 export function decodeWelcome(frame: Uint8Array): Welcome {
   const [version, clusterId, nodeId, members, leader, membersVersion, region] = decodeArray(frame)
+  // A refusal is a reply, `[0, status, error]`, so its three fields land in the first three variables.
   if (version === 0 && clusterId === replyStatus.error) throw decodeError(nodeId)
   if (version !== protocolVersion) {
     throw new AlthingError(

@@ -146,13 +146,8 @@ export class RpcConnection {
       return 0
     }
     if (this.#handlers.size >= maxRequests) {
-      handler.done(
-        refusal(
-          'overloaded',
-          `${this.#handlers.size} requests are already in flight on this connection; retry later`,
-        ),
-        undefined,
-      )
+      const problem = `${this.#handlers.size} requests are already in flight on this connection; retry later`
+      handler.done(refusal('overloaded', problem), undefined)
       return 0
     }
     const id = this.#handlers.add(handler)
@@ -189,8 +184,8 @@ export class RpcConnection {
   #ping(): void {
     const isAlive = this.#hasReceived || this.#handlers.size === 0
     this.#hasReceived = false
-    if (isAlive) this.#unansweredPings = 0
-    else if (this.#unansweredPings++ >= maxUnansweredPings) {
+    this.#unansweredPings = isAlive ? 0 : this.#unansweredPings + 1
+    if (this.#unansweredPings > maxUnansweredPings) {
       this.#connection.close()
       this.#closed(new AlthingError('timeout', `${this.address} does not answer`))
       return

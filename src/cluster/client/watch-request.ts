@@ -8,8 +8,12 @@ import { isWhole, malformed } from './protocol.ts'
  */
 export function encodeWatchRequest(request: WatchRequest): unknown {
   const { key, end, fromRevision = 0, previous = false, progressMs = 0 } = request
-  const endWire = end === undefined ? null : end === null || bytesFromByteString(end)
-  return [bytesFromByteString(key), endWire, fromRevision, previous, progressMs]
+  return [bytesFromByteString(key), encodeEnd(end), fromRevision, previous, progressMs]
+}
+
+function encodeEnd(end: WatchRequest['end']): Uint8Array | true | null {
+  if (end === undefined) return null
+  return end === null ? true : bytesFromByteString(end)
 }
 
 /** The inverse of {@link encodeWatchRequest}. Throws `corrupt`. */

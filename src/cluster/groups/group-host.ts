@@ -91,6 +91,7 @@ export class GroupHost {
     for (const copy of this.#copies.values()) copy.close()
   }
 
+  /** Removes unwanted replicas, then creates missing ones. It repeats if `reconcile` was called meanwhile. */
   async #reconcileLatest(): Promise<void> {
     const { storage, self } = this.#options
     const isHere = (group: GroupDescriptor | undefined): boolean =>
@@ -150,9 +151,7 @@ export class GroupHost {
     this.#options.world.logger.log(
       'error',
       "could not create or remove this node's replica of a group; retrying unless the disk has failed",
-      {
-        reason: message,
-      },
+      { reason: message },
     )
     // Storage failures stop the node. Any other failure may pass, so retry.
     if (code === 'disk-failed' || code === 'corrupt' || code === 'incompatible-peer')

@@ -125,7 +125,7 @@ export class GroupRegistry {
   }
 
   /**
-   * Creates groups, atomically with the changes that `more` returns. Resolves with `undefined`, and creates
+   * Creates groups, atomically with the changes that `extraChanges` returns. Resolves with `undefined`, and creates
    * nothing, after a concurrent change.
    */
   async add(
@@ -291,8 +291,8 @@ export class GroupRegistry {
     const fields = fieldsOf(argument, ['name', 'region'])
     const { id, name } = this.#named(fields)
     this.#assertAllowed(name, 'leadFrom')
-    const given = fields['region'] ?? undefined
-    const region = given === undefined ? undefined : checkRegion('region', given)
+    const { region: given = null } = fields
+    const region = given === null ? undefined : checkRegion('region', given)
     const regions = [...new Set(this.places().flatMap((place) => place.region ?? []))]
     if (region !== undefined && !regions.includes(region))
       throw invalidArgument(

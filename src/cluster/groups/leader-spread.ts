@@ -74,11 +74,12 @@ export class LeaderSpread {
       this.#fitSince.set(id, { member: preferred, sinceMs: nowMs })
       return
     }
-    if (nowMs - known.sinceMs < stableMs || this.#handOvers >= maxHandOvers || !this.#mayOffer(id, nowMs))
-      return
+    const lastOffer = this.#offers.get(id)
+    const isBackingOff = lastOffer !== undefined && nowMs - lastOffer.atMs < lastOffer.waitMs
+    if (nowMs - known.sinceMs < stableMs || this.#handOvers >= maxHandOvers || isBackingOff) return
     this.#handOvers++
-    const before = this.#offers.get(id)
-    this.#offers.set(id, { atMs: nowMs, waitMs: Math.min(maxRetryMs, (before?.waitMs ?? retryMs / 2) * 2) })
+    const waitMs = lastOffer === undefined ? retryMs : Math.min(maxRetryMs, 2 * lastOffer.waitMs)
+    this.#offers.set(id, { atMs: nowMs, waitMs })
     world.logger.log('info', 'transferring leadership of a group to its preferred leader', {
       group: id,
       to: preferred,
@@ -86,11 +87,7 @@ export class LeaderSpread {
     group.transferLeadership(preferred)
   }
 
-  #mayOffer(id: GroupId, nowMs: number): boolean {
-    const offer = this.#offers.get(id)
-    return offer === undefined || nowMs - offer.atMs >= offer.waitMs
-  }
-
+  /** Whether the member could lead now: it is a connected voter that keeps up with the log. */
   #isFit(id: GroupId, group: ReplicatedGroup, member: NodeId, nowMs: number): boolean {
     if (!this.#options.isConnected(member)) return false
     const { progress, lastIndex, configuration } = group.status()

@@ -84,6 +84,7 @@ class Plan {
     }
   }
 
+  /** Replaces the replicas of removed members, and adds missing ones. Returns `undefined` if nothing changes. */
   #repaired(group: GroupDescriptor): GroupDescriptor | undefined {
     const kept = group.members.filter((id) => this.#places.has(id))
     const members = this.#filled(kept, group.replicas, group, (id) => mayGetReplica(group, id))
@@ -91,6 +92,7 @@ class Plan {
     return { ...moveTo(group, members), isPinned: undefined }
   }
 
+  /** Moves the one replica that best spreads the group over regions and zones. A lower `flaw` is a better spread. */
   #movedApart(group: GroupDescriptor): GroupDescriptor | undefined {
     let flaw = this.#places.flawOf(group.members, group.leaderRegion)
     if (flaw === 0 || !this.#mayMove(group)) return undefined
@@ -120,22 +122,18 @@ class Plan {
     return { ...group, members: withFirst(members, first) }
   }
 
+  /** Evens out the replicas of a family: the groups of one sharded store or topic, or all standalone groups. */
   #spreadReplicas(family: string): void {
     const mayShift = (shift: Shift): boolean =>
       mayGetReplica(shift.group, shift.to) &&
       this.#mayMove(shift.group) &&
       this.#flawAfter(shift) <= this.#places.flawOf(shift.group.members, shift.group.leaderRegion)
     while (!this.#isFull) {
+      const givers = this.#places.all
       const takers = this.#places.available.filter((id) => this.#hasRoom(id))
       // A chain of moves copies more data than a direct one, which may become possible once the current moves end.
       const mayChain = !this.#movingFamilies.has(family)
-      const shifts = this.#replicaCounts.evening({
-        family,
-        givers: this.#places.all,
-        takers,
-        mayChain,
-        mayShift,
-      })
+      const shifts = this.#replicaCounts.balancingShifts({ family, givers, takers, mayChain, mayShift })
       if (shifts.length === 0) return
       for (const shift of shifts) this.#replace(shift.group, moveTo(shift.group, membersAfter(shift)))
     }
@@ -150,7 +148,7 @@ class Plan {
       this.#places.leadersAmong(group.members, group.leaderRegion).includes(to)
     const search = { family, givers: available, takers: available, mayChain: true, mayShift }
     while (!this.#isFull) {
-      const shifts = this.#leaderCounts.evening(search)
+      const shifts = this.#leaderCounts.balancingShifts(search)
       if (shifts.length === 0) return
       for (const { group, to } of shifts)
         this.#replace(group, { ...group, members: withFirst(group.members, to) })

@@ -70,7 +70,7 @@ export class Shares {
    * The fewest shifts that move one group from a fuller node to a lighter one, or none if the family is balanced.
    * Each result lowers the family's sum of squared counts, or else that of the totals, so balancing terminates.
    */
-  evening(search: Search): readonly Shift[] {
+  balancingShifts(search: Search): readonly Shift[] {
     const { family, givers, takers, mayChain } = search
     const lightest = this.lightest(family, takers)
     // Nodes that were a dead end for a fuller node are one for the next too.
@@ -108,6 +108,7 @@ export class Shares {
     return undefined
   }
 
+  /** Moving one group only swaps two counts that differ by one, so it helps from a difference of two. */
   #improvesBalance(family: string, from: NodeId, to: NodeId): boolean {
     const difference = this.#count(family, from) - this.#count(family, to)
     return difference >= 2 || (difference === 1 && this.#total(from) - this.#total(to) >= 2)

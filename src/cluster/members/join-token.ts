@@ -59,6 +59,7 @@ export function hashOfSecret(secret: string): string {
 }
 
 export function isSecret(secret: string, secretHash: string): boolean {
+  // The comparison needs equal lengths, so a malformed stored hash is fitted to the 64 hex digits of SHA-256.
   return timingSafeEqual(Buffer.from(hashOfSecret(secret)), Buffer.from(secretHash.padEnd(64).slice(0, 64)))
 }
 

@@ -118,13 +118,8 @@ export class MemberCalls {
         )
       this.#assertSafe(configuration.voters, configuration.voters)
     }
-    const invitation = {
-      id: undefined,
-      address,
-      promotes: true,
-      validForMs: optionalWhole(fields, 'validForMs'),
-    }
-    return this.#invite(invitation, [dead])
+    const validForMs = optionalWhole(fields, 'validForMs')
+    return this.#invite({ id: undefined, address, promotes: true, validForMs }, [dead])
   }
 
   async #invite(
@@ -158,13 +153,8 @@ export class MemberCalls {
       ]
       if (!(await system.change(changes))) continue
       membership.tick()
-      const token = encodeJoinToken({
-        clusterId,
-        id,
-        secret,
-        members: book.members,
-        ...namedProtocol(protocol.name),
-      })
+      const { members } = book
+      const token = encodeJoinToken({ clusterId, id, secret, members, ...namedProtocol(protocol.name) })
       return { id, token, expiresWallMs: record.expiresWallMs ?? 0 }
     }
     throw contended('members')
@@ -195,7 +185,8 @@ export class MemberCalls {
     if (entry === undefined) throw refusal('not-found', `there is no invitation for node ${id}`)
     const { secretHash, expiresWallMs, ...invited } = entry.value
     if (invited.state === 'removed' || invited.state === 'leaving') throw removedMember(id)
-    if (invited.storageId === undefined || invited.storageId !== storageId) {
+    const hasJoinedBefore = invited.storageId === storageId
+    if (!hasJoinedBefore) {
       if (secretHash === undefined || !isSecret(requiredText(fields, 'secret'), secretHash))
         throw refusal('permission-denied', `the token for node ${id} is not valid, or was used already`)
       if (expiresWallMs === undefined || world.clock.wallMs() > expiresWallMs)

@@ -61,8 +61,9 @@ export class Origin {
       const mustWait = this.#backup !== undefined && !this.#hasAgreed() && !book.isMember(from)
       return mustWait ? `node ${from} has not said which backup its cluster began with` : undefined
     }
+    // An empty ID means that the folder is not recorded yet, so it matches any other.
     const isOtherFolder = (ownId: string, i: number) =>
-      ownId !== '' && !['', ownId].includes(founders[i] ?? '')
+      ownId !== '' && Boolean(founders[i]) && founders[i] !== ownId
     if (origin === name && this.founders?.some(isOtherFolder) === true)
       return `nodes ${from} and ${self} come from two separate restores of ${name}. Stop the node of the earlier restore, and move its folder away`
     if (name === undefined || origin === name) return undefined

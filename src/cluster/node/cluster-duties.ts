@@ -2,7 +2,7 @@ import { onTicks } from '../../core/contracts/beat.ts'
 import { every } from '../../core/contracts/every.ts'
 import type { Credentials } from '../access/access-control.ts'
 import { anonymous, node, type PrincipalRef } from '../access/principal.ts'
-import { AlthingError, asAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { asAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { NodeLocation } from '../../core/contracts/location.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { Timer } from '../../core/contracts/world.ts'
@@ -188,7 +188,8 @@ export class ClusterDuties {
 
   #makeEndpoints(): MemberEndpoints {
     const { world, self, operators, host, ownEndpoints: own } = this.#options
-    const hasLeader = (): boolean => host.group.isLeaderReady || ![0, self].includes(host.group.leader)
+    const { group } = host
+    const hasLeader = (): boolean => group.isLeaderReady || (group.leader !== 0 && group.leader !== self)
     return new MemberEndpoints({ clock: world.clock, self, system: this.system, operators, own, hasLeader })
   }
 
@@ -274,7 +275,7 @@ export class ClusterDuties {
       name,
       (argument: Plain, caller: Caller) => {
         if (group.isLeaderReady) return call(argument, caller)
-        if (caller.isForwarded === true) throw unavailable('this node is not the leader')
+        if (caller.isForwarded === true) throw refusal('unavailable', 'this node is not the leader')
         return this.#callLeader(name, argument, () => call(argument, caller))
       },
     ])
@@ -302,12 +303,8 @@ export class ClusterDuties {
   #forward(name: string, argument: Plain): Promise<Plain> {
     const { leader } = this.#options.host.group
     if (leader === 0 || leader === this.#options.self)
-      return Promise.reject(unavailable('no leader is known: a quorum of the members is needed'))
+      return Promise.reject(refusal('unavailable', 'no leader is known: a quorum of the members is needed'))
     // The call is made in this node's own name, since the caller has been authorized here.
     return this.#options.links.to(leader).operate(name, argument)
   }
-}
-
-function unavailable(problem: string): AlthingError {
-  return refusal('unavailable', problem)
 }

@@ -55,33 +55,22 @@ export interface MembersView {
   endpointsOf(member: NodeId): readonly EndpointAddress[]
 }
 
-export function describeMembers({
-  self,
-  members,
-  raft,
-  transport,
-  nowMs,
-  learnerForMs,
-  sightOf,
-  placeOf,
-  endpointsOf,
-}: MembersView): MemberStatus[] {
-  return members.map(({ id, address }) => {
+export function describeMembers(view: MembersView): MemberStatus[] {
+  const { self, raft, transport, nowMs } = view
+  return view.members.map(({ id, address }) => {
     const follower = raft.progress.get(id)
     const protocol = id === self ? peerVersion : transport.protocolOf(id)
-    const learnedMs = learnerForMs(id)
-    const seen = sightOf(id)
-    const endpoints = endpointsOf(id)
+    const endpoints = view.endpointsOf(id)
     return {
       id,
       address,
-      ...placeOf(id),
+      ...view.placeOf(id),
       isVoter: isVoterOf(raft.configuration, id),
       isConnected: id === self || (transport.isConnected(id) && !transport.blocked.has(id)),
       protocol,
-      learnerForMs: learnedMs,
+      learnerForMs: view.learnerForMs(id),
       ...(follower === undefined ? {} : describeProgress(follower, nowMs)),
-      seen,
+      seen: view.sightOf(id),
       ...(endpoints.length > 0 && { doors: endpoints }),
     }
   })

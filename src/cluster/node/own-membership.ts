@@ -1,3 +1,4 @@
+import type { Logger } from '../../core/contracts/world.ts'
 import { type AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { decodeWelcome } from '../client/protocol.ts'
 import { removedMember } from '../members/admission.ts'
@@ -19,6 +20,7 @@ type Self = Pick<ClusterNode, 'id' | 'host' | 'members' | 'protocol' | 'isClosin
 export class OwnMembership {
   readonly #node: Self
   readonly #options: Options
+  readonly #logger: Logger
   readonly #close: (reason: AlthingError) => Promise<void>
   /** The members that have refused this node as a non-member. */
   readonly #refusers = new Set<NodeId>()
@@ -29,6 +31,7 @@ export class OwnMembership {
   constructor(node: Self, options: Options, close: (reason: AlthingError) => Promise<void>) {
     this.#node = node
     this.#options = options
+    this.#logger = options.world.logger
     this.#close = close
   }
 
@@ -50,7 +53,7 @@ export class OwnMembership {
       flags.length === voters.length &&
       flags.every(({ id, address }) => voters.includes(id) && (addresses[id] ?? address) === address)
     if (isSame || flags.length === 0 || voters.length === 0) return
-    this.#options.world.logger.log(
+    this.#logger.log(
       'info',
       'ignoring the configured member list, which differs from the membership stored in the log',
       { given: flags, members: this.#node.members },
@@ -84,7 +87,7 @@ export class OwnMembership {
       decodeWelcome(frame)
     } catch (error) {
       if (!isAlthingError(error, 'not-member')) return
-      this.#options.world.logger.log(
+      this.#logger.log(
         'warn',
         'another member refused to accept this node as a peer; they cannot replicate until the given reason is fixed',
         { peer, reason: error.message },
@@ -100,15 +103,13 @@ export class OwnMembership {
   #leave(reason: AlthingError): void {
     if (this.#node.isClosing || this.#isLeaving) return
     this.#isLeaving = true
-    this.#options.world.logger.log(
-      'error',
-      'this node is no longer a member of the cluster, and is stopping',
-      { reason: reason.message },
-    )
+    this.#logger.log('error', 'this node is no longer a member of the cluster, and is stopping', {
+      reason: reason.message,
+    })
     markRemoved(this.#options.world.disk, this.#options.directory, reason)
       .catch((error: unknown) => {
         const problem = asAlthingError(error).message
-        this.#options.world.logger.log(
+        this.#logger.log(
           'warn',
           'could not record in the data folder that this node was removed; do not restart it with this folder',
           { reason: problem },

@@ -1,3 +1,4 @@
+import { noSession } from '../store/command-store.ts'
 import { bytesFromText, prefixRange, textFromBytes } from '../../core/base/bytes.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
@@ -50,7 +51,7 @@ export class SystemStore {
    */
   follow(prefix: string, changed: () => void): void {
     this.#host.onSystemChange((events) => {
-      if (events?.some((event) => eventKey(event).startsWith(prefix)) ?? true) changed()
+      if (events === undefined || events.some((event) => eventKey(event).startsWith(prefix))) changed()
     })
     changed()
   }
@@ -79,8 +80,7 @@ export class SystemStore {
 
   /** Like {@link change}, but with arbitrary conditions and operations. */
   transact(compare: readonly Compare[], then: readonly Operation[]): Promise<boolean> {
-    const stamp = { session: 0, sequence: 0, acknowledged: 0 }
-    const command: StoreCommand = { ...stamp, type: 'txn', compare, then, else: [] }
+    const command: StoreCommand = { ...noSession, type: 'txn', compare, then, else: [] }
     return new Promise((resolve, reject) => {
       this.#host.mutate(encodeCommand(command), command, (error, reply) => {
         try {

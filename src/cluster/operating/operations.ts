@@ -1,3 +1,5 @@
+import { sum } from '../../core/base/sum.ts'
+import { ownGroup } from '../groups/group-host.ts'
 import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { membersOf } from '../../protocols/raft/configuration.ts'
@@ -67,7 +69,6 @@ export class Operations {
       fail: (error) => options.fail(error),
     })
     registerStoreCalls(operators, {
-      ...options,
       groups: () => options.groups(),
       callsOf: (node) => options.links.to(node),
     })
@@ -108,7 +109,7 @@ export class Operations {
   status(): OperationsStatus {
     const { groups, space, access, hindrances } = this.#options
     const hosts = groups()
-    const defaultStore = hosts.find(({ group }) => group === 1)?.host
+    const defaultStore = hosts.find(({ group }) => group === ownGroup)?.host
     const lastBackup = defaultStore === undefined ? undefined : readLastBackup(defaultStore)
     const auditProblem = access()?.audit?.failure?.message
     const pluginStatus: Partial<OperationsStatus> = {}
@@ -167,7 +168,7 @@ function crowdedOf(hosts: readonly HostedGroup[]): CrowdedStore[] {
   const crowded: CrowdedStore[] = []
   for (const { group, name, host } of hosts) {
     const { bytes, quotaBytes, state } = host.space
-    if (group !== 1 && state !== 'ok' && crowded.length < maxListed)
+    if (group !== ownGroup && state !== 'ok' && crowded.length < maxListed)
       crowded.push({ name, bytes, quotaBytes, state })
   }
   return crowded
@@ -175,27 +176,24 @@ function crowdedOf(hosts: readonly HostedGroup[]): CrowdedStore[] {
 
 function leaderlessOf(hosts: readonly HostedGroup[]): string[] {
   const names = hosts.flatMap(({ group, name, host }) =>
-    group !== 1 && host.group.leader === 0 ? [name] : [],
+    group !== ownGroup && host.group.leader === 0 ? [name] : [],
   )
   return names.slice(0, maxListed)
 }
 
 function activityOf(hosts: readonly HostedGroup[]): OperationsStatus['activity'] {
-  const sum = { reads: 0, writes: 0 }
-  for (const { host } of hosts) {
-    sum.reads += host.activity.reads
-    sum.writes += host.activity.writes
+  return {
+    reads: sum(hosts.map(({ host }) => host.activity.reads)),
+    writes: sum(hosts.map(({ host }) => host.activity.writes)),
   }
-  return sum
 }
 
 function watchersOf(hosts: readonly StoreHost[]): OperationsStatus['watchers'] {
-  const sum = { setAside: 0, setAsideTotal: 0, resyncsTotal: 0 }
-  for (const { watches } of hosts) {
-    const { setAside, setAsideTotal, resyncsTotal } = watches.stats
-    sum.setAside += setAside
-    sum.setAsideTotal += setAsideTotal
-    sum.resyncsTotal += resyncsTotal
+  const total = (name: keyof OperationsStatus['watchers']) =>
+    sum(hosts.map(({ watches }) => watches.stats[name]))
+  return {
+    setAside: total('setAside'),
+    setAsideTotal: total('setAsideTotal'),
+    resyncsTotal: total('resyncsTotal'),
   }
-  return sum
 }

@@ -45,6 +45,7 @@ export async function checkGroup(options: CheckGroupOptions): Promise<ReplicaCom
   return comparison
 }
 
+/** Polls a replica until it has recomputed its hash. At the deadline, the incremental hash alone is accepted. */
 async function answerOf(
   world: World,
   node: number,

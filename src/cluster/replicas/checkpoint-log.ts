@@ -19,9 +19,9 @@ const maxCheckpoints = 16
 /** The pause between two steps of hashing, which leaves the event loop free at least half the time. */
 const pauseMs = 2
 
-// A scrub reads about 6,000 keys a second, or ten million in half an hour. Under load, it pauses 10 ms for each write
-// per second, up to `busyPauseMs`.
-const scrub = { keysPerStep: 128, pauseMs: 20, busyPauseMs: 400 } as const
+// A scrub reads about 6,000 keys a second, or ten million in half an hour. Under load, it pauses `msPerWrite` for
+// each write per second, up to `busyPauseMs`. After the load, each pause is `decay` times the one before.
+const scrub = { keysPerStep: 128, pauseMs: 20, busyPauseMs: 400, msPerWrite: 10, decay: 0.9 } as const
 
 /** Remembers a replica's state hashes at its last checkpoints, so that they can be compared with other replicas'. */
 export class CheckpointLog {
@@ -79,8 +79,9 @@ export class CheckpointLog {
     let delayMs: number = scrub.pauseMs
     const nextDelayMs = (): number => {
       const writesPerSecond = (1_000 * (host.model.revision - revision)) / delayMs
+      const loadedMs = Math.min(scrub.busyPauseMs, scrub.msPerWrite * writesPerSecond)
       // Writes come in bursts, so one pause without any does not mean that the load has ended.
-      delayMs = Math.max(scrub.pauseMs, 0.9 * delayMs, Math.min(scrub.busyPauseMs, 10 * writesPerSecond))
+      delayMs = Math.max(scrub.pauseMs, scrub.decay * delayMs, loadedMs)
       revision = host.model.revision
       return delayMs
     }

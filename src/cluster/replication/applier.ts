@@ -65,6 +65,7 @@ export class Applier {
     return this.#isRestoring || this.#waiting.length > 0
   }
 
+  /** Applies committed entries. They wait during a restore, and a long backlog is applied one slice per turn. */
   apply(entries: readonly Entry[]): void {
     if (this.isRestoring) {
       this.#waiting.push(entries)
@@ -114,13 +115,13 @@ export class Applier {
 
   #applyAll({ entries, hints }: Batch): void {
     if (!this.#options.isServing()) return
-    let position = 0
-    for (const entry of entries) {
+    for (let i = 0; i < entries.length; i++) {
+      const entry = entries[i] as Entry
       assert(entry.index === this.#index + 1, 'entries are applied in order', {
         index: entry.index,
         applied: this.#index,
       })
-      if (!this.#applyOne(entry, hints === undefined ? this.#hintOf(entry) : hints[position++])) return
+      if (!this.#applyOne(entry, hints === undefined ? this.#hintOf(entry) : hints[i])) return
     }
     this.#options.applied(this.#index)
   }

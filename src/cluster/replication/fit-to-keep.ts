@@ -1,6 +1,7 @@
 /** Views may keep buffers alive that are up to this many times their own size. */
 const maxWaste = 4
 
+/** Whether these views can stay in memory without pinning much larger buffers. */
 export function isFitToKeep(views: readonly Uint8Array[]): boolean {
   let bytes = 0
   let heldBytes = 0

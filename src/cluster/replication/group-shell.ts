@@ -36,6 +36,13 @@ import { type AnswerCallback, GroupCalls } from './group-calls.ts'
 import { SnapshotFlow } from './snapshot-flow.ts'
 import { TickTimer } from './tick-timer.ts'
 
+function shuttingDown(outcome: 'none' | 'unknown'): AlthingError {
+  return new AlthingError('closed', 'the node is shutting down; retry on another node', {
+    outcome,
+    retryable: true,
+  })
+}
+
 /** Delays commit announcements briefly, since a sequential writer's next entry carries the commit index anyway. */
 function announceDelayMsOf({ lingerMs = 0, raft }: GroupShellOptions): number {
   return Math.max(1, Math.min(2 * lingerMs, raft.heartbeatMs ?? raftDefaults.heartbeatMs))
@@ -252,12 +259,7 @@ export class GroupShell {
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#stopServing(
-      new AlthingError('closed', 'the node is shutting down; retry on another node', {
-        outcome: 'unknown',
-        retryable: true,
-      }),
-    )
+    this.#stopServing(shuttingDown('unknown'))
   }
 
   #createPersistQueue(hardState: HardState): PersistQueue {
@@ -305,27 +307,17 @@ export class GroupShell {
 
   #refusal(): AlthingError | undefined {
     if (this.#failure !== undefined) return this.#failure
-    if (this.#isClosed)
-      return new AlthingError('closed', 'the node is shutting down; retry on another node', {
-        outcome: 'none',
-        retryable: true,
-      })
-    return undefined
+    return this.#isClosed ? shuttingDown('none') : undefined
   }
 
   /** Feeds an event to the machine. Events that arise during its effects are queued, to keep the effects in order. */
   #step(event: MachineEvent): void {
+    if (!this.#isServing) return
     this.#events.push(event)
     if (this.#isStepping) return
     this.#isStepping = true
     try {
-      for (
-        let next = this.#events.shift();
-        next !== undefined && this.#isServing;
-        next = this.#events.shift()
-      ) {
-        this.#stepOne(next)
-      }
+      while (this.#isServing && this.#events.length > 0) this.#stepOne(this.#events.shift() as MachineEvent)
     } catch (cause) {
       // An invariant is broken, so this node's state can no longer be trusted.
       this.fail(cause)
@@ -397,6 +389,7 @@ export class GroupShell {
     }
   }
 
+  /** Tells the leader that nobody reads this replica, in a field that a successful reply does not otherwise use. */
   #withLagFlag(message: Message): Message {
     if (message.type !== 'appendEntriesReply' || !message.success) return message
     const mayLag = this.#calls.readers.isEmpty && this.#model.mayLag?.() === true

@@ -93,8 +93,11 @@ export class GroupSnapshots {
     const entries = appliedIndex - (this.#newest?.index ?? 0)
     const isPast = (stretch: number): boolean =>
       entries >= entriesMax * stretch || this.#bytesSince >= bytesMax * stretch
-    if (!(isPast(1) && isPast(this.#stretch)) && model.isSnapshotDue?.() !== true) return
-    this.takeSoon(Math.min(keepEntries, Math.floor((entries * maxKeepBytes) / Math.max(1, this.#bytesSince))))
+    // The plain limits are tested first, since the stretch has to ask the model for its size.
+    const isLogLong = isPast(1) && isPast(this.#stretch)
+    if (!isLogLong && model.isSnapshotDue?.() !== true) return
+    const entriesThatFit = Math.floor((entries * maxKeepBytes) / Math.max(1, this.#bytesSince))
+    this.takeSoon(Math.min(keepEntries, entriesThatFit))
   }
 
   /** Called when only this group pins the log's oldest segment. Returns whether its snapshot may still wait. */
@@ -155,6 +158,7 @@ export class GroupSnapshots {
     this.#saveAgreed()
   }
 
+  /** The factor by which a large state raises the limits on the log between two snapshots. */
   get #stretch(): number {
     const { isFixed, model } = this.#options
     const bytes = isFixed === true ? 0 : (model.stateBytes?.() ?? 0)
@@ -216,9 +220,7 @@ export class GroupSnapshots {
       this.#options.logger.log(
         'warn',
         "could not take a snapshot of this replica's state; it is postponed, and the replication log keeps growing until then",
-        {
-          reason: cause.message,
-        },
+        { reason: cause.message },
       )
       if (this.#ageTimer === undefined) this.#startAgeTimer()
       return

@@ -6,7 +6,7 @@ import { ExpectedWriters } from './expected-writers.ts'
 /** Without a period, a round waits at most this long for the writers that it expects. */
 const gatherMs = 2
 const maxLingerMs = 50
-/** Rounds start this share of a period after the beat, so that clients that batch on the same beat can arrive. */
+/** Rounds start this share of a period after each multiple of it, when the batches of clients have arrived. */
 const lagShare = 0.15
 /** A batch of this size gains nothing by waiting. */
 export const fullBatchBytes = 128 * 1024
@@ -44,13 +44,14 @@ export class Linger {
     const { clock, timers } = this.#world
     if (writes !== undefined) this.#expected?.arrived(writes.inFlight, clock.monotonicMs())
     if (this.#isDue) return
-    const waitMs = mayWait && !clock.isFake ? this.#waitMs(writes?.waiting ?? Infinity) : 0
+    const waitMs = mayWait && !clock.isFake ? this.#waitMs(writes?.waiting) : 0
     if (waitMs > 0) this.#timer ??= timers.after(waitMs, () => this.#endWait(true))
     else this.#endWait(false)
   }
 
-  #waitMs(waiting: number): number {
-    if (this.#expected !== undefined) return waiting < this.#expected.count ? gatherMs : 0
+  #waitMs(waitingWrites: number | undefined): number {
+    if (this.#expected !== undefined)
+      return waitingWrites !== undefined && waitingWrites < this.#expected.count ? gatherMs : 0
     const { clock } = this.#world
     const periodMs = this.#periodMs
     const isBusy = periodMs > 0 && clock.monotonicMs() - this.#startedMs < 2 * periodMs

@@ -55,7 +55,8 @@ export class SnapshotFlow {
   /** Takes a snapshot because only this group's entries pin old segments of the node's log. */
   freeLog(): void {
     if (!this.#shell.isServing() || this.own.mayKeepSegment()) return
-    if (this.#shell.machine.vouchesFor !== undefined) return this.own.takeSoon(0)
+    const mustMembersAgree = this.#shell.machine.vouchesFor !== undefined
+    if (mustMembersAgree) return this.own.takeSoon(0)
     this.own.take(0).catch((cause: unknown) => {
       const reason = errorText(cause)
       this.#options.world.logger.log(

@@ -84,21 +84,12 @@ export class SnapshotInbox {
       this.#options.fail(cause)
       return undefined
     }
-    const tail = Promise.resolve()
-    const transfer = {
-      from,
-      transferId,
-      snapshot,
-      receiver,
-      tail,
-      waiting: 0,
-      isFinishing: false,
-      received: 0,
-    }
-    this.#transfer = transfer
-    return transfer
+    const progress = { tail: Promise.resolve(), waiting: 0, isFinishing: false, received: 0 }
+    this.#transfer = { from, transferId, snapshot, receiver, ...progress }
+    return this.#transfer
   }
 
+  /** Writes a chunk, and installs the snapshot after the last. During any await, another transfer may take over. */
   async #store(transfer: Transfer, chunk: Chunk): Promise<void> {
     if (this.#transfer !== transfer) return
     const received = await transfer.receiver.write(chunk.offset, chunk.data)
@@ -132,10 +123,7 @@ export class SnapshotInbox {
       this.#options.logger.log(
         'warn',
         "could not fetch the files that the leader's snapshot refers to; discarding the snapshot and waiting for the leader to resend it",
-        {
-          from,
-          reason: errorText(cause),
-        },
+        { from, reason: errorText(cause) },
       )
     }
     return this.#transfer === transfer

@@ -119,24 +119,22 @@ export class SnapshotOutbox {
   async #sendChunks(stream: Stream): Promise<void> {
     const { machine, send } = this.#options
     const { reader } = stream
-    while (
-      reader !== undefined &&
-      !stream.ended &&
-      stream.offset < reader.size &&
-      stream.offset - stream.acknowledged < windowBytes
-    ) {
+    if (reader === undefined) return
+    const isWindowFull = (): boolean => stream.offset - stream.acknowledged >= windowBytes
+    while (!stream.ended && stream.offset < reader.size && !isWindowFull()) {
       const { offset } = stream
       const data = await reader.read(offset, Math.min(chunkBytes, reader.size - offset))
       // The offset may have been rewound during the read.
       if (stream.ended || stream.offset !== offset) continue
       stream.offset = offset + data.byteLength
+      const isLast = stream.offset === reader.size
       const message = machine.snapshotMessage?.(
         stream.to,
         stream.transferId,
         reader.meta,
         offset,
         data,
-        stream.offset === reader.size,
+        isLast,
       )
       // This node no longer leads. The protocol cancels the stream itself.
       if (message === undefined) return

@@ -10,18 +10,19 @@ const lateTickMs = 20
 const sharedTickMs = 500
 
 interface Alarm {
+  /** When the alarm fires, or `Infinity` while it is not set. */
   atMs: number
   timer?: Timer
 }
 
-/** Wakes a protocol's state machine at its next deadline. */
+/** Wakes a protocol's state machine at its next deadline. Two alarms spare it a new timer whenever that moves. */
 export class TickTimer {
   readonly #world: World
   readonly #tick: () => void
   readonly #stalled: (ms: number) => void
-  /** Always fires, so that ticks keep coming however often the deadline moves. */
-  readonly #regular: Alarm = { atMs: Infinity }
-  /** For a deadline before the regular alarm. It is cancelled if that deadline is withdrawn. */
+  /** Once set, it is never moved, so that ticks keep coming however often the deadline is postponed. */
+  readonly #main: Alarm = { atMs: Infinity }
+  /** For a deadline before the main alarm. It is cancelled if that deadline is withdrawn. */
   readonly #early: Alarm = { atMs: Infinity }
 
   constructor(world: World, tick: () => void, stalled: (ms: number) => void) {
@@ -30,14 +31,15 @@ export class TickTimer {
     this.#tick = tick
   }
 
+  /** Makes sure that a tick comes by `dueMs`. It is called after every step of the state machine. */
   arm(dueMs: number): void {
-    if (dueMs >= this.#regular.atMs) clear(this.#early)
-    else if (dueMs < this.#early.atMs)
-      this.#set(this.#regular.atMs === Infinity ? this.#regular : this.#early, dueMs)
+    if (firesBy(this.#main, dueMs)) return clear(this.#early)
+    if (firesBy(this.#early, dueMs)) return
+    this.#set(isSet(this.#main) ? this.#early : this.#main, dueMs)
   }
 
   cancel(): void {
-    clear(this.#regular)
+    clear(this.#main)
     clear(this.#early)
   }
 
@@ -59,7 +61,10 @@ export class TickTimer {
   }
 }
 
+const isSet = (alarm: Alarm): boolean => alarm.atMs !== Infinity
+const firesBy = (alarm: Alarm, dueMs: number): boolean => alarm.atMs <= dueMs
+
 function clear(alarm: Alarm): void {
-  if (alarm.atMs !== Infinity) alarm.timer?.cancel()
+  if (isSet(alarm)) alarm.timer?.cancel()
   alarm.atMs = Infinity
 }

@@ -124,14 +124,8 @@ export class ClusterServer {
 
   #awaitHandshake(connection: Connection): void {
     if (this.#handshakes >= maxHandshakes) {
-      this.#refuse(
-        connection,
-        new AlthingError(
-          'overloaded',
-          `${maxHandshakes} connections are already waiting to complete their handshake`,
-        ),
-      )
-      return
+      const problem = `${maxHandshakes} connections are already waiting to complete their handshake`
+      return this.#refuse(connection, new AlthingError('overloaded', problem))
     }
     this.#handshakes++
     const { world, roundTripMsTo } = this.#options
@@ -154,6 +148,7 @@ export class ClusterServer {
         finish()
         try {
           const hello = decodeHello(frame)
+          // To simulate distance, the handshake starts over on a delayed wrapper of the connection.
           const delayMs =
             connection instanceof DelayedConnection ? 0 : (roundTripMsTo?.(hello.region) ?? 0) / 2
           if (delayMs === 0) this.#admit(connection, hello)
@@ -237,18 +232,11 @@ export class ClusterServer {
   #startSession(connection: Connection, route: GroupRoute, hello: Hello, ref: PrincipalRef): void {
     const { clusterId, nodeId, transport, world, operators, status, routes, duties } = this.#options
     const { access: control, limits } = this.#options
-    const groupField = hello.group === undefined || route === routes.own ? {} : { group: hello.group }
+    const group = route === routes.own ? undefined : hello.group
     const isCountedElsewhere = hello.as !== undefined && control.isNode(hello.credentials ?? {}, connection)
     const session: ClientSession = new ClientSession({
       connection,
-      access: new SessionAccess({
-        control,
-        limits,
-        origin: connection,
-        ref,
-        isCountedElsewhere,
-        ...groupField,
-      }),
+      access: new SessionAccess({ control, limits, origin: connection, ref, isCountedElsewhere, group }),
       logger: world.logger,
       admission: this.#admission,
       route,

@@ -71,13 +71,8 @@ export class LeaderLink {
       },
       (cause: unknown) => {
         this.#waiting--
-        handler.done(
-          new AlthingError('unavailable', `the leader (node ${leader}) cannot be reached`, {
-            outcome: 'none',
-            cause,
-          }),
-          undefined,
-        )
+        const problem = `the leader (node ${leader}) cannot be reached`
+        handler.done(new AlthingError('unavailable', problem, { outcome: 'none', cause }), undefined)
       },
     )
   }

@@ -15,7 +15,8 @@ export class LinkDelays {
     for (const part of text.split(',')) {
       const [, a, b, duration = ''] = /^(?:([^:=]*):([^:=]*)=)?([^:=]+)$/.exec(part.trim()) ?? []
       const pair = a === undefined || b === undefined ? [] : [checkRegion(field, a), checkRegion(field, b)]
-      if (duration === '' || new Set(pair).size < pair.length || this.#roundTripsMs.has(keyOf(pair)))
+      const isSameRegion = pair.length > 0 && pair[0] === pair[1]
+      if (duration === '' || isSameRegion || this.#roundTripsMs.has(keyOf(pair)))
         throw invalidArgument(field, part, 'a duration, or REGION:REGION=DURATION; each pair once')
       const roundTripMs = durationArgument(field, duration, 0)
       if (roundTripMs > maxRoundTripMs) throw invalidArgument(field, part, `at most ${maxRoundTripMs}ms`)

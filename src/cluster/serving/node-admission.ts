@@ -5,6 +5,8 @@ const tickMs = 10
 /** The longest acceptable event loop turn. Heartbeats and lease renewals wait for a few turns. */
 const turnMs = 40
 const minWindow = 8
+/** Measuring goes on for this many ticks after a burst, since a batch's cost may come long after its start. */
+const watchedTicks = 10
 /** After this many short turns in a row, the limit on requests in flight is lifted. */
 const calmTicks = 100
 
@@ -20,7 +22,6 @@ export class NodeAdmission {
   #answers = 0
   #peakInFlight = 0
   #calmTickCount = 0
-  /** How many more ticks to keep measuring, since a batch's cost may come long after its start. */
   #ticksToWatch = 0
 
   constructor(world: World) {
@@ -31,7 +32,7 @@ export class NodeAdmission {
   started(): void {
     this.#peakInFlight = Math.max(this.#peakInFlight, this.queue.running)
     if (this.queue.running < minWindow) return
-    this.#ticksToWatch = 10
+    this.#ticksToWatch = watchedTicks
     this.#measureTurn()
   }
 
@@ -52,14 +53,13 @@ export class NodeAdmission {
     this.#timer = timers.after(tickMs, () => this.#adjust(clock.monotonicMs() - sinceMs))
   }
 
+  /** After a long turn, narrows the window by the requests that did not fit. After a short one, widens it. */
   #adjust(tookMs: number): void {
     const { queue } = this
     if (tookMs > turnMs && this.#answers >= minWindow) {
       const window = Math.min(queue.concurrency, this.#peakInFlight)
-      queue.concurrency = Math.max(
-        minWindow,
-        window - Math.min(window, this.#answers) * (1 - turnMs / tookMs),
-      )
+      const excess = Math.min(window, this.#answers) * (1 - turnMs / tookMs)
+      queue.concurrency = Math.max(minWindow, window - excess)
       this.#calmTickCount = 0
     } else if (++this.#calmTickCount >= calmTicks) queue.concurrency = Infinity
     else if (queue.waiting > 0) queue.concurrency += this.#calmTickCount + this.#answers / 4

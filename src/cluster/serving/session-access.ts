@@ -11,7 +11,7 @@ import {
   readableLeases,
 } from '../access/requirements.ts'
 import { hostOf } from '../../core/contracts/address.ts'
-import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import { refusal, AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { KeyRange, LeaseStatus } from '../../core/contracts/store.ts'
 import { clientLeases, clientMutation, clientRange } from '../../core/model/system-keys.ts'
 import type { StoreCommand } from '../../core/model/types.ts'
@@ -52,11 +52,7 @@ function delegatedRef(control: AccessControl, ref: PrincipalRef, as: unknown): P
   const wanted = principalRefFrom(as)
   if (ref[0] === 'node') return wanted
   if (!control.isEnabled) return ref
-  throw new AlthingError(
-    'unavailable',
-    'the caller has not authenticated as a node of this cluster',
-    notApplied,
-  )
+  throw notANode()
 }
 
 /** A request, with the identity of the caller on whose behalf it runs. */
@@ -103,12 +99,7 @@ export class SessionAccess {
       const ref = principalRefFrom(wire)
       if (isNode) return { ...request, body, ref }
       // A node that connected before access control was enabled must reconnect.
-      if (this.control.isEnabled)
-        throw new AlthingError(
-          'unavailable',
-          'the caller has not authenticated as a node of this cluster',
-          notApplied,
-        )
+      if (this.control.isEnabled) throw notANode()
       return { ...request, body, ref: this.#ref }
     }
     // A request that a node forwards for an anonymous caller must not run with the node's permissions.
@@ -119,8 +110,7 @@ export class SessionAccess {
   /** Charges a request to the caller's rate limit, and throws `overloaded` if it is exceeded. Nodes are exempt. */
   take(bytes: number): void {
     if (this.#limits.isUnlimited || !this.#isCounted) return
-    const name = this.control.nameOf(this.#ref)
-    this.#limits.take(name === '' ? hostOf(this.remoteAddress) : name, bytes)
+    this.#limits.take(this.nameOf(this.#ref), bytes)
   }
 
   /** Restricts a command's ranges to the keys visible to clients. Returns the same object if nothing changes. */
@@ -129,16 +119,14 @@ export class SessionAccess {
     if (command.type === 'openSession') return command
     if ('session' in command) return clientMutation(command)
     const problem = `clients cannot send the internal command ${command.type}`
-    throw new AlthingError('permission-denied', problem, notApplied)
+    throw refusal('permission-denied', problem)
   }
 
   /** Checks the permissions for a command. Call it on the leader, in the same event loop turn as the proposal. */
   authorizeCommand(command: StoreCommand, ref: PrincipalRef, model: StoreModel): void {
-    if (ref[0] === 'node') return
-    this.#audited(ref, command.type, (principal) => {
-      if (this.control.isEnabled)
-        authorizeCommand(this.#rights(principal), command, (id) => model.lease(id)?.keys)
-    })
+    this.authorize(ref, command.type, (principal) =>
+      authorizeCommand(this.#rights(principal), command, (id) => model.lease(id)?.keys),
+    )
   }
 
   /** Restricts a range to the keys that clients may access. Throws `permission-denied` if it is off limits. */
@@ -148,10 +136,7 @@ export class SessionAccess {
 
   /** Checks read permission on a range from {@link clientRange}. Throws `permission-denied` or `unauthenticated`. */
   authorizeRead(range: KeyRange, ref: PrincipalRef, what: string): void {
-    if (ref[0] === 'node') return
-    this.#audited(ref, what, (principal) => {
-      if (this.control.isEnabled) authorizeRead(this.#rights(principal), range)
-    })
+    this.authorize(ref, what, (principal) => authorizeRead(this.#rights(principal), range))
   }
 
   /** Returns a test of write permission, which uses the caller's permissions at the time of each call. */
@@ -183,10 +168,7 @@ export class SessionAccess {
   }
 
   authorizeLease(ref: PrincipalRef): void {
-    if (ref[0] === 'node') return
-    this.#audited(ref, 'lease', (principal) => {
-      if (this.control.isEnabled) needAny(this.#rights(principal), 'lease')
-    })
+    this.authorize(ref, 'lease', (principal) => needAny(this.#rights(principal), 'lease'))
   }
 
   readableLeases(leases: readonly LeaseStatus[], ref: PrincipalRef): readonly LeaseStatus[] {
@@ -204,8 +186,8 @@ export class SessionAccess {
     try {
       check()
       return undefined
-    } catch (refusal) {
-      return refusal
+    } catch (error) {
+      return error
     } finally {
       this.#isRehearsal = before
     }
@@ -241,4 +223,6 @@ export class SessionAccess {
   }
 }
 
-const notApplied = { outcome: 'none' } as const
+function notANode(): AlthingError {
+  return refusal('unavailable', 'the caller has not authenticated as a node of this cluster')
+}

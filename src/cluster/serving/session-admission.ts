@@ -47,9 +47,9 @@ export class SessionAdmission {
   }
 
   #start(request: Request): void {
-    const { size } = this.#running
     // A client that reuses a request ID must not leak a slot of the window.
-    if (this.#running.add(request.id).size === size) this.#node.queue.leave()
+    if (this.#running.has(request.id)) this.#node.queue.leave()
+    this.#running.add(request.id)
     this.#node.started()
     this.#session.serve(request)
   }

@@ -1,10 +1,10 @@
-import type { KeyValue, WatchBatch, WatchEvent } from '../../core/contracts/store.ts'
+import { keyValueBytes, eventBytes } from '../store/watch-stream.ts'
+import type { WatchBatch } from '../../core/contracts/store.ts'
 import { encodeWatchBatch, type Wire } from '../../core/model/wire.ts'
 import { encodeBody } from '../client/protocol.ts'
 
 /** A part ends at this many bytes of keys and values, which leaves room in a frame for one more key. */
 const partBytes = 4 * 1024 * 1024
-const overheadBytes = 64
 
 /** Splits a watch batch, which may exceed a frame, into parts `[isLast, batch]` that the client joins again. */
 export function* partsOf(batch: WatchBatch): Iterable<readonly [boolean, Wire]> {
@@ -28,14 +28,12 @@ export function encodedPartsOf(batch: WatchBatch): Iterable<Uint8Array> {
   const cached = encodings.get(batch)
   if (cached !== undefined) return cached
   if (batch.kind !== 'events') return encodedParts(batch)
-  for (const part of partsOf(batch)) {
-    const isWhole = part[0]
-    if (!isWhole) break
-    const encoded = [encodeBody(part)]
-    encodings.set(batch, encoded)
-    return encoded
-  }
-  return encodedParts(batch)
+  const [first] = partsOf(batch)
+  const isWhole = first?.[0] === true
+  if (!isWhole) return encodedParts(batch)
+  const encoded = [encodeBody(first)]
+  encodings.set(batch, encoded)
+  return encoded
 }
 
 /** Encodes the beginning of a batch whose rest is still to be read, so no part is marked as the last. */
@@ -61,13 +59,4 @@ function* slices<T>(
     bytes = 0
   }
   yield [true, start === 0 ? items : items.slice(start)]
-}
-
-function eventBytes(event: WatchEvent): number {
-  const previous = event.previous === undefined ? 0 : keyValueBytes(event.previous)
-  return previous + (event.type === 'put' ? keyValueBytes(event.kv) : event.key.length + overheadBytes)
-}
-
-function keyValueBytes(kv: KeyValue): number {
-  return kv.key.length + kv.value.byteLength + overheadBytes
 }

@@ -53,11 +53,11 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
   }
 
   write(offset: number, data: Uint8Array): Promise<number> {
-    return this.#inOrder(() => this.#store(offset, data))
+    return this.#steps.run(() => this.#store(offset, data))
   }
 
   finish(isVouchedFor?: Vouch): Promise<void> {
-    return this.#inOrder(async () => {
+    return this.#steps.run(async () => {
       this.#assertNotEnded()
       const { latch, temporaryPath, meta, install } = this.#options
       const file = await this.#open()
@@ -75,7 +75,7 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
   }
 
   abort(): Promise<void> {
-    return this.#inOrder(async () => {
+    return this.#steps.run(async () => {
       if (this.#hasEnded) return
       this.#hasEnded = true
       await this.#closeFile()
@@ -104,6 +104,7 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
         )
       }
       if (isVouchedFor === undefined) {
+        // Reading a block verifies its checksum.
         const chunks = reader.chunks()[Symbol.asyncIterator]()
         while (!(await chunks.next()).done);
       } else if (!isVouchedFor(await ContentDigest.of(reader.chunks())))
@@ -134,9 +135,5 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
 
   #assertNotEnded(): void {
     if (this.#hasEnded) throw new AlthingError('closed', 'the snapshot transfer has already ended')
-  }
-
-  #inOrder<T>(work: () => Promise<T>): Promise<T> {
-    return this.#steps.run(work)
   }
 }

@@ -46,8 +46,7 @@ export class StreamedSnapshot implements SnapshotSource {
         this.#end += next.value.byteLength
       }
     }
-    while (this.#start + (this.#buffered[0]?.byteLength ?? Infinity) < offset - this.#rewindBytes)
-      this.#start += this.#buffered.shift()?.byteLength ?? 0
+    this.#dropBefore(offset - this.#rewindBytes)
     let at = this.#start
     const wanted = this.#buffered.map((part) => {
       const from = offset - at
@@ -59,6 +58,14 @@ export class StreamedSnapshot implements SnapshotSource {
 
   async close(): Promise<void> {
     this.#parts.return?.()
+  }
+
+  #dropBefore(offset: number): void {
+    for (let part = this.#buffered[0]; part !== undefined; part = this.#buffered[0]) {
+      if (this.#start + part.byteLength >= offset) return
+      this.#start += part.byteLength
+      this.#buffered.shift()
+    }
   }
 }
 

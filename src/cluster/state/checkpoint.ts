@@ -30,6 +30,7 @@ const kinds = {
   history: 8,
   pages: 9,
 } as const
+const keyChangeKinds: readonly number[] = [kinds.added, kinds.updated, kinds.removed]
 const pageFields = ['id', 'checksum', 'firstRevision', 'lastRevision', 'created', 'deleted', 'bytes'] as const
 const recordBytes = 128 * 1024
 const lengthBytes = 4
@@ -120,7 +121,7 @@ export class CheckpointReader {
       const reader = new BinaryReader(bytes.subarray(lengthBytes, end), 'a record of a checkpoint', 'views')
       const kind = reader.byte()
       if (kind === kinds.rest) yield* this.#rest.add(reader.rest())
-      else if (kind === kinds.header || kind > kinds.removed || this.needsChanges)
+      else if (this.needsChanges || !keyChangeKinds.includes(kind))
         while (!reader.isAtEnd) this.#read(kind, reader)
       bytes = bytes.subarray(end)
       yield
@@ -136,6 +137,7 @@ export class CheckpointReader {
 
   #read(kind: number, reader: BinaryReader): void {
     if (kind === kinds.header) {
+      // Skip the magic and the format, which `isCheckpoint` has checked.
       reader.text()
       reader.uint()
       const number = reader.uint()

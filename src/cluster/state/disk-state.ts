@@ -148,19 +148,16 @@ export class DiskState {
     // Keys that are rewritten, or soon deleted, leave few changes but a large history.
     const phaseProgress = this.#isSaving ? this.#progress / savingShare : this.#progress
     const growth = changedFirst + phaseProgress * cacheShares.historyGrowth
-    return this.#listedBytes > Math.max(this.#historyAtPhaseStart, this.cacheBytes) + growth * this.cacheBytes
+    return (
+      this.#throttlingHistoryBytes >
+      Math.max(this.#historyAtPhaseStart, this.cacheBytes) + growth * this.cacheBytes
+    )
   }
 
   /** Loads a snapshot file into the model, which keeps its old state until the load is complete. */
   load(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     return this.#steps.run(async () => {
-      const {
-        adopt,
-        files,
-        unflushed,
-        isImported = false,
-        isLeaving = false,
-      } = await loadState(chunks, {
+      const loaded = await loadState(chunks, {
         world: this.#world,
         cacheBytes: this.cacheBytes,
         reader: this.#form.reader(),
@@ -168,6 +165,7 @@ export class DiskState {
         openFiles: (number) => this.#open(number, false),
         isWanted: () => !this.#isClosed,
       })
+      const { adopt, files, unflushed, isImported = false, isLeaving = false } = loaded
       adopt()
       this.#retire()
       this.#files = files
@@ -293,7 +291,7 @@ export class DiskState {
   }
 
   /** The size of the history in memory without large deletes, which must not hold up writers. */
-  get #listedBytes(): number {
+  get #throttlingHistoryBytes(): number {
     return this.#form.history?.().listedBytes ?? 0
   }
 
@@ -313,7 +311,7 @@ export class DiskState {
       )
     await checkpoint.checkRoom(this.#folder)
     this.#isSaving = true
-    this.#historyAtPhaseStart = this.#listedBytes
+    this.#historyAtPhaseStart = this.#throttlingHistoryBytes
     try {
       for await (const chunk of checkpoint.chunks(this.#world)) {
         await this.#advanceAndPause(savingShare * checkpoint.progress)
@@ -324,7 +322,7 @@ export class DiskState {
       throw this.#isClosed ? closedError() : cause
     } finally {
       this.#isSaving = false
-      this.#historyAtPhaseStart = this.#listedBytes
+      this.#historyAtPhaseStart = this.#throttlingHistoryBytes
       this.#settleLargeDeletes()
       this.#advance(savingShare)
     }
@@ -332,7 +330,7 @@ export class DiskState {
 
   #advanceAndPause(progress: number): Promise<void> | undefined {
     this.#advance(progress)
-    if (this.#listedBytes > this.cacheBytes) return undefined
+    if (this.#throttlingHistoryBytes > this.cacheBytes) return undefined
     const { unhurriedFirst, unhurriedLast } = cacheShares
     const share = unhurriedFirst + progress * (unhurriedLast - unhurriedFirst)
     return this.#pace.rest(this.#changedBytes, share * this.cacheBytes)

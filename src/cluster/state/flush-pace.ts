@@ -1,6 +1,7 @@
 import type { World } from '../../core/contracts/world.ts'
 
 const minWorkMs = 3
+/** A pause lasts this many times as long as the work before it. */
 const restFactor = 5
 const maxRestMs = 100
 /** A store that has not changed for this long has no writers to make way for. */

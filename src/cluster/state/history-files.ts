@@ -69,7 +69,8 @@ export class HistoryFiles {
     let due = 0
     for (const { revision, events, removals } of history.records().toReversed()) {
       for (const event of events) bytes += wholeEventBytes(event)
-      if (bytes > keptBytes || removals !== undefined) due ||= revision
+      // The newest `keptBytes` stay in memory, and nothing moves until there is twice as much.
+      if (due === 0 && (bytes > keptBytes || removals !== undefined)) due = revision
       if (bytes > 2 * keptBytes || removals !== undefined) return due
     }
     return 0
@@ -175,7 +176,7 @@ export class HistoryFiles {
   }
 }
 
-function noLongerOnDisk(): AlthingError {
+export function noLongerOnDisk(): AlthingError {
   return new UnreadableKeys(
     'unavailable',
     'the version of the store that was being read is no longer on disk; retry the read',
@@ -187,7 +188,7 @@ function pageKey(id: number): string {
   const group = Math.floor(id / groupPages)
     .toString(16)
     .padStart(12, '0')
-  return `h${group}${String.fromCharCode(48 + (id % groupPages))}`
+  return `h${group}${String.fromCharCode('0'.charCodeAt(0) + (id % groupPages))}`
 }
 
 function* inPages(events: Iterable<WatchEvent>, maxBytes: number): Generator<WatchEvent[]> {

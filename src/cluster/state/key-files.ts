@@ -13,7 +13,7 @@ import { closedError, corruptFile } from '../wal/failure-latch.ts'
 import { cacheShares } from './cache-shares.ts'
 import { engineFolders } from './engine-folders.ts'
 import { dropFirstFormat, type FirstFormat, readFirstFormat } from './migrations/first-key-format.ts'
-import { HistoryFiles } from './history-files.ts'
+import { noLongerOnDisk, HistoryFiles } from './history-files.ts'
 import { KeyDirectory, SectionCache } from './key-directory.ts'
 import { KeyFlush } from './key-flush.ts'
 import { type DeadSegment, recordName, segmentPrefix } from './key-segments.ts'
@@ -230,11 +230,7 @@ export class KeyFiles {
   #storedAt(directory: KeyDirectory): StoredVersions {
     const { cacheBytes, damaged } = this.#options
     const unreadable = (cause: unknown): AlthingError => {
-      if (this.isClosed)
-        return new UnreadableKeys(
-          'unavailable',
-          'the version of the store that was being read is no longer on disk; retry the read',
-        )
+      if (this.isClosed) return noLongerOnDisk()
       const error = isAlthingError(cause, 'disk-failed') ? cause : damage(this.#options, cause)
       damaged(error)
       return new UnreadableKeys(error.code, error.message, { details: error.details })

@@ -47,7 +47,9 @@ export class KeyFlush {
   get progress(): number {
     const { added, updated } = this.#changes
     const listed = this.directory.keyCount / Math.max(1, this.#old.size + added.size)
-    return (3 * (this.#done / Math.max(1, added.size + updated.size + this.#patches.length)) + listed) / 4
+    const written = this.#done / Math.max(1, added.size + updated.size + this.#patches.length)
+    // Writing the versions counts as three quarters of the work, and listing their keys as the rest.
+    return (3 * written + listed) / 4
   }
 
   /** Yields the records in batches, which may be empty. Throws `corrupt`. */
@@ -62,6 +64,7 @@ export class KeyFlush {
     yield segments.takeUnwritten()
   }
 
+  /** Writes the updated, moved and added versions, then the sections. Each `yield` is a chance to pause. */
   *#steps(): Generator<void> {
     const { segments } = this.directory
     const { added, updated } = this.#changes
@@ -107,10 +110,8 @@ export class KeyFlush {
       const address = section.address(row, patches)
       if (victims[slotOf(address)] !== 1 || this.#newRows.has(row)) continue
       segments.release(address)
-      this.#newRows.set(
-        row,
-        segments.append(Buffer.from(this.#old.record(address)), address & fingerprintMask),
-      )
+      const record = Buffer.from(this.#old.record(address))
+      this.#newRows.set(row, segments.append(record, address & fingerprintMask))
       yield
     }
   }

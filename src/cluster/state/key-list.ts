@@ -18,12 +18,16 @@ export class KeyList {
     // A section stays in memory, so it must not pin a slab of Node's buffer pool.
     const record = moreBytes === 0 ? Buffer.allocUnsafe(bytes) : Buffer.allocUnsafeSlow(bytes)
     record.write(text, at, 'latin1')
-    for (let i = 0; i <= keys.length; at += keys[i++]?.length ?? 0) record.writeUInt32LE(at, 4 * i)
+    for (let i = 0; i <= keys.length; i++) {
+      record.writeUInt32LE(at, 4 * i)
+      at += keys[i]?.length ?? 0
+    }
     return new KeyList(record)
   }
 
   constructor(record: Buffer) {
     this.record = record
+    // The first key begins right after the offsets, of which there is one more than keys.
     this.count = this.#offset(0) / 4 - 1
   }
 

@@ -14,6 +14,8 @@ export interface Page {
 /** The size of a row number (2 bytes) and an address: a page and its end row, or a patched row and its version. */
 export const pairBytes = 2 + addressBytes
 
+/** The offset of the segment's slot within an address. */
+const slotAt = 4
 export const noRow = -1
 export const severalRows = -2
 
@@ -74,11 +76,8 @@ export class Section {
     const { record } = this
     const low = fingerprint & 0xff
     const end = this.firstRow(page + 1)
-    for (
-      let row = this.firstRow(page), at = this.#rowsAt + row * addressBytes;
-      row < end;
-      row++, at += addressBytes
-    ) {
+    for (let row = this.firstRow(page); row < end; row++) {
+      const at = this.#rowsAt + row * addressBytes
       if (record[at] !== low || (wordAt(record, at) & fingerprintMask) !== fingerprint) continue
       if (found !== noRow) return severalRows
       found = row
@@ -86,6 +85,7 @@ export class Section {
     return found
   }
 
+  /** A row's current address. `patches` lists the rows changed since the section was written, and the last wins. */
   address(row: number, patches: Buffer): Address {
     for (let at = patches.length - pairBytes; at >= 0; at -= pairBytes)
       if (patches[at] === (row & 0xff) && wordAt(patches, at) === row) return readAddress(patches, at + 2)
@@ -96,10 +96,10 @@ export class Section {
   rowsInto(slots: Uint8Array, patches: Buffer): Set<number> {
     const rows = new Set<number>()
     const { record, keyCount } = this
-    for (let row = 0, at = this.#rowsAt + 4; row < keyCount; row++, at += addressBytes)
+    for (let row = 0, at = this.#rowsAt + slotAt; row < keyCount; row++, at += addressBytes)
       if (slots[wordAt(record, at)] === 1) rows.add(row)
     for (let at = 0; at < patches.length; at += pairBytes)
-      if (slots[wordAt(patches, at + 6)] === 1) rows.add(wordAt(patches, at))
+      if (slots[wordAt(patches, at + 2 + slotAt)] === 1) rows.add(wordAt(patches, at))
     return rows
   }
 

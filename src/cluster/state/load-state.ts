@@ -9,7 +9,7 @@ import { cacheShares } from './cache-shares.ts'
 import { CheckpointReader, isCheckpoint, signatureBytes } from './checkpoint.ts'
 import type { KeyFiles } from './key-files.ts'
 import { copyToMemory, type CreateFiles, KeySpill } from './key-spill.ts'
-import type { StateReader } from './state-form.ts'
+import type { ModelKeys, StateReader } from './state-form.ts'
 
 export interface LoadOptions {
   readonly world: World
@@ -130,21 +130,16 @@ class CheckpointLoader {
       listed &&
       options.reader.history?.after(listed.compactRevision, await files.history.open(listed, listed.pages))
     const storedBytes = history === undefined ? 0 : history.bytes - history.recordBytes
+    const finish = (versions: ModelKeys['versions'], itsHistory: History | undefined) =>
+      runToCompletion(options, options.reader.finish({ versions, sums, leased }, itsHistory))
+    // A store that has become small moves back into memory.
     if (sums.bytes + storedBytes < cacheShares.smallAtStart * options.cacheBytes) {
       const versions = await runToCompletion(options, copyToMemory(current))
       const inMemory = history && (await runToCompletion(options, historyInMemory(history)))
-      const adopt = await runToCompletion(
-        options,
-        options.reader.finish({ versions, sums, leased }, inMemory),
-      )
-      return { adopt, files, isLeaving: true }
+      return { adopt: await finish(versions, inMemory), files, isLeaving: true }
     }
     const unflushed = needsChanges ? current.seal() : undefined
-    const adopt = await runToCompletion(
-      options,
-      options.reader.finish({ versions: current, sums, leased }, history),
-    )
-    return { adopt, files, unflushed }
+    return { adopt: await finish(current, history), files, unflushed }
   }
 }
 

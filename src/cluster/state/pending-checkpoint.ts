@@ -71,14 +71,11 @@ export class PendingCheckpoint {
     }
     const header = { number: files.number, flushes: files.flushes + 1, sums: this.#sums }
     const { ids } = files.history
-    const listed = frozen && { ...ids, compactRevision: frozen.compactRevision, pages: frozen.stored.pages }
-    for (const chunk of writeCheckpoint(
-      header,
-      this.#changes,
-      this.#leased,
-      ids.nextId > 0 ? listed : undefined,
-      this.#rest,
-    )) {
+    const hasPages = frozen !== undefined && ids.nextId > 0
+    const listed = hasPages
+      ? { ...ids, compactRevision: frozen.compactRevision, pages: frozen.stored.pages }
+      : undefined
+    for (const chunk of writeCheckpoint(header, this.#changes, this.#leased, listed, this.#rest)) {
       this.#doneBytes += chunk.byteLength
       yield chunk
     }

@@ -32,7 +32,8 @@ export class ReadAhead {
 
   /** Call it after proposing, so that the log write starts first. */
   proposed(command: StoreCommand): void {
-    if (this.#proposed.push(command) === 1) this.#options.timers.immediate(() => this.#readProposed())
+    this.#proposed.push(command)
+    if (this.#proposed.length === 1) this.#options.timers.immediate(() => this.#readProposed())
   }
 
   /** Prefetches for committed entries. See `GroupModel.prefetch`. */

@@ -17,6 +17,9 @@ import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
 import { validateMutation } from '../../core/model/validate.ts'
 import { unwrapReply } from './unwrap-reply.ts'
 
+/** The stamp of a command that belongs to no client session, and so is not deduplicated. */
+export const noSession = { session: 0, sequence: 0, acknowledged: 0 } as const
+
 /** A base class that turns a store's write methods into commands. Each engine decides how to commit them. */
 export abstract class CommandStore {
   /** @internal */

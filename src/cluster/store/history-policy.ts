@@ -125,12 +125,12 @@ export class HistoryPolicy {
   #byMemory({ revision, revisionsKept, bytes, historyBytes, isInMemoryOnly }: HistoryState): number {
     if (isInMemoryOnly !== true || this.#hasExplicitLimit) return 0
     const isTooMuch = historyBytes > Math.max(maxMemoryBytes, bytes - historyBytes)
-    return isTooMuch ? revision - (revisionsKept >> 1) : 0
+    return isTooMuch ? revision - Math.floor(revisionsKept / 2) : 0
   }
 
   #bySize({ revision, revisionsKept, bytes, historyBytes, quotaBytes }: HistoryState): number {
     const isTooMuch =
       bytes >= softShare * quotaBytes && historyBytes > historyShareWhenNearlyFull * quotaBytes
-    return isTooMuch ? revision - (revisionsKept >> 1) : 0
+    return isTooMuch ? revision - Math.floor(revisionsKept / 2) : 0
   }
 }

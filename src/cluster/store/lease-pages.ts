@@ -33,15 +33,9 @@ export function pageOfLeases(
   let bytes = 0
   let more = false
   model.leases(after, (status) => {
-    if (leases.length >= maxCount || bytes >= maxKeyBytes) {
-      more = true
-      return false
-    }
     const fits = bytesOf(status) <= maxKeyBytes - bytes
-    if (!fits && leases.length > 0) {
-      more = true
-      return false
-    }
+    more = leases.length >= maxCount || bytes >= maxKeyBytes || (!fits && leases.length > 0)
+    if (more) return false
     const lease = fits ? status : withFirstKeys(status)
     bytes += bytesOf(lease)
     leases.push(lease)

@@ -1,3 +1,4 @@
+import { noSession } from './command-store.ts'
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { ValuesAre } from '../../core/contracts/binary.ts'
 import { mayHaveLiars } from '../../protocols/consensus.ts'
@@ -153,8 +154,7 @@ export class StoreHost implements GroupCopy {
       isLeading,
       bounds: options,
       quotaBytes: () => this.#admission.quotaBytes,
-      compact: (revision, done) =>
-        this.#run({ session: 0, sequence: 0, acknowledged: 0, type: 'compact', revision }, done),
+      compact: (revision, done) => this.#run({ ...noSession, type: 'compact', revision }, done),
     })
     disk?.start({
       failed: (cause) => this.group.fail(cause),
@@ -395,20 +395,14 @@ export class StoreHost implements GroupCopy {
 
   /** @internal Serves a read-only transaction without the log. Its reply is not kept, since a retry is harmless. */
   readInstead(txn: TxnMutation, done: MutationCallback): void {
-    this.#whenReadable('linearizable', txn.then, (error) => {
-      if (error !== undefined) {
-        done(error, undefined)
-        return
-      }
-      this.#reads++
-      let reply: StoreReply
+    const read = (): StoreReply => {
       try {
-        reply = { ok: true, type: 'txn', reply: this.model.readTxn(txn) }
-      } catch (refusal) {
-        reply = { ok: false, error: asAlthingError(refusal).toJSON() }
+        return { ok: true, type: 'txn', reply: this.model.readTxn(txn) }
+      } catch (error) {
+        return { ok: false, error: asAlthingError(error).toJSON() }
       }
-      done(undefined, reply)
-    })
+    }
+    this.#read('linearizable', read, done, txn.then)
   }
 
   #read<T>(
@@ -487,10 +481,12 @@ export class StoreHost implements GroupCopy {
     const { reply, change } = this.model.applyWithChange(command)
     if (change !== undefined) {
       if (this.group.isLeaderReady) this.#leases.follow(change)
-      if (command.type === 'txn' && (command.isBulk ?? command.then.length > storeLimits.txnOperationsMax))
-        this.#history.noteBulk(change.revision, change.events.length)
+      const isBulk =
+        command.type === 'txn' && (command.isBulk ?? command.then.length > storeLimits.txnOperationsMax)
+      if (isBulk) this.#history.noteBulk(change.revision, change.events.length)
       this.watches.publish(change)
       const { revision, removals } = change
+      // A large delete lists ranges instead of events, so its system keys are looked up in the history.
       const events = removals ? [...this.model.history.events(systemKeys, revision, revision)] : change.events
       if (touchesSystemKeys(events)) this.#notifySystemListeners(events)
     }

@@ -72,8 +72,8 @@ export class WatchHub {
   #isReading = false
   #size = 0
   #ranges = 0
-  #setAside = 0
-  #setAsideTotal = 0
+  #pausedCount = 0
+  #pausesTotal = 0
   #resyncsTotal = 0
   #warnedMs = Number.NEGATIVE_INFINITY
   #publishedRevision: number
@@ -101,8 +101,8 @@ export class WatchHub {
     return {
       watchers: this.#size,
       ranges: this.#ranges,
-      setAside: this.#setAside,
-      setAsideTotal: this.#setAsideTotal,
+      setAside: this.#pausedCount,
+      setAsideTotal: this.#pausesTotal,
       resyncsTotal: this.#resyncsTotal,
     }
   }
@@ -142,6 +142,7 @@ export class WatchHub {
     this.#publishedRevision = change.revision
     if (this.#size === 0) return
     const concerned = this.#groups.concernedBy(change.events)
+    // A large delete lists no events. The watchers of its ranges read them from the history on disk instead.
     for (const group of change.removals === undefined ? [] : [...this.#groups]) {
       if (this.#nextOnDisk(group, change.revision) === undefined) continue
       concerned.delete(group)
@@ -194,7 +195,7 @@ export class WatchHub {
   #remove(watcher: WatcherState): void {
     if (watcher.closed) return
     watcher.closed = true
-    if (watcher.isPaused) this.#setAside--
+    if (watcher.isPaused) this.#pausedCount--
     this.#size--
     const { group } = watcher
     group.watchers.delete(watcher)
@@ -268,9 +269,9 @@ export class WatchHub {
     watcher.lastPushMs = this.#world.clock.monotonicMs()
     if (sink.push(batch) || watcher.closed || watcher.isPaused) return
     watcher.isPaused = true
-    this.#setAside++
+    this.#pausedCount++
     if (!watcher.isSynced) return
-    this.#setAsideTotal++
+    this.#pausesTotal++
     watcher.nextRevision = Math.max(
       watcher.nextRevision,
       watcher.group.undeliveredFrom(this.#publishedRevision + 1),
@@ -281,10 +282,11 @@ export class WatchHub {
   #resume(watcher: WatcherState): void {
     if (!watcher.isPaused || watcher.closed) return
     watcher.isPaused = false
-    this.#setAside--
+    this.#pausedCount--
     this.#catchUp(watcher)
   }
 
+  /** Sends a lagging watcher one batch per event loop turn, until it is synced: served with its group again. */
   #catchUp(watcher: WatcherState): void {
     if (watcher.isCatchingUp || watcher.isPaused || watcher.closed || this.#closed) return
     if (watcher.reading !== undefined) return this.#queue(watcher)

@@ -1,6 +1,6 @@
 import { BoundedStream, type StreamSize } from '../../core/contracts/bounded-stream.ts'
 import type { AlthingError } from '../../core/contracts/errors.ts'
-import type { KeyValue, Watch, WatchBatch } from '../../core/contracts/store.ts'
+import type { KeyValue, Watch, WatchBatch, WatchEvent } from '../../core/contracts/store.ts'
 
 /** The source is paused once this many events, or `maxBytes`, are buffered for the consumer. */
 const maxEvents = 10_000
@@ -37,17 +37,19 @@ export class WatchStream extends BoundedStream<WatchBatch> implements Watch {
 function sizeOf(batch: WatchBatch): StreamSize {
   let bytes = 0
   if (batch.kind === 'resync') {
-    for (const kv of batch.kvs) bytes += bytesOf(kv)
+    for (const kv of batch.kvs) bytes += keyValueBytes(kv)
     return { items: batch.kvs.length, bytes }
   }
   if (batch.kind !== 'events') return { items: 1, bytes: overheadBytes }
-  for (const event of batch.events) {
-    bytes += event.type === 'put' ? bytesOf(event.kv) : event.key.length + overheadBytes
-    if (event.previous !== undefined) bytes += bytesOf(event.previous)
-  }
+  for (const event of batch.events) bytes += eventBytes(event)
   return { items: batch.events.length, bytes }
 }
 
-function bytesOf(kv: KeyValue): number {
+export function eventBytes(event: WatchEvent): number {
+  const previous = event.previous === undefined ? 0 : keyValueBytes(event.previous)
+  return previous + (event.type === 'put' ? keyValueBytes(event.kv) : event.key.length + overheadBytes)
+}
+
+export function keyValueBytes(kv: KeyValue): number {
   return kv.key.length + kv.value.byteLength + overheadBytes
 }

@@ -110,6 +110,7 @@ export function decodeFrame(bytes: Uint8Array): PeerFrame {
 export function messageBytes(message: Message): number {
   switch (message.type) {
     case 'appendEntries':
+      // MessagePack puts up to five bytes before each entry.
       return message.entries.reduce((sum, entry) => sum + encodedEntryBytes(entry) + 5, maxMessageHeadBytes)
     case 'installSnapshot':
       return (
@@ -153,40 +154,39 @@ function groupMessageFrom(fields: FieldReader, from: NodeId, to: NodeId): GroupM
   return { group, message: message as unknown as Message }
 }
 
+const expected = (what: string) => new Error(`a message from another node is malformed: expected ${what}`)
+
 /** Reads the items of an array in order, each with its type checked. */
 class FieldReader {
   readonly #items: readonly unknown[]
   #next = 0
 
   constructor(items: unknown) {
-    if (!Array.isArray(items)) throw new Error('a message from another node is malformed: expected an array')
+    if (!Array.isArray(items)) throw expected('an array')
     this.#items = items
   }
 
   integer(): number {
     const value = this.#items[this.#next++]
-    if (!Number.isSafeInteger(value) || (value as number) < 0)
-      throw new Error('a message from another node is malformed: expected a whole number')
+    if (!Number.isSafeInteger(value) || (value as number) < 0) throw expected('a whole number')
     return value as number
   }
 
   boolean(): boolean {
     const value = this.#items[this.#next++]
-    if (typeof value !== 'boolean')
-      throw new Error('a message from another node is malformed: expected a boolean')
+    if (typeof value !== 'boolean') throw expected('a boolean')
     return value
   }
 
   bytes(): Uint8Array {
     const value = this.#items[this.#next++]
-    if (!(value instanceof Uint8Array))
-      throw new Error('a message from another node is malformed: expected a byte array')
+    if (!(value instanceof Uint8Array)) throw expected('a byte array')
     return fitToKeep([value])[0] as Uint8Array
   }
 
   array(): readonly unknown[] {
     const value = this.#items[this.#next++]
-    if (!Array.isArray(value)) throw new Error('a message from another node is malformed: expected an array')
+    if (!Array.isArray(value)) throw expected('an array')
     return value
   }
 

@@ -103,7 +103,8 @@ export class PeerLink {
     const previousMs = this.#peerDialedMs
     const nowMs = this.#world.clock.monotonicMs()
     this.#peerDialedMs = nowMs
-    if (nowMs - (previousMs ?? nowMs) > unrelatedDialsMs) this.#replaceAgeMs = minReplaceAgeMs
+    if (previousMs !== undefined && nowMs - previousMs > unrelatedDialsMs)
+      this.#replaceAgeMs = minReplaceAgeMs
     if (this.#connection !== undefined) {
       if (previousMs !== undefined && nowMs - this.#connectedMs >= this.#replaceAgeMs) this.#replace()
       return

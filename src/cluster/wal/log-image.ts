@@ -88,6 +88,7 @@ export class LogImage {
       return `entry ${entry.index} follows, but ${this.#nextIndex} should be the next`
     }
     const firstIndex = this.#entries[0]?.index ?? entry.index
+    // An entry replaces the log from its index on.
     this.#entries.length = Math.max(0, Math.min(this.#entries.length, entry.index - firstIndex))
     this.#entries.push(entry)
     this.#nextIndex = entry.index + 1

@@ -6,6 +6,8 @@ import type { SpaceWatch } from './space-watch.ts'
 
 /** Zeros are written ahead of the records in steps of this size. A sync that allocates no blocks is twice as fast. */
 export const fillStepBytes = 1024 * 1024
+/** The unit in which the file system allocates space. */
+export const diskBlockBytes = 4096
 /** The furthest that zeros are written ahead. This is the room that remains when the disk turns out to be full. */
 const maxFillAheadBytes = 4 * 1024 * 1024
 /** After a full disk, filling is retried once this many more bytes have been written. */
@@ -86,7 +88,7 @@ export class OpenSegment {
     // A fill that ends may start the next.
     while (this.#fill !== undefined) await this.#fill
     this.#options.latch.check()
-    const filled = alignUp(end, 4096)
+    const filled = alignUp(end, diskBlockBytes)
     if (end > this.#mark)
       await this.#setMark(this.#file, Math.min(filled + fillStepBytes, this.#options.sizeBytes))
     this.#filledTo = Math.max(this.#filledTo, filled)
@@ -97,6 +99,7 @@ export class OpenSegment {
     this.#mark = mark
   }
 
+  /** Writes zeros in the background, to stay ahead of the records. The lead grows with the segment's use. */
   #fillAhead(): void {
     if (this.#fill !== undefined || this.#offset < this.#retryAt) return
     const { sizeBytes, space, latch } = this.#options

@@ -59,11 +59,7 @@ const copyBytes = 1024 * 1024
 export async function renewSegment(
   disk: Disk,
   path: string,
-  {
-    sizeBytes,
-    endOffset,
-    mark,
-  }: { readonly sizeBytes: number; readonly endOffset: number; readonly mark: number },
+  { sizeBytes, endOffset, mark }: Readonly<Record<'sizeBytes' | 'endOffset' | 'mark', number>>,
 ): Promise<DiskFile> {
   const from = await disk.open(path)
   const to = await disk.open(`${path}.tmp`, { create: true })

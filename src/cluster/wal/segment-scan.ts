@@ -78,6 +78,7 @@ function classify(bytes: Buffer, offset: number, previousCrc: number): Verdict {
   return classifyBadPayload(bytes, offset, end, header)
 }
 
+/** Sectors may reach the disk in any order, so a torn write can lack its first one. No record can follow it. */
 function classifyZeroHeader(bytes: Buffer, offset: number): Verdict {
   if (isZero(bytes, offset, bytes.length)) return { kind: 'end' }
   const sectorEnd = Math.min(alignUp(offset + 1, sectorBytes), bytes.length)

@@ -52,8 +52,8 @@ export class SpaceWatch {
     )
     this.#freeBytes = measured?.freeBytes
     // An idle log allocates nothing, so earlier failures must be cleared here.
-    if (measured !== undefined && (measured.freeBytes ?? this.#enoughBytes) >= this.#enoughBytes)
-      this.#failedAllocations.clear()
+    const hasRoom = this.#freeBytes === undefined || this.#freeBytes >= this.#enoughBytes
+    if (measured !== undefined && hasRoom) this.#failedAllocations.clear()
     this.#updateIsLow()
     return this.space
   }

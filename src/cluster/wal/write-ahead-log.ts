@@ -9,7 +9,7 @@ import { type GroupState, groupStateOf, newGroupState, noteItem, startItems } fr
 import type { StorageIdentity } from './identity.ts'
 import { type Item, itemBytes, writeItem } from './items.ts'
 import { type Job, splitIntoJobs } from './jobs.ts'
-import { fillStepBytes, OpenSegment } from './open-segment.ts'
+import { diskBlockBytes, fillStepBytes, OpenSegment } from './open-segment.ts'
 import { alignUp, recordBytes, recordHeaderBytes, recordTerminator, sealRecord } from './record.ts'
 import { forgetEntries, noteEntry, type RecoveredLog, type SegmentSummary } from './recovery.ts'
 import type { RemovedGroups } from './removed-groups.ts'
@@ -28,6 +28,9 @@ export interface WalOptions {
 }
 
 export const walDefaults: WalOptions = { segmentBytes: 64 * 1024 * 1024, groupBytesMax: 4 * 1024 * 1024 }
+
+/** Every record's payload ends with `recordTerminator`. */
+const terminatorBytes = 1
 
 export interface WalDependencies {
   readonly disk: Disk
@@ -83,13 +86,8 @@ export class WriteAheadLog {
     const file = await createZeros(disk, sparePath(directory), options.segmentBytes)
     try {
       const header = { ...identity, sizeBytes: options.segmentBytes, sequence: 1, previousCrc: 0 }
-      await nameSegment(
-        disk,
-        directory,
-        file,
-        1,
-        beginningOf(header, record, Math.min(fillStepBytes, options.segmentBytes)),
-      )
+      const mark = Math.min(fillStepBytes, options.segmentBytes)
+      await nameSegment(disk, directory, file, header.sequence, beginningOf(header, record, mark))
     } finally {
       await file.close()
     }
@@ -105,7 +103,7 @@ export class WriteAheadLog {
     const { disk, directory, latch } = dependencies
     const { sizeBytes, endOffset } = recovered
     const path = segmentPath(directory, sequence)
-    const filledTo = Math.min(alignUp(endOffset, 4096), sizeBytes)
+    const filledTo = Math.min(alignUp(endOffset, diskBlockBytes), sizeBytes)
     const mark = Math.min(filledTo + fillStepBytes, sizeBytes)
     const file = await renewSegment(disk, path, { sizeBytes, endOffset, mark })
     await disk.syncDirectory(directory)
@@ -242,7 +240,7 @@ export class WriteAheadLog {
   }
 
   async #write(jobs: readonly Job[]): Promise<void> {
-    const payloadLength = jobs.reduce((sum, job) => sum + job.bytes, 1)
+    const payloadLength = jobs.reduce((sum, job) => sum + job.bytes, terminatorBytes)
     const length = recordBytes(payloadLength)
     if (!this.#segment.hasRoom(length)) await this.#startSegment(length)
     const record = Buffer.allocUnsafe(length)
@@ -301,23 +299,16 @@ export class WriteAheadLog {
     const items = startItems(this.#groups, this.#removed, this.#retired)
     const { record, crc } = sealedRecord(items, recordsOffset, this.#crc)
     const offset = recordsOffset + record.length
-    const sizeBytes = Math.max(this.#options.segmentBytes, alignUp(offset + recordLength, 4096))
+    const sizeBytes = Math.max(this.#options.segmentBytes, alignUp(offset + recordLength, diskBlockBytes))
     const spare = await this.#spare.take(sizeBytes)
-    const filledTo = Math.max(spare.filledTo, alignUp(offset, 4096))
+    const filledTo = Math.max(spare.filledTo, alignUp(offset, diskBlockBytes))
     const header = { ...identity, sizeBytes, sequence, previousCrc: this.#crc }
     await nameSegment(disk, directory, spare.file, sequence, beginningOf(header, record, filledTo))
     await this.#segment.finish(this.#crc)
     const path = segmentPath(directory, sequence)
     const at = { offset, filledTo, mark: filledTo }
-    this.#segment = new OpenSegment({
-      disk,
-      latch,
-      space: this.#space,
-      path,
-      file: spare.file,
-      sizeBytes,
-      ...at,
-    })
+    const { file } = spare
+    this.#segment = new OpenSegment({ disk, latch, space: this.#space, path, file, sizeBytes, ...at })
     this.#crc = crc
     this.#retention.segments.push({ sequence, indexMax: new Map() })
     void this.#space.measure()
@@ -330,7 +321,7 @@ function sealedRecord(
   fileOffset: number,
   previousCrc: number,
 ): { readonly record: Buffer; readonly crc: number } {
-  const payloadLength = items.reduce((sum, item) => sum + itemBytes(item), 1)
+  const payloadLength = items.reduce((sum, item) => sum + itemBytes(item), terminatorBytes)
   const record = Buffer.allocUnsafe(recordBytes(payloadLength))
   let at = recordHeaderBytes
   for (const item of items) at = writeItem(record, at, item)

@@ -22,8 +22,11 @@ export interface FirstFormat {
 export function readFirstFormat(values: EngineView, index: EngineView): FirstFormat | undefined {
   const head = readHead(index)
   if (head.uint() !== 1) return undefined
-  const [flushes, , , partIds] = [head.uint(), head.uint(), head.byteString(), readNumbers(head)]
-  return { flushes, pages: pagesOf(values, index, partIds) }
+  const flushes = head.uint()
+  // Skip the next id and the last key.
+  head.uint()
+  head.byteString()
+  return { flushes, pages: pagesOf(values, index, readNumbers(head)) }
 }
 
 export async function dropFirstFormat(values: StorageEngine, index: StorageEngine): Promise<void> {
