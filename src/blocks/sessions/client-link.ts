@@ -1,6 +1,7 @@
 import type { TraceContext } from '../../core/contracts/trace-context.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import {
+  abnormalClosure,
   type ClientFrame,
   clientFrameFrom,
   closeCodes,
@@ -82,7 +83,7 @@ export class ClientLink {
   /** Terminates the connection of a client that has gone silent. */
   drop(): void {
     if (this.#isClosed) return
-    this.#end(1006)
+    this.#end(abnormalClosure)
     if (this.#socket.terminate === undefined) this.#socket.close()
     else this.#socket.terminate()
   }

@@ -7,7 +7,7 @@ import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClientLink } from './client-link.ts'
 import { KeptMessages } from './kept-messages.ts'
-import { maxInFlight, type MessageFrame, type ReceivedFrame } from './session-protocol.ts'
+import { closeCodes, maxInFlight, type MessageFrame, type ReceivedFrame } from './session-protocol.ts'
 import type { Ownership, SessionRecord } from './session-store.ts'
 import type { Session } from './session-types.ts'
 import { receiveTraced } from './traced-message.ts'
@@ -221,7 +221,7 @@ export class LiveSession<State> implements Session<State> {
     if (this.#link !== link) return
     this.#link = undefined
     this.aloneSinceMs = this.#keeper.world.clock.monotonicMs()
-    if (code === 1000) this.end()
+    if (code === closeCodes.ended) this.end()
   }
 
   /** Allows the messages up to `number` to go to the client, and sends them if it is connected. */
@@ -257,6 +257,7 @@ export class LiveSession<State> implements Session<State> {
     return this.#mayWork && (this.#waiting.length > 0 || this.#isChanged)
   }
 
+  /** Handles the waiting messages in order. A plain session acknowledges each, a durable one each saved batch. */
   async #handleWaiting(): Promise<void> {
     const { isDurable } = this.#keeper
     while (this.#hasWork) {
@@ -283,7 +284,9 @@ export class LiveSession<State> implements Session<State> {
       logUserError(world, 'error', text, error, { name, session: this.id, number })
       this.#failed = [...(this.#failed ?? []), number].slice(-maxInFlight.messages)
     }
-    if (number - (this.#failed?.at(-1) ?? number) >= maxInFlight.messages) this.#failed = undefined
+    // The client has only so many messages in flight, so by now it has heard of the last failure.
+    const lastFailed = this.#failed?.at(-1)
+    if (lastFailed !== undefined && number - lastFailed >= maxInFlight.messages) this.#failed = undefined
     this.#waiting.shift()
     this.#waitingCharacters -= message.characters
     this.#received = number

@@ -22,7 +22,11 @@ export const maxInFlight = { messages: 100, characters: 262_144 } as const
 /** The largest message, with room for the frame's other fields. */
 const maxFrameCharacters = maxMessageCharacters + 256
 
-/** The WebSocket close codes of the protocol. After any other code but 1008, the client reconnects. */
+/** Standard WebSocket close codes: the connection broke without a close frame, or the server refused the client. */
+export const abnormalClosure = 1006
+export const policyViolation = 1008
+
+/** The protocol's close codes. The client reconnects, except after the first three and {@link policyViolation}. */
 export const closeCodes = {
   /** The side that closed has ended the session. */
   ended: 1000,

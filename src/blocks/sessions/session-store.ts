@@ -59,6 +59,8 @@ export interface SessionStoreParts extends StoreParts {
 }
 
 const backoff = { minMs: 20, maxMs: 500 }
+/** The key of a record that is stored in parts holds only their count. A whole record is always longer. */
+const maxCountDigits = 4
 /** The largest record that is saved. Clients can make a state grow, and must not be able to fill the store. */
 const maxMovedBytes = 32 * 1024 * 1024
 
@@ -80,8 +82,7 @@ export class SessionStore {
     const [owner, record] = (await store.txn({ then: reads }, { signal })).replies.map((reply) =>
       reply.op === 'range' ? reply.kvs[0] : undefined,
     )
-    // The key of a record that is stored in parts holds only their count.
-    if (owner !== undefined || record === undefined || record.value.length > 4)
+    if (owner !== undefined || record === undefined || record.value.length > maxCountDigits)
       return { ...decodeAs('owner', owner), ...decodeAs('record', record) }
     const { kvs } = await readWholeRange(store, keys.parts(id), { signal })
     if (kvs.length === Number(textFromBytes(record.value)))
@@ -206,6 +207,7 @@ export class SessionStore {
     })
   }
 
+  /** Writes the owner key if it is free and `compare` holds. Returns `undefined` if that was not so. */
   async #own(
     id: string,
     user: string | undefined,
@@ -216,14 +218,8 @@ export class SessionStore {
     const key = keys.owner(id)
     const share = await owners.take(ttlMs)
     // The random `claim` lets this worker recognize its own write if the reply is lost.
-    const entry = {
-      worker,
-      program,
-      althing: version,
-      user,
-      sinceMs: world.clock.wallMs(),
-      claim: randomId(world),
-    }
+    const claim = randomId(world)
+    const entry = { worker, program, althing: version, user, sinceMs: world.clock.wallMs(), claim }
     const value = jsonBytes(entry satisfies OwnerEntry)
     share.own({ key, compare: { target: 'value', key, op: '=', value } })
     const isFree: Compare = { target: 'createRevision', key, op: '=', value: 0 }
@@ -251,6 +247,7 @@ export class SessionStore {
     if (value.length <= size || value.length > maxMovedBytes) return value
     const count = Math.ceil(value.length / size)
     for (let i = 0; i < count; i++) {
+      // Numbering from 1,000 gives all parts four digits, so that their keys sort in order.
       const part = () => this.#put(`${id}/${1_000 + i}`, value.subarray(i * size, (i + 1) * size))
       await this.#txn(async () => ({ compare: [fenceCompare(fence)], then: [await part()] }))
     }

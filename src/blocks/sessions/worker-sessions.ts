@@ -152,10 +152,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     await this.#handAllOver(Math.min(defaultDrainMs, budget.leftMs / 2), true)
   }
 
-  async #handAllOver(
-    overMs: number,
-    awaitsHandlers: boolean,
-  ): Promise<{ readonly moved: number; readonly lost: number }> {
+  async #handAllOver(overMs: number, awaitsHandlers: boolean): ReturnType<Sessions['drain']> {
     const sessions = [...this.#live.values()]
     const startMs = this.world.clock.monotonicMs()
     let moved = 0
@@ -245,6 +242,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     this.#parts.leave(this)
   }
 
+  /** Handles a client's `open` frame: it resumes the session if that still exists, or else begins a new one. */
   async #open(link: ClientLink, frame: OpenFrame, user: string | undefined): Promise<void> {
     try {
       const needsRoom = frame.session === undefined || !this.#live.has(sessionIdOf(frame.session))
@@ -267,6 +265,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     }
   }
 
+  /** Runs `find`, unless another connection is already waiting for the same session, and then shares its result. */
   async #arrive<Found extends LiveSession<State> | undefined>(
     key: string,
     find: () => Promise<Found>,
@@ -296,6 +295,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     return await this.#arrive(JSON.stringify([id, user]), () => this.#fetch(secret, id, user))
   }
 
+  /** Takes a session over from its saved record. If a worker still owns it, that one is first asked to release it. */
   async #fetch(
     secret: string,
     id: string,
@@ -356,6 +356,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   async #regain(session: LiveSession<State>): Promise<void> {
     try {
       const ownership = session.isHere ? await this.#store.regain(session.id, session.user) : undefined
+      // The old owner key has not expired yet. The session stays lapsed, so the next round tries again.
       if (session.isHere && ownership === undefined) return
       this.#lapsed.delete(session)
       if (ownership === undefined) return
@@ -416,11 +417,8 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   async #release(session: LiveSession<State>): Promise<boolean> {
     const { id } = session
     if (!(await session.hold(this.#budget?.expired.aborted === true ? 0 : handlerTimeoutMs))) {
-      this.#warn(
-        'could not hand over a session, because one of its messages is still being handled',
-        undefined,
-        id,
-      )
+      const message = 'could not hand over a session, because one of its messages is still being handled'
+      this.#warn(message, undefined, id)
       return false
     }
     const isRegained = () => !this.#lapsed.has(session)
@@ -454,6 +452,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     })
   }
 
+  /** Ends an abandoned session, checks its client's heartbeat, and keeps a durable record from expiring. */
   #check(session: LiveSession<State>, nowMs: number): void {
     const { link } = session
     const { keepMs } = this.#settings

@@ -4,6 +4,8 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
 import { KeptMessages } from '../kept-messages.ts'
 import {
+  policyViolation,
+  abnormalClosure,
   closeCodes,
   maxInFlight,
   type OpenedFrame,
@@ -63,6 +65,8 @@ interface SessionSocketEvents {
 
 /** The limits on messages that the worker has not acknowledged, whether sent or still buffered. */
 const maxUnreceived = { messages: 1_000, characters: 1_048_576 } as const
+/** The values of `readyState`, as in WebSocket. */
+const states = { opening: 0, open: 1, closing: 2, closed: 3 } as const
 const reconnectBackoff = { minMs: 200, maxMs: 10_000 }
 /** Opening can be slow, since a worker may have to wait for the previous owner's lease to expire. */
 const openTimeoutMs = 30_000
@@ -73,7 +77,7 @@ const finalCodes: ReadonlySet<number> = new Set([
   closeCodes.ended,
   closeCodes.refused,
   closeCodes.replaced,
-  1008,
+  policyViolation,
 ])
 
 /**
@@ -105,8 +109,7 @@ export class SessionSocket extends EventTarget {
   readonly #url: string | (() => string | Promise<string>)
   readonly #options: SessionSocketOptions
   readonly #surroundings: ClientSurroundings
-  /** As in WebSocket: 0 opening, 1 open, 2 closing, 3 closed. */
-  #readyState = 0
+  #readyState: number = states.opening
   #socket: PlainSocket | undefined
   #isConnected = false
   #session: string | undefined
@@ -166,15 +169,15 @@ export class SessionSocket extends EventTarget {
    * for a bad message.
    */
   send(data: unknown): void {
-    if (this.#readyState >= 2) throw refusal('closed', 'the session was closed')
+    if (this.#readyState >= states.closing) throw refusal('closed', 'the session was closed')
     this.#kept.add(data)
     this.#pump()
   }
 
   /** Closes the session once the worker has received all sent messages. It is safe to call more than once. */
   close(): void {
-    if (this.#readyState >= 2) return
-    this.#readyState = 2
+    if (this.#readyState >= states.closing) return
+    this.#readyState = states.closing
     const { timers } = this.#surroundings
     this.#endUnlessConnected()
     // As with WebSocket, the event is asynchronous, so a listener that is added after `close()` receives it.
@@ -196,21 +199,21 @@ export class SessionSocket extends EventTarget {
   #endUnlessConnected(): void {
     this.#closeTimer?.cancel()
     this.#closeTimer = this.#surroundings.timers.after(closeTimeoutMs, () => {
-      if (!this.#isConnected) this.#end(1006, 'no answer')
+      if (!this.#isConnected) this.#end(abnormalClosure, 'no answer')
     })
   }
 
   async #connect(): Promise<void> {
     try {
       const url = typeof this.#url === 'string' ? this.#url : await this.#url()
-      if (this.#readyState === 3) return
+      if (this.#readyState === states.closed) return
       const Socket =
         this.#options.WebSocket ?? (webSocketClass() as NonNullable<SessionSocketOptions['WebSocket']>)
       this.#use(new Socket(url, this.#options.protocols))
     } catch (error) {
       // A fixed URL that is invalid will never work, so do not retry.
       if (typeof this.#url === 'string') return this.#end(closeCodes.refused, String(error))
-      this.#lost(1006)
+      this.#lost(abnormalClosure)
     }
   }
 
@@ -265,8 +268,8 @@ export class SessionSocket extends EventTarget {
     this.#sent = this.#kept.received
     this.#beat(quietMs / 3)
     this.#isConnected = true
-    if (this.#readyState === 0) {
-      this.#readyState = 1
+    if (this.#readyState === states.opening) {
+      this.#readyState = states.open
       this.#emit(new Event('open'), this.onopen)
     }
     this.#emit(new SessionConnectionEvent(true), this.onconnection)
@@ -283,7 +286,9 @@ export class SessionSocket extends EventTarget {
 
   #acknowledge(number: number, failed: unknown): SessionMessageEvent[] {
     const kept = this.#kept
-    const texts = Array.isArray(failed) ? failed.flatMap((n) => (n <= number && kept.textOf(n)) || []) : []
+    const failedNumbers = Array.isArray(failed) ? failed.filter((each) => each <= number) : []
+    // A failure that was reported before is no longer kept, and so has no text.
+    const texts = failedNumbers.flatMap((each) => kept.textOf(each) || [])
     kept.acknowledge(number)
     return texts.map((text) => new SessionMessageEvent(parseExactJson(text), 'failure'))
   }
@@ -302,7 +307,7 @@ export class SessionSocket extends EventTarget {
       this.#sendReceived()
       this.#socket?.send(kept.frame(number))
     }
-    if (this.#readyState === 2 && kept.characters === 0) this.#end(closeCodes.ended, '')
+    if (this.#readyState === states.closing && kept.characters === 0) this.#end(closeCodes.ended, '')
   }
 
   #sendReceived(): void {
@@ -318,7 +323,8 @@ export class SessionSocket extends EventTarget {
     this.#heartbeat?.cancel()
     this.#heartbeat = this.#surroundings.timers.after(everyMs, () => {
       this.#silentBeats++
-      if (this.#silentBeats > (this.#isConnected ? 3 : 0)) return this.#drop()
+      if (!this.#isConnected || this.#silentBeats > 3) return this.#drop()
+      // The heartbeat is a repeated acknowledgement, so forget that it was sent.
       this.#reportedReceived = -1
       this.#sendReceived()
       this.#beat(everyMs)
@@ -329,7 +335,7 @@ export class SessionSocket extends EventTarget {
     const socket = this.#socket
     this.#socket = undefined
     socket?.close()
-    this.#lost(1006)
+    this.#lost(abnormalClosure)
   }
 
   #closed(code: number, reason: string): void {
@@ -340,8 +346,8 @@ export class SessionSocket extends EventTarget {
 
   /** Schedules a reconnect: at once if the session has moved, and otherwise with jitter and backoff. */
   #lost(code: number): void {
-    if (this.#readyState === 3) return
-    if (this.#readyState === 2 && this.#isConnected) this.#endUnlessConnected()
+    if (this.#readyState === states.closed) return
+    if (this.#readyState === states.closing && this.#isConnected) this.#endUnlessConnected()
     this.#disconnected()
     const { timers, random } = this.#surroundings
     const spreadMs = code === closeCodes.moved ? 0 : random.float() * this.#spreadMs
@@ -360,8 +366,8 @@ export class SessionSocket extends EventTarget {
   }
 
   #end(code: number, reason: string): void {
-    if (this.#readyState === 3) return
-    this.#readyState = 3
+    if (this.#readyState === states.closed) return
+    this.#readyState = states.closed
     this.#closeTimer?.cancel()
     this.#reconnectTimer?.cancel()
     const socket = this.#socket

@@ -127,12 +127,11 @@ class SessionWorkload extends Workload<Worker> {
   /** Checks for two owners. A durable session may linger on a worker whose lease has ended, but a plain one may not. */
   #arrived(user: User, kind: Kind, session: LiveSession<Counted>): void {
     const previous = this.#owners.get(session.id)
-    const isStillThere =
-      (kind === 'plain' || previous?.session.ownership.share.isValid === true) && previous?.session.isHere
-    if (isStillThere === true)
+    const mayLinger = kind === 'durable' && previous?.session.ownership.share.isValid !== true
+    if (previous?.session.isHere === true && !mayLinger)
       user.observations.violated(
         'one-owner',
-        `${user.name} and ${previous?.user.name} have session ${session.id}`,
+        `${user.name} and ${previous.user.name} have session ${session.id}`,
       )
     this.#owners.set(session.id, { session, user })
   }

@@ -1,3 +1,4 @@
+import { sum } from '../../../core/base/sum.ts'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import type {
   CopyStatus,
@@ -114,16 +115,16 @@ function totalsOf(
     copies,
     keys: Math.max(0, ...reports.map(({ keys }) => keys)),
     bytes: Math.max(0, ...reports.map(({ bytes }) => bytes)),
-    callsPerSecond: reports.reduce((sum, { callsPerSecond }) => sum + callsPerSecond, 0),
+    callsPerSecond: sum(reports.map(({ callsPerSecond }) => callsPerSecond)),
   }
 }
 
 function withHeat(shards: readonly Omit<ShardStatus, 'isHot'>[], settings: ShardSettings): ShardStatus[] {
-  const total = shards.reduce((sum, { callsPerSecond }) => sum + callsPerSecond, 0)
+  const total = sum(shards.map(({ callsPerSecond }) => callsPerSecond))
   return shards.map((shard) => {
     const calls = shard.callsPerSecond
-    const isOverOthers =
-      shards.length > 1 && calls >= minHotCalls && calls > (2 * (total - calls)) / (shards.length - 1)
+    const meanOfOthers = (total - calls) / (shards.length - 1)
+    const isOverOthers = shards.length > 1 && calls >= minHotCalls && calls > 2 * meanOfOthers
     const isOverBound = settings.splitCallsPerSecond > 0 && calls > settings.splitCallsPerSecond
     return { ...shard, isHot: isOverOthers || isOverBound }
   })

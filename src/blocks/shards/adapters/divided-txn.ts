@@ -28,15 +28,10 @@ export function divide(finder: ShardFinder, txn: TxnMutation): readonly TxnPart[
     .map((shard) => {
       const isHere = (item: (typeof items)[number]): boolean =>
         shardsByItem.get(item)?.includes(shard) === true
-      const { compare, then, else: otherwise } = txn
+      const compare = txn.compare.filter(isHere)
       return {
         shard,
-        txn: {
-          type: 'txn',
-          compare: compare.filter(isHere),
-          then: then.filter(isHere),
-          else: otherwise.filter(isHere),
-        },
+        txn: { type: 'txn', compare, then: txn.then.filter(isHere), else: txn.else.filter(isHere) },
       }
     })
 }
@@ -67,6 +62,7 @@ function rangeOf(item: TxnMutation['compare'][number] | Operation): KeyRange {
   return item.op === 'range' || item.op === 'delete' ? item : { key: item.key }
 }
 
+/** Merges the shards' replies to one range read in key order, within the request's limit and the byte budget. */
 export function joinRanges(
   request: RangeRequest,
   parts: readonly RangePart[],
@@ -77,10 +73,12 @@ export function joinRanges(
   const lastKvs = new Set(parts.filter(({ more }) => more).map(({ kvs }) => kvs.at(-1)))
   const all = parts.flatMap(({ kvs }) => kvs).sort((a, b) => sign * byKey(a, b))
   const kvs: KeyValue[] = []
-  for (const kv of lastKvs.has(undefined) ? [] : all) {
+  const isCutOffAtStart = lastKvs.has(undefined)
+  for (const kv of isCutOffAtStart ? [] : all) {
     if (keyValueBytes(kv) > budget.bytes) break
     budget.bytes -= keyValueBytes(kv)
-    if (kvs.push(kv) === request.limit || lastKvs.has(kv)) break
+    kvs.push(kv)
+    if (kvs.length === request.limit || lastKvs.has(kv)) break
   }
   const count = parts.reduce((sum, part) => sum + part.count, 0)
   return { op: 'range', kvs, count, more: lastKvs.size > 0 || kvs.length < all.length }

@@ -4,14 +4,9 @@ import { lateModule } from '../../../core/base/late-module.ts'
 import type { ClientParts } from '../../../cluster/client/client-adapters.ts'
 import type { EngineAdapters } from '../../../engines/engine-adapters.ts'
 
-export async function shardLink({
-  world,
-  openPool,
-  timeoutMs,
-  reserveShare,
-}: ClientParts): Promise<ShardLink> {
+export async function shardLink(client: ClientParts): Promise<ShardLink> {
   const { ShardLink } = await lateModule(() => import('./shard-link.ts'))
-  return new ShardLink(world, openPool(), timeoutMs, reserveShare)
+  return new ShardLink(client.world, client.openPool(), client.timeoutMs, client.reserveShare)
 }
 
 export const shardAdapters: EngineAdapters = {

@@ -9,6 +9,12 @@ import type { SessionStamp } from '../../../core/model/types.ts'
 import { decodeStoreReply } from '../../../core/model/wire.ts'
 import type { TimedCall } from './timed-call.ts'
 
+/** The priority under overload of the requests that have one. See `ShardCall.work`. */
+const workByType: Partial<Record<ShardRequest['type'], 'new' | 'finishing'>> = {
+  read: 'new',
+  abort: 'finishing',
+}
+
 /**
  * Sends a client's requests to ordered shards, with a session on each so that a command is applied once. A command
  * that may have been applied is retried at the same shard, even if its keys have moved, since only that shard knows.
@@ -37,7 +43,7 @@ export class ShardCommands {
     to: 'leader' | 'nearest' = 'leader',
   ): Promise<unknown> {
     const kind = isCommand(request) ? 'change' : 'read'
-    const work = request.type === 'read' ? 'new' : request.type === 'abort' ? 'finishing' : undefined
+    const work = workByType[request.type]
     const { signal, timeoutMs } = options
     return this.#link.ask(shard, encodeShardRequest(request), { signal, timeoutMs, kind, to, work })
   }
@@ -57,15 +63,15 @@ export class ShardCommands {
         const request = encodeShardRequest(command)
         const work = command.type === 'finish' ? 'finishing' : 'new'
         const { signal, timeoutMs } = call.queuedOptions
-        const shardCall = {
+        const answer = this.#link.ask(shard, request, {
           signal,
           timeoutMs,
           kind: 'change',
           to: 'leader',
           check: refuseExpired,
           work,
-        } as const
-        return txnReplyOf(await this.#link.ask(shard, request, shardCall))
+        })
+        return txnReplyOf(await answer)
       } catch (error) {
         if (!isAlthingError(error, 'session-expired')) throw error
         if (this.#stamps.get(shard) === stamps) this.#stamps.delete(shard)

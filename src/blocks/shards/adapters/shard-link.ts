@@ -154,6 +154,7 @@ export class ShardLink {
     const led = [...this.#windows].filter(
       ([shard]) => this.#pool.isAlone || this.#shards.get(shard)?.leader === address,
     )
+    // Start from 1, so that idle windows do not divide by zero.
     const running = led.reduce((sum, [, window]) => sum + window.running, 1)
     for (const [, window] of led) window.narrow((excess * window.running) / running)
   }

@@ -1,3 +1,4 @@
+import { noSession } from '../../../cluster/store/command-store.ts'
 import { type AlthingError, invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import type { ReadOptions, TxnReply } from '../../../core/contracts/store.ts'
 import { hindranceOf } from '../model/hindrance.ts'
@@ -16,7 +17,6 @@ import type { TxnPart } from '../model/shard-map.ts'
 /** Session tokens are untrusted. One that is further ahead of this client is verified before it moves a clock. */
 const maxUnverifiedLead = 65_536
 
-const noStamp = { session: 0, sequence: 0, acknowledged: 0 }
 const emptyTxn: TxnMutation = { type: 'txn', compare: [], then: [], else: [] }
 
 interface ReadNeed {
@@ -50,6 +50,7 @@ export class ShardTxns {
     return (this.#seen = Math.max(this.#seen, revision))
   }
 
+  /** Runs a transaction as plain reads if it can, as one command on a single shard, or else by two-phase commit. */
   async run(txn: TxnMutation, options: ReadOptions, call: TimedCall): Promise<TxnReply> {
     const marks =
       options.session === undefined ? this.#defaultMarks : new SessionMarks(options.session, this.#router.map)
@@ -108,6 +109,7 @@ export class ShardTxns {
     )
   }
 
+  /** Divides the transaction by the current map and runs `attempt`, until no stale map or lock is in the way. */
   async #attempts(
     txn: TxnMutation,
     call: TimedCall,
@@ -154,15 +156,10 @@ export class ShardTxns {
   async #read(part: TxnPart, need: ReadNeed, call: TimedCall): Promise<TxnReply> {
     const { id, epoch } = part.shard
     const { freshness, floor, to } = need
+    // On the wire, 0 means no bound, so a bound is sent plus one.
     const maxStalenessMs = need.maxStalenessMs === undefined ? 0 : Math.floor(need.maxStalenessMs) + 1
-    const request = {
-      type: 'read',
-      epoch,
-      txn: stamped(part.txn, noStamp),
-      freshness,
-      floor,
-      maxStalenessMs,
-    } as const
+    const txn = stamped(part.txn, noSession)
+    const request = { type: 'read', epoch, txn, freshness, floor, maxStalenessMs } as const
     try {
       return txnReplyOf(await this.#commands.ask(id, request, call.queuedOptions, to))
     } catch (error) {

@@ -58,6 +58,8 @@ export const shardedCapabilities: StoreCapabilities = {
   sharded: true,
 }
 
+/** Splits keep creating new sets of shards, so the gates are forgotten once there are this many. */
+const maxGates = 1_000
 /** A listing locks its range on each shard. Thousands at once would hold those locks until they expire. */
 const maxListings = 512
 
@@ -229,7 +231,7 @@ export class ShardedStore implements Store {
     if (shards.length === 1) return run()
     const name = `${options.consistency} ${shards.join()}`
     const gate = this.#listings.get(name) ?? new EntryGate(maxListings)
-    if (this.#listings.size > 1_000) this.#listings.clear()
+    if (this.#listings.size > maxGates) this.#listings.clear()
     this.#listings.set(name, gate)
     const listed = gate.pass(this.#world.clock, options.signal, async (served) => {
       const reply = await run()

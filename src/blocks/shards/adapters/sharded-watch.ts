@@ -95,7 +95,8 @@ export class ShardedWatch {
 
   /** Updates the feeds for a map. `mayHaveMissed` means that the range may have been on shards without a feed. */
   #follow(finder: ShardFinder, mayHaveMissed: boolean): void {
-    const { map } = (this.#finder = finder)
+    this.#finder = finder
+    const { map } = finder
     const owners = finder.of(this.#range)
     const needsAll = mayHaveMissed && owners.some(({ since }) => since > this.#delivered)
     if (needsAll && this.#delivered < map.forgottenRevision) return this.#resync()
@@ -111,16 +112,8 @@ export class ShardedWatch {
 
   #addFeed(shard: number): Feed {
     const asking = { wait: false, reach: false }
-    const feed = {
-      shard,
-      epoch: 0,
-      isOwner: false,
-      revision: this.#delivered,
-      events: [],
-      isDrained: false,
-      heardAtMs: 0,
-      asking,
-    }
+    const progress = { revision: this.#delivered, events: [], isDrained: false, heardAtMs: 0 }
+    const feed = { shard, epoch: 0, isOwner: false, ...progress, asking }
     this.#feeds.set(shard, feed)
     return feed
   }
@@ -150,6 +143,7 @@ export class ShardedWatch {
     if (last !== undefined) this.stream.push({ kind: 'events', revision: eventRevision(last), events })
   }
 
+  /** Fetches a shard's next changes. If the shard is in another epoch than the feed, it refreshes the map instead. */
   #ask(feed: Feed, how: 'wait' | 'reach'): void {
     if (feed.asking[how]) return
     feed.asking[how] = true
@@ -159,6 +153,7 @@ export class ShardedWatch {
       if (this.#feeds.get(feed.shard) !== feed) return
       const until = how === 'reach' ? this.#targetRevision : 0
       const request = { range: this.#range, after: feed.revision, until, epoch: feed.epoch, previous }
+      // Divide the progress interval into equal waits of at most `waitMs`.
       const wait = feed.isOwner ? Math.ceil(progressMs / Math.ceil(progressMs / waitMs)) : 0
       const changes = await commands
         .ask(feed.shard, { type: 'events', ...request, waitMs: wait }, { signal })
@@ -194,13 +189,8 @@ export class ShardedWatch {
       const finder = this.#options.router.finder
       const range = (request: RangeRequest) => this.#options.range(request, signal)
       const { revision, kvs } = await readWholeRange({ range }, this.#range)
-      this.stream.push({
-        kind: 'resync',
-        reason: 'compacted',
-        fromRevision: this.#delivered + 1,
-        revision,
-        kvs,
-      })
+      const fromRevision = this.#delivered + 1
+      this.stream.push({ kind: 'resync', reason: 'compacted', fromRevision, revision, kvs })
       this.#delivered = revision
       this.#follow(finder, false)
     })
@@ -210,6 +200,7 @@ export class ShardedWatch {
   #reportProgress(): void {
     const { progressMs = Number.POSITIVE_INFINITY } = this.#request
     const nowMs = this.#options.world.clock.monotonicMs()
+    // Allow a tenth less, since the answers that trigger a report may come just before the interval ends.
     if (nowMs - this.#reportedAtMs < 0.9 * progressMs || this.stream.isFull) return
     const feeds = [...this.#feeds.values()]
     if (feeds.some(({ heardAtMs, isDrained }) => heardAtMs <= this.#reportedAtMs && !isDrained)) return

@@ -29,7 +29,8 @@ export class TimedCall {
   /** The deadline. A default timeout is extended while a burst is being answered, until the call first retries. */
   get endMs(): number {
     const movedMs = this.#pauses === 0 ? this.#bursts?.lastAnswerMs(Infinity) : undefined
-    return (this.#endMs = Math.max(this.#endMs, (movedMs ?? -Infinity) + this.#timeoutMs))
+    if (movedMs !== undefined) this.#endMs = Math.max(this.#endMs, movedMs + this.#timeoutMs)
+    return this.#endMs
   }
 
   /** The options for a request that may be queued behind a burst of calls. */

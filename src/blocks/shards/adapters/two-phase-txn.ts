@@ -147,15 +147,8 @@ export class TwoPhaseTxn {
     others: number[],
     call = this.#call,
   ): Promise<TxnReply> {
-    const id = this.#id
-    return this.#commands.once(part.shard.id, call, (stamp) => ({
-      type: 'finish',
-      ...stamp,
-      id,
-      revision,
-      succeeded,
-      others,
-    }))
+    const decision = { id: this.#id, revision, succeeded, others }
+    return this.#commands.once(part.shard.id, call, (stamp) => ({ type: 'finish', ...stamp, ...decision }))
   }
 
   /** Aborts, which is safe since only this client could decide to commit. The cluster cleans up after a lost abort. */

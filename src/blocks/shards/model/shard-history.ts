@@ -27,8 +27,9 @@ export class ShardHistory {
     if (last === undefined || eventRevision(last) <= revision) this.#events.push(event)
     else this.#events.splice(this.#indexAfter(revision), 0, event)
     this.#bytes += bytesOfEvent(event)
-    if (this.#bytes > maxBytes)
-      this.forget(eventRevision(this.#events[this.#events.length >> 2] as WatchEvent))
+    if (this.#bytes <= maxBytes) return
+    const endOfOldestQuarter = this.#events[Math.floor(this.#events.length / 4)] as WatchEvent
+    this.forget(eventRevision(endOfOldestQuarter))
   }
 
   forget(revision: number): void {

@@ -54,12 +54,8 @@ export function checkNewShards(given: NewShards): {
   }
   const settings = tuned(defaults, Object.fromEntries(tunableSettings.map((name) => [name, given[name]])))
   const boundaries = boundariesOf(given)
-  const count = wholeNumber(
-    'count',
-    given.count ?? (by === 'range' ? boundaries.length + 1 : 4),
-    1,
-    maxFirstShards,
-  )
+  const defaultCount = by === 'range' ? boundaries.length + 1 : 4
+  const count = wholeNumber('count', given.count ?? defaultCount, 1, maxFirstShards)
   if (by === 'range' && count !== boundaries.length + 1)
     throw invalidArgument('count', count, `${boundaries.length + 1}: one more than there are boundaries`)
   return { settings, count, boundaries }

@@ -33,7 +33,9 @@ export function intervalsOf(spans: Spans): { readonly from: Position; readonly t
 
 function combine(a: Spans, b: Spans, isKept: (inA: boolean, inB: boolean) => boolean): Spans {
   const edges: Position[] = []
-  for (const edge of [...new Set([...a, ...b])].sort())
-    if (isKept(holds(a, edge), holds(b, edge)) !== (edges.length % 2 === 1)) edges.push(edge)
+  for (const edge of [...new Set([...a, ...b])].sort()) {
+    const isInsideSpan = edges.length % 2 === 1
+    if (isKept(holds(a, edge), holds(b, edge)) !== isInsideSpan) edges.push(edge)
+  }
   return edges
 }

@@ -1,4 +1,5 @@
 // Encodes a client's call to a convergent shard, and its answer. The decoders throw `corrupt`.
+import { noSession } from '../../../cluster/store/command-store.ts'
 import * as form from '../../../core/contracts/binary-format.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { ShardSettings } from '../../../core/contracts/shards.ts'
@@ -17,8 +18,6 @@ export interface Quorum {
 
 /** The most versions that a write can replace. No key can have this many siblings. */
 export const maxReplaced = 1_024
-
-const noSession = { session: 0, sequence: 0, acknowledged: 0 }
 
 const { byteString, flag, list, optional, record, uint } = form
 const writeId = { writer: uint, stamp: uint }

@@ -98,26 +98,16 @@ export class ConvergentHost implements ShardCopy {
     const onPartition = this.#options.settings()?.onPartition ?? 'refuse'
     const allowed = hasQuorum ? 'everything' : servedInPartition[onPartition]
     const serves = isServing ? allowed : 'nothing'
-    return {
-      role,
-      serves,
-      hasQuorum,
-      keys,
-      bytes,
-      callsPerSecond,
-      calls,
-      staleness,
-      conflicts,
-      tombstones,
-      hints,
-    }
+    const counts = { keys, bytes, callsPerSecond, calls, staleness, conflicts, tombstones, hints }
+    return { role, serves, hasQuorum, ...counts }
   }
 
   /** Returns the current keys. A key with siblings appears once for each, newest first. */
   freeze(): FrozenKeys {
     const kvs: KeyValue[] = []
     this.#state.slots.scan('', null, ({ entry }, key) => {
-      for (const { value, stamp } of newest(entry).value === undefined ? [] : entry.versions)
+      const isDeleted = newest(entry).value === undefined
+      for (const { value, stamp } of isDeleted ? [] : entry.versions)
         if (value !== undefined)
           kvs.push({ key, value, createRevision: stamp, modRevision: stamp, version: 1, lease: 0 })
       return true
@@ -165,14 +155,8 @@ function requestOf(call: ConvergentCall, settings: ShardSettings, wallMs: number
     throw invalidArgument('end', end, 'omitted when reading siblings, which works on one key')
   const limit = operation.countOnly === true ? 0 : operation.limit || Number.POSITIVE_INFINITY
   const keysOnly = operation.keysOnly === true
-  return {
-    ...common,
-    op: 'read',
-    limit,
-    isDescending: operation.order === 'descending',
-    keysOnly,
-    maxStalenessMs,
-  }
+  const isDescending = operation.order === 'descending'
+  return { ...common, op: 'read', limit, isDescending, keysOnly, maxStalenessMs }
 }
 
 /** Builds a call's answer. A write returns old values only on request, since only then is read access checked. */

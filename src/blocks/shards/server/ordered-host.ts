@@ -148,6 +148,7 @@ export class OrderedHost implements ShardCopy {
     return this.#form.model
   }
 
+  /** Serves a request. Reads wait for their freshness, commands go through the log, and queries follow a barrier. */
   ask(wire: unknown, caller: ShardCaller, done: Callback<unknown>): void {
     const request = decodeShardRequest(wire)
     this.#authorize(request, caller)
@@ -267,7 +268,8 @@ export class OrderedHost implements ShardCopy {
   // Whether keys are moving between shards, so that a client that asks each shard about a lease could miss them or
   // see them twice. The client gets `locked`, which clients of every release retry.
   get #isAheadOfMap(): boolean {
-    return this.model.keys.ownership.epoch > (this.#options.mapped()?.epoch ?? Infinity)
+    const mapped = this.#options.mapped()
+    return mapped !== undefined && this.model.keys.ownership.epoch > mapped.epoch
   }
 
   #findEnded(leases: readonly LeaseId[], done: Callback<unknown>, proceed: (ended: LeaseId[]) => void): void {
@@ -326,7 +328,8 @@ export class OrderedHost implements ShardCopy {
         else if (isAlthingError(result.reply)) done(result.reply, undefined)
         else done(undefined, result.reply)
       })
-    if (this.#held.isEmpty && !(this.#disk?.isBehind === true && this.group.isLeaderReady)) return propose()
+    const mustWaitForDisk = !this.#held.isEmpty || (this.#disk?.isBehind === true && this.group.isLeaderReady)
+    if (!mustWaitForDisk) return propose()
     const refused = this.#held.hold(data.byteLength, propose)
     if (refused !== undefined) done(refused, undefined)
   }

@@ -71,8 +71,11 @@ export function scanPage(model: ShardModel, spans: Spans, from: ByteString): unk
   let scanned = 0
   let next: ByteString | null = null
   for (const key of walkKeys(versions, { key: from, end: null })) {
-    if (bytes > pageBytes || scanned++ === maxScannedKeys) next = key
-    if (next !== null) break
+    if (bytes > pageBytes || scanned === maxScannedKeys) {
+      next = key
+      break
+    }
+    scanned++
     if (!holds(spans, positionOf(ownership.by, key))) continue
     const kv = versions.get(key) as KeyValue
     events.push(encodeWatchEvent({ type: 'put', kv }))

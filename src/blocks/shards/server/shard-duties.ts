@@ -1,3 +1,4 @@
+import { noSession } from '../../../cluster/store/command-store.ts'
 import { defaultTimeoutMs } from '../../../cluster/store/deadline.ts'
 import { shardMethod } from './shard-calls.ts'
 import { ShardCatalog } from './shard-catalog.ts'
@@ -76,7 +77,7 @@ function serve(server: ShardServer, { id, body, ref }: OwnedRequest, session: Se
     // Permissions in a sharded store are those granted for a group with the store's name.
     authorize(store, txn) {
       if (!access.control.isEnabled) return
-      const command = { session: 0, sequence: 0, acknowledged: 0, ...txn }
+      const command = { ...noSession, ...txn }
       access.authorize(ref, 'shards.txn', (principal) =>
         authorizeCommand(principal.rightsIn(store), command, () => []),
       )

@@ -1,3 +1,4 @@
+import { noSession } from '../../../cluster/store/command-store.ts'
 import { refusal, ifError } from '../../../core/contracts/errors.ts'
 import { isConvergent } from '../../../core/contracts/shards.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -33,6 +34,8 @@ const hotSurveys = 5
 const maxShardsPerNode = 8
 /** A merged shard is kept this long, so that retries find their replies and watches read its last changes. */
 const retiredMs = 30_000
+
+type Cut = Position | null
 
 interface ShardWatch {
   surveyedAtMs: number
@@ -84,11 +87,8 @@ export class ShardKeeper {
   }
 
   /** Returns the position that halves a shard's load, or else its keys. Returns `null` if it cannot be split. */
-  async middleOf(map: ShardMap, shard: number, of?: 'load' | 'keys'): Promise<Position | null> {
-    const [load, keys] = (await this.#ask(map, shard, { type: 'middle' })) as [
-      Position | null,
-      Position | null,
-    ]
+  async middleOf(map: ShardMap, shard: number, of?: 'load' | 'keys'): Promise<Cut> {
+    const [load, keys] = (await this.#ask(map, shard, { type: 'middle' })) as [Cut, Cut]
     return of === undefined ? (load ?? keys) : { load, keys }[of]
   }
 
@@ -121,6 +121,7 @@ export class ShardKeeper {
     world.logger.log('info', 'transferred keys to another shard', { store: name, reason, from, to })
   }
 
+  /** Checks on one shard: resolves its abandoned transactions, then moves its leader, retires it or splits it. */
   async #survey(map: ShardMap, id: number, watched: ShardWatch): Promise<void> {
     const survey = (await this.#ask(map, id, { type: 'survey' })) as Survey
     await Promise.all([
@@ -137,8 +138,8 @@ export class ShardKeeper {
     const shard = shardIn(map, id) as MappedShard
     if (shard.spans.length === 0) return await this.#retire(map, shard, survey, watched)
     const isLarge = splitBytes > 0 && survey.bytes > splitBytes
-    if (!isLarge && (watched.hotInARow < hotSurveys || map.shards.length >= maxShardsPerNode * nodes()))
-      return
+    const gainsFromSplit = watched.hotInARow >= hotSurveys && map.shards.length < maxShardsPerNode * nodes()
+    if (!isLarge && !gainsFromSplit) return
     watched.hotInARow = 0
     const cut = await this.middleOf(map, id, isLarge ? 'keys' : 'load')
     if (cut !== null) await registry.splitAt(name, id, cut)
@@ -158,8 +159,7 @@ export class ShardKeeper {
     primary: number,
     { id, revision, succeeded, others }: Decision,
   ): Promise<void> {
-    const stamp = { session: 0, sequence: 0, acknowledged: 0 }
-    const finish = { type: 'finish', ...stamp, id, revision, succeeded, others: [] } as const
+    const finish = { type: 'finish', ...noSession, id, revision, succeeded, others: [] } as const
     // Afterwards, each shard has applied the decision, either now or earlier.
     await Promise.all(others.map((other) => this.#ask(map, other, finish).catch(ifError('not-found', null))))
     await this.#ask(map, primary, { type: 'forget', id })
@@ -175,11 +175,8 @@ export class ShardKeeper {
     watched.emptySinceMs ??= nowMs
     if (decisions > 0 || nowMs - watched.emptySinceMs < retiredMs) return
     // Repeating `handOver` returns the revision of the shard's handover.
-    const revision = (await this.#ask(map, shard.id, {
-      type: 'handOver',
-      transfer: shard.epoch,
-      spans: [],
-    })) as number
+    const handOver = { type: 'handOver', transfer: shard.epoch, spans: [] } as const
+    const revision = (await this.#ask(map, shard.id, handOver)) as number
     await this.#options.registry.rewrite(map.settings.name, (current) => ({
       ...current,
       shards: current.shards.filter(({ id }) => id !== shard.id),

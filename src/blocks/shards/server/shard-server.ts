@@ -61,7 +61,8 @@ export class ShardServer {
       else if (error !== undefined) throw asAlthingError(error)
     } else if (verb === shardVerbs.map && typeof first === 'string' && isWhole(second)) {
       const sendMap = (): void => answer(JSON.stringify(this.placed(first)))
-      if ((catalog.find(first)?.version ?? -1) >= second) sendMap()
+      const known = catalog.find(first)
+      if (known !== undefined && known.version >= second) sendMap()
       else whenCurrent(group, connection.done, sendMap)
     } else if (verb === shardVerbs.list) {
       whenCurrent(group, connection.done, () =>

@@ -25,6 +25,7 @@ export interface Survey {
 /** The time that a client has to finish a cross-shard transaction. */
 const abandonedAfterMs = 2_000
 const maxSamples = 256
+const maxRegionSamples = 32
 
 /** Samples the calls to a shard's leader: their rate, their keys, and the regions that they come from. */
 export class ShardSurvey {
@@ -46,7 +47,7 @@ export class ShardSurvey {
   }
 
   written(region: string | undefined): void {
-    this.#regions[this.#writes++ % (maxSamples / 8)] = region
+    this.#regions[this.#writes++ % maxRegionSamples] = region
   }
 
   take(model: ShardModel): Survey {
@@ -61,7 +62,7 @@ export class ShardSurvey {
     const decided = [...model.decisions.values()].filter(isOld)
     this.#firstSeenMs = seen
     const isDominant = (region: string | undefined): boolean =>
-      this.#regions.filter((each) => each === region).length * 3 >= (maxSamples / 8) * 2
+      this.#regions.filter((each) => each === region).length * 3 >= maxRegionSamples * 2
     return {
       prepared,
       decided,
@@ -84,6 +85,7 @@ export class ShardSurvey {
 /** Finds, in steps, the position that halves the keys. Returns `null` if there is none. */
 export function* middleOfKeys({ keys }: ShardModel): Generator<void, Position | null, undefined> {
   const { by, spans } = keys.ownership
+  // Sample about a thousand keys, evenly spaced.
   const step = Math.ceil(keys.versions.size / 1_024)
   const positions: Position[] = []
   let seen = 0
@@ -100,8 +102,9 @@ export function* middleOfKeys({ keys }: ShardModel): Generator<void, Position | 
 function cutOf(positions: readonly Position[], minCount: number): Position | null {
   const { length } = positions
   if (length < minCount) return null
+  const middle = Math.floor(length / 2)
   for (let distance = 0; distance <= length * 0.4; distance++)
-    for (const i of [(length >> 1) - distance, (length >> 1) + distance])
+    for (const i of [middle - distance, middle + distance])
       if (i > 0 && i < length && positions[i - 1] !== positions[i]) return positions[i] as Position
   return null
 }

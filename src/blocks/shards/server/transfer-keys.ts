@@ -72,10 +72,8 @@ class Attempt {
   async #copy(): Promise<void> {
     const { from: source, spans } = this.#transfer
     for (let from: string | null = ''; from !== null; ) {
-      const [wire, next] = (await this.#ask(source, { type: 'scan', spans, from })) as [
-        unknown,
-        string | null,
-      ]
+      const page = await this.#ask(source, { type: 'scan', spans, from })
+      const [wire, next] = page as [unknown, string | null]
       const { revision, events } = decodeChanges(wire)
       if (from === '') this.#revision = revision
       await this.#stage(events)

@@ -42,7 +42,7 @@ export function judgeLevels(
   ].map(judgementOf)
   if (!isConvergent(settings.replication))
     return [...weak, judgeTransactions('linearizable', writesAndReadsAt(calls, 'linearizable'))]
-  // Under `continue`, the quorum is sloppy.
+  // Under `continue`, a write needs only the replicas that respond, so even a quorum read may miss it.
   if (settings.onPartition === 'continue') return weak
   return [
     ...weak,
@@ -50,29 +50,29 @@ export function judgeLevels(
   ]
 }
 
-/** Counts the levels whose reads break the next stronger one. That is allowed, and shows that the checkers can tell. */
+/** Notes which levels' reads violated a stronger level. They may, and it proves that the checkers can tell them apart. */
 export function countWeakness(calls: Calls, { settings }: ShardConfiguration): Record<string, number> {
-  const isStale = (operations: readonly Operation[]) => checkBoundedStaleness(operations, { bound: 0 })
-  const stronger = [
-    ['sequential', 'linearizable', isStale],
+  const checkFreshness = (operations: readonly Operation[]) => checkBoundedStaleness(operations, { bound: 0 })
+  const strongerChecks = [
+    ['sequential', 'linearizable', checkFreshness],
     ['causal', 'sequential', checkSequentialConsistency],
     ['session', 'causal', checkCausalConsistency],
-    ['bounded', 'linearizable', isStale],
+    ['bounded', 'linearizable', checkFreshness],
     ['eventual', 'session', checkSessionGuarantees],
   ] as const
-  return Object.fromEntries(
-    stronger
-      .filter(([level]) => levelsOf(settings).includes(level))
-      .map(([level, next, check]) => [
-        `${level} but not ${next}`,
-        Number(check(writesAndReadsAt(calls, level)).verdict === 'violation'),
-      ]),
-  )
+  const counts: Record<string, number> = {}
+  for (const [level, strongerLevel, check] of strongerChecks) {
+    if (!levelsOf(settings).includes(level)) continue
+    const { verdict } = check(writesAndReadsAt(calls, level))
+    counts[`${level} but not ${strongerLevel}`] = verdict === 'violation' ? 1 : 0
+  }
+  return counts
 }
 
 export function judgeTransactions(invariant: string, operations: readonly Operation[]): Judgement {
   const { verdict, violation } = checkStrictSerializability(operations, search)
   if (violation === undefined) return { violation, isUnknown: verdict === 'unknown' }
+  // The explanation has a time limit. A clock that advances 5 ms per reading makes it the same on every machine.
   let clockReads = 0
   const { text } = explainViolation(transactionsModel(), violation, {
     clock: { monotonicMs: () => 5 * clockReads++ },

@@ -41,10 +41,8 @@ export class Ledger {
     if (reply === undefined) return false
     this.counts.audits++
     const keys = reply.kvs.map(({ key }) => key)
-    if (
-      keys.join() !== (order === 'ascending' ? keys.toSorted() : keys.toSorted().toReversed()).join() ||
-      reply.count !== new Set(keys).size
-    )
+    const inOrder = order === 'ascending' ? keys.toSorted() : keys.toSorted().toReversed()
+    if (keys.join() !== inOrder.join() || reply.count !== new Set(keys).size)
       user.observations.violated(
         'range-in-order',
         `${user.name} read ${keys.join(', ')}: ${reply.count} keys, ${order}`,
@@ -61,21 +59,14 @@ export class Ledger {
 
   async #transfer(user: ShardUser): Promise<void> {
     const keys = user.random.shuffle(accounts).slice(0, 2)
-    const before = (await this.#txn(
-      user,
-      keys.map((key) => ['get', key]),
-    )) as (string | null)[] | undefined
+    const reads = keys.map((key): Step => ['get', key])
+    const before = (await this.#txn(user, reads)) as (string | null)[] | undefined
     if (before === undefined) return
     const amount = user.random.integer(1, 9)
+    const newBalance = (i: number): number => balanceOf(before[i] ?? null) + (i === 0 ? -amount : amount)
     const after = await this.#txn(user, [
       ...keys.map((key, i): Step => ['if', key, before[i] ?? null]),
-      ...keys.map(
-        (key, i): Step => [
-          'put',
-          key,
-          this.#value(balanceOf(before[i] ?? null) + (i === 0 ? -amount : amount)),
-        ],
-      ),
+      ...keys.map((key, i): Step => ['put', key, this.#value(newBalance(i))]),
     ])
     if (after !== undefined)
       this.counts[before.every((value, i) => value === after[i]) ? 'transfers' : 'transfersOvertaken']++

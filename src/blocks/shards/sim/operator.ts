@@ -24,11 +24,9 @@ export class Operator {
 
   async work(user: ShardUser, admin: ShardAdmin, begun: () => Promise<void>): Promise<void> {
     const { configuration, random } = user
-    for (
-      await think(user, configuration.operatorMsMean);
-      !user.isStopping();
+    for (;;) {
       await think(user, configuration.operatorMsMean)
-    ) {
+      if (user.isStopping()) return
       const status = await attempt(user, () => admin.describe(configuration.settings.name))
       if (status === undefined) continue
       const [action, perform] = random.pick(this.#actions(user, admin, status))

@@ -51,7 +51,7 @@ export class Registers {
         .slice(0, 3)
         .map(async (key) => {
           const { name, session } = this.#newcomer()
-          for (let left = 12; left > 0 && (await this.put(user, name, [key], { session })); ) left--
+          for (let i = 0; i < 12; i++) if (!(await this.put(user, name, [key], { session }))) break
         }),
     )
   }

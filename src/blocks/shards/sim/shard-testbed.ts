@@ -1,5 +1,4 @@
 import { isConvergent } from '../../../core/contracts/shards.ts'
-import type { Store } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { shardsPrefix } from '../server/shard-catalog.ts'
@@ -113,12 +112,9 @@ export class ShardTestbed extends FaultyCluster {
       timeoutMs: configuration.cluster.callTimeoutMs,
       shards: configuration.shards,
     }
-    let store: Store | undefined
-    while (
-      (store = await attempt({ name, observations: this }, () => openShardedStore(world, options))) ===
-      undefined
-    )
-      await pause(world, 100)
+    const tryOpen = () => attempt({ name, observations: this }, () => openShardedStore(world, options))
+    let store = await tryOpen()
+    for (; store === undefined; store = await tryOpen()) await pause(world, 100)
     return {
       world,
       store,
