@@ -21,6 +21,7 @@ export function encodeRoute({ route: { line, behind, sinceRound }, round }: Anno
 /** Returns `undefined` unless the bytes are a valid announcement. */
 export function decodeRoute(bytes: Uint8Array): Announcement | undefined {
   const length = bytes.byteLength / numberBytes
+  // Three numbers precede the nodes.
   if (!Number.isInteger(length) || length > 3 + maxCopies) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const numbers = Array.from({ length }, (_, i) => view.getFloat64(i * numberBytes))

@@ -35,9 +35,8 @@ export class ChordNode {
   readonly #ring: RingKeeper
 
   /**
-   * Creates a node. Pass `{ predecessor: undefined, successors: [], fingers: []
-   * }` as `place` to start a new ring, or omit it and send a `join` event. Throws `invalid-argument` for
-   * invalid options.
+   * Creates a node. Pass `{ predecessor: undefined, successors: [], fingers: [] }` as `place` to start a new ring,
+   * or omit it and send a `join` event. Throws `invalid-argument` for invalid options.
    */
   constructor(
     given: Pick<ChordOptions, 'self'> & Partial<ChordOptions>,

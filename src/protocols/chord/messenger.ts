@@ -69,6 +69,7 @@ export class Messenger {
     const tries = { dead: this.#tries, slow: 1, nothing: this.#tries * waitingRounds }[silence]
     const send = (): void => this.emit({ type: 'send', message })
     const gaveUp = (): void => {
+      // With only one try allowed, a single timeout is already all the evidence of a crash that there can be.
       this.#onSilence(to, silence === 'slow' && this.#tries === 1 ? 'dead' : silence)
       failed()
     }

@@ -67,13 +67,8 @@ export class AntiEntropy {
 
   answerTops(to: NodeId, { id }: Body<'askTops'>): void {
     const { state, isSealed } = this.#core
-    this.#core.send(to, {
-      type: 'tops',
-      id,
-      hashes: state.tree.tops(),
-      isSealed,
-      ofDeletes: state.causesOfDeletes,
-    })
+    const hashes = state.tree.tops()
+    this.#core.send(to, { type: 'tops', id, hashes, isSealed, ofDeletes: state.causesOfDeletes })
   }
 
   takeTops(from: NodeId, { id, hashes, isSealed, ofDeletes }: Body<'tops'>, known: Stamps): void {

@@ -3,7 +3,7 @@ import { hasSeen } from '../clocks/dotted-versions.ts'
 import type { NodeId } from '../raft/types.ts'
 import { mergedCauses } from './causes.ts'
 import type { Core } from './core.ts'
-import { isAmong, type Item, newest } from './entry.ts'
+import { isAmong, type Item, newest, type WriteId } from './entry.ts'
 import { isOneKey, type Page, pageBefore, readPage, siblingsRefusal, writeOwn } from './local-calls.ts'
 import type { Outcome, Request } from './requests.ts'
 import { latest, merged, noStamps, type Stamps, stampOf, stampsPerMs } from './stamps.ts'
@@ -107,14 +107,11 @@ export class Calls {
     }
     if (request.op === 'write') {
       const entry = state.get(request.key)
-      const isUnseen = request.replaces?.some(
-        (id) =>
-          !isAmong(id, state.known) &&
-          !(entry !== undefined && hasSeen(entry, id)) &&
-          this.#isWriter(id.writer) &&
-          !this.#isFresh(id.writer, startedMs),
-      )
-      return isUnseen === true ? 'siblings that the write replaces' : undefined
+      const isHere = (id: WriteId) => isAmong(id, state.known) || (entry !== undefined && hasSeen(entry, id))
+      const mayStillArrive = ({ writer }: WriteId) =>
+        this.#isWriter(writer) && !this.#isFresh(writer, startedMs)
+      const isMissing = request.replaces?.some((id) => !isHere(id) && mayStillArrive(id))
+      return isMissing === true ? 'siblings that the write replaces' : undefined
     }
     if (request.op !== 'read' || request.maxStalenessMs === undefined) return undefined
     const sinceMs = startedMs - request.maxStalenessMs
@@ -134,8 +131,10 @@ export class Calls {
     return known >= stampOf(request.floor, writer)
   }
 
+  /** Whether this replica has every write that node `id` had accepted by `sinceMs`. */
   #isFresh(id: NodeId, sinceMs: number): boolean {
-    return id === this.#core.self || (this.#core.peers.get(id)?.freshMs ?? -Infinity) >= sinceMs
+    const peer = this.#core.peers.get(id)
+    return id === this.#core.self || (peer !== undefined && peer.freshMs >= sinceMs)
   }
 
   #maxStamp({ wallMs }: Request): number {
@@ -164,6 +163,7 @@ export class Calls {
     return undefined
   }
 
+  /** Builds the answer, with the update to the session's `floor`: its record of the writes that it has seen. */
   #outcome(call: Call, page: Page, seen: readonly Item[], stamp: number): Outcome {
     const { request, startedMs } = call
     const { known, causesOfDeletes } = this.#core.state

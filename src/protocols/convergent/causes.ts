@@ -20,8 +20,9 @@ export function mergedCauses(lists: readonly Causes[]): Causes {
   const latest = new Map<string, Cause>()
   for (const causes of lists) {
     for (const cause of causes) {
-      const name = `${cause[0]}.${cause[1]}`
-      if (cause[2] > (latest.get(name)?.[2] ?? 0)) latest.set(name, cause)
+      const [shard, writer, stamp] = cause
+      const name = `${shard}.${writer}`
+      if (stamp > (latest.get(name)?.[2] ?? 0)) latest.set(name, cause)
     }
   }
   const all = [...latest.values()]

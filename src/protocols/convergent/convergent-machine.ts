@@ -179,6 +179,7 @@ export class ConvergentMachine implements GroupMachine {
         return journal.compacted(event.snapshot.index)
       case 'peerUnreachable': {
         const peer = peers.get(event.peer)
+        // Backdate the peer's last message, so that it counts as silent at once.
         if (peer !== undefined && event.isGone === true)
           peer.heardMs = Math.min(peer.heardMs, nowMs - this.#core.silenceMs - 1)
         return
@@ -238,14 +239,8 @@ export class ConvergentMachine implements GroupMachine {
 
   #sendBeat(to: NodeId, echo: number): void {
     const { top } = this.#core.state
-    this.#core.send(to, {
-      type: 'beat',
-      top,
-      token: this.#token,
-      echo,
-      stage: this.#moves.stage,
-      mayLead: this.#isEligible,
-    })
+    const { stage } = this.#moves
+    this.#core.send(to, { type: 'beat', top, token: this.#token, echo, stage, mayLead: this.#isEligible })
   }
 
   #receive(from: NodeId, data: Uint8Array): void {

@@ -67,6 +67,7 @@ export function mergeEntries(own: Entry | undefined, other: Entry, known: Stamps
 }
 
 export function bytesOf([key, { versions }]: Item): number {
+  // A cause takes about 12 bytes.
   let bytes = key.length
   for (const { value, after } of versions) bytes += (value?.byteLength ?? 0) + 12 * after.length
   return bytes

@@ -69,7 +69,7 @@ export function siblingsRefusal(state: CopyState, request: WriteRequest): Althin
   )
 }
 
-/** Writes a new version of each affected key, stamped later than `stampMin`. Returns the new entries. */
+/** Writes a new version of each affected key, stamped later than `minStamp`. Returns the new entries. */
 export function writeOwn(
   core: Core,
   request: WriteRequest | ClearRequest,

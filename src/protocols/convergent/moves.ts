@@ -88,8 +88,7 @@ export class Moves {
       view.evicted.includes(id) &&
       nowMs - Math.max(this.#sinceMs, peers.get(id)?.heardMs ?? 0) > lostAfterSilences * silenceMs
     const surviving = view.holders.filter((id) => !isLost(id))
-    return (2 * surviving.length >= view.holders.length ? surviving : view.holders).filter(
-      (id) => id !== self,
-    )
+    const areMostLost = 2 * surviving.length < view.holders.length
+    return (areMostLost ? view.holders : surviving).filter((id) => id !== self)
   }
 }

@@ -33,12 +33,13 @@ export interface BullyMessage {
   readonly term: number
 }
 
-// A node's phase in an election. Each phase but `normal` times out after a few message delays.
+// A node's phase in an election. Each phase but `normal` times out after its number of message delays.
 // - `asking`: it has asked whether any higher node is up.
 // - `waiting`: a higher node is up, and should soon be elected.
 // - `halting`: it is the highest, and waits for the lower nodes to stop.
 // - `halted`: a higher node has stopped it, and should soon announce itself as leader.
-type Phase = 'normal' | 'asking' | 'waiting' | 'halting' | 'halted'
+const phaseDelays = { asking: 2, waiting: 6, halting: 2, halted: 4 } as const
+type Phase = 'normal' | keyof typeof phaseDelays
 
 /**
  * The bully election (Garcia-Molina, 1982): the live node with the highest ID leads. A node that misses the
@@ -129,7 +130,7 @@ export class Bully implements ElectionMachine<BullyMessage> {
         return this.#answer(from, term)
       case 'up':
         this.#standing.heardTerm(term)
-        if (this.#phase === 'asking') this.#enter('waiting', 6)
+        if (this.#phase === 'asking') this.#enter('waiting')
         return
       case 'halt':
         return this.#halt(from, term)
@@ -166,7 +167,7 @@ export class Bully implements ElectionMachine<BullyMessage> {
     this.#standing.set('follower', 0)
     this.#nextHeartbeatMs = Number.POSITIVE_INFINITY
     this.#haltedBy = from
-    this.#enter('halted', 4)
+    this.#enter('halted')
     this.#send('halted', from)
   }
 
@@ -197,7 +198,7 @@ export class Bully implements ElectionMachine<BullyMessage> {
     }
     this.#standing.set('candidate', 0)
     if (this.#greater.length === 0) return this.#haltSmaller()
-    this.#enter('asking', 2)
+    this.#enter('asking')
     for (const greater of this.#greater) this.#send('areYouUp', greater)
   }
 
@@ -207,7 +208,7 @@ export class Bully implements ElectionMachine<BullyMessage> {
       this.#notHalted.add(smaller)
       this.#send('halt', smaller)
     }
-    this.#enter('halting', 2)
+    this.#enter('halting')
     if (this.#notHalted.size === 0) this.#lead()
   }
 
@@ -248,9 +249,9 @@ export class Bully implements ElectionMachine<BullyMessage> {
     this.#phaseEndsMs = this.#nowMs + heartbeatsMissedMax * heartbeatMs + delayMsMax
   }
 
-  #enter(phase: Phase, delays: number): void {
+  #enter(phase: keyof typeof phaseDelays): void {
     this.#phase = phase
-    this.#phaseEndsMs = this.#nowMs + delays * this.#options.delayMsMax
+    this.#phaseEndsMs = this.#nowMs + phaseDelays[phase] * this.#options.delayMsMax
   }
 
   #send(type: BullyMessage['type'], to: NodeId, term: number = this.#standing.termSeen): void {

@@ -69,11 +69,8 @@ export class Standing<Message> {
     const changed = { type: 'stateChanged', role, term, leader } as const
     if (role !== 'leader') return [changed, ...sends]
     this.#sequence += 1
-    return [
-      { type: 'persist', sequence: this.#sequence, state: bytesFromText(String(term)) },
-      changed,
-      ...sends,
-    ]
+    const state = bytesFromText(String(term))
+    return [{ type: 'persist', sequence: this.#sequence, state }, changed, ...sends]
   }
 }
 

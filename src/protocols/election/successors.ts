@@ -81,7 +81,8 @@ export class Successors {
       if (nowMs < passing.endsMs || !this.#inFlight.delete(sequence)) continue
       const { token, to, tries, sinceMs } = passing
       // A node that restarted after losing the token must not be skipped.
-      const isUp = (this.#heardMs.get(to) ?? Number.NEGATIVE_INFINITY) >= sinceMs
+      const heardMs = this.#heardMs.get(to)
+      const isUp = heardMs !== undefined && heardMs >= sinceMs
       if (!this.#down.has(to) && (isUp || tries < maxTries)) {
         this.#send(token, to, isUp ? 1 : tries + 1, nowMs)
         continue
@@ -105,13 +106,8 @@ export class Successors {
 
   #send(token: RingToken, to: NodeId, tries: number, nowMs: number): void {
     const sequence = ++this.#sequence
-    this.#inFlight.set(sequence, {
-      token,
-      to,
-      tries,
-      sinceMs: nowMs,
-      endsMs: nowMs + this.#options.replyMsMax,
-    })
+    const endsMs = nowMs + this.#options.replyMsMax
+    this.#inFlight.set(sequence, { token, to, tries, sinceMs: nowMs, endsMs })
     const [oldest] = this.#inFlight.keys()
     if (this.#inFlight.size > maxPassings && oldest !== undefined) this.#inFlight.delete(oldest)
     this.#options.send({ type: 'pass', from: this.#options.id, to, sequence, token })

@@ -1,6 +1,6 @@
 // The events, effects and options that the bully and ring elections share.
 //
-// Both assume a synchronous system: every message is delivered and handled within `maxDelayMs`, and a silent node has
+// Both assume a synchronous system: every message is delivered and handled within `delayMsMax`, and a silent node has
 // crashed. While that holds, there is at most one leader. With lost or late messages, each partition may have its
 // own. Once it holds again, the highest node leads alone.
 //

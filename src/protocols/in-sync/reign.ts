@@ -91,7 +91,7 @@ export class Reign {
   tick(): void {
     const { nowMs } = this.#core
     if (nowMs >= this.#heartbeatDueMs) {
-      if (nowMs >= (this.#transfer?.deadlineMs ?? nowMs)) this.#transfer = undefined
+      if (this.#transfer !== undefined && nowMs >= this.#transfer.deadlineMs) this.#transfer = undefined
       this.check(true)
     }
     if (nowMs >= this.#announceDueMs) this.#announceCommit()

@@ -41,6 +41,7 @@ export class Succession {
     let livePredecessors = 0
     for (let at = 0; at < position; at++) if (!this.#gone.has(sync.inSync[at] as NodeId)) livePredecessors++
     const isLeaderGone = position === 0 || this.#gone.has(sync.inSync[0] as NodeId)
+    // Each live predecessor gets half an election timeout to claim first. A leader that may be alive gets two halves.
     const turn = isLeaderGone ? livePredecessors / 2 : (1 + livePredecessors) / 2
     const reluctance = isEligible || sync.inSync.length === 1 ? 0 : reluctantTimeouts
     return Math.max(this.#askAgainMs, heardMs + (turn + reluctance) * options.electionTimeoutMs)

@@ -160,7 +160,7 @@ export class SyncMachine extends LeaderMachine implements GroupMachine {
     const core = this.core
     const { epoch, inSync } = view.sync
     // The winner of an epoch is alive. Two replicas that kept suspecting each other would trade the lead forever.
-    if (epoch > (this.#view?.sync.epoch ?? epoch)) this.#gone.delete(inSync[0] as NodeId)
+    if (this.#view !== undefined && epoch > this.#view.sync.epoch) this.#gone.delete(inSync[0] as NodeId)
     this.#view = view
     this.#configuration = { voters: inSync, learners: view.members.filter((id) => !inSync.includes(id)) }
     this.#succession.viewChanged()

@@ -127,7 +127,7 @@ export class Claims {
     const wasLive = record.isLive
     if (state === 'alive' && claim.details === undefined) return
     if (wasLive) core.digested(record.claim)
-    const hasNewDetails = !this.#learnDetails(record, claim)
+    const hasNewDetails = this.#learnDetails(record, claim)
     record.claim = { id, incarnation, state, by }
     if (record.isLive) core.digested(record.claim)
     if (state === 'suspect') this.#beginSuspicion(record, by)
@@ -138,16 +138,12 @@ export class Claims {
     else core.changed(record)
   }
 
-  /** Adopts the claim's address and tags. Returns true if nothing changed. */
+  /** Adopts the claim's address and tags. Returns whether they changed. */
   #learnDetails(record: MemberRecord, { details, incarnation }: Claim): boolean {
-    if (
-      details === undefined ||
-      incarnation < record.claim.incarnation ||
-      equalDetails(details, record.details)
-    )
-      return true
+    if (details === undefined || incarnation < record.claim.incarnation) return false
+    if (equalDetails(details, record.details)) return false
     record.details = details
-    return false
+    return true
   }
 
   #livenessChanged(record: MemberRecord): void {

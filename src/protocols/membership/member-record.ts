@@ -20,8 +20,8 @@ export class MemberRecord {
   /** When the member failed or left, or 0 while it is live. */
   endedMs = 0
   recoveredUntilMs = 0
-  #roundTripMs = -1
-  #score = -1
+  #roundTripMs: number | undefined
+  #score: number | undefined
   #slowAnswers = 0
 
   constructor(claim: Claim, details: MemberDetails, nowMs: number) {
@@ -71,8 +71,8 @@ export class MemberRecord {
       incarnation: claim.incarnation,
       degraded: details.degraded === '' && this.isSlow ? 'response-time' : details.degraded,
       suspectedBy: [...(suspicion?.by ?? this.blamedBy)],
-      roundTripMs: this.#roundTripMs < 0 ? undefined : this.#roundTripMs,
-      healthScore: this.#score < 0 ? undefined : this.#score,
+      roundTripMs: this.#roundTripMs,
+      healthScore: this.#score,
     }
   }
 }

@@ -112,11 +112,9 @@ export class Namesake {
   /** Reports a process that should yield, at most once in the time that it may need to do so. */
   #reportConflict(address: string): void {
     const { nowMs, options } = this.#core
-    if (
-      address === this.#lastReported?.address &&
-      nowMs < this.#lastReported.atMs + 10 * options.probeIntervalMs
-    )
-      return
+    const last = this.#lastReported
+    const quietMs = 10 * options.probeIntervalMs
+    if (address === last?.address && nowMs < last.atMs + quietMs) return
     this.#lastReported = { address, atMs: nowMs }
     this.#core.emit({ type: 'conflict', address, yields: false })
   }

@@ -55,7 +55,8 @@ export class OwnHealth {
     for (const [by, atMs] of this.#reports) {
       if (nowMs - atMs > reportPeriods * options.probeIntervalMs) this.#reports.delete(by)
     }
-    this.#isDoubtful = health.score >= (this.#isDoubtful ? scoreWell + 1 : scoreDegraded)
+    if (health.score >= scoreDegraded) this.#isDoubtful = true
+    else if (health.score <= scoreWell) this.#isDoubtful = false
     if (this.#applicationReason !== '') return this.#applicationReason
     if (nowMs < this.#stallUntilMs) return 'event-loop'
     if (this.#reports.size >= Math.max(1, Math.min(minReporters, order.size))) return 'response-time'

@@ -56,7 +56,8 @@ export class StateSync {
     const { nowMs, options } = this.#core
     if (nowMs >= this.#nextJoinMs) this.#askSeeds()
     if (nowMs >= this.#nextSyncMs) {
-      const isQuick = this.#quickSyncsLeft > 0 && this.#quickSyncsLeft-- > 0
+      const isQuick = this.#quickSyncsLeft > 0
+      if (isQuick) this.#quickSyncsLeft--
       this.#nextSyncMs = nowMs + this.#jittered(isQuick ? options.probeIntervalMs : options.syncIntervalMs)
       const [id] = this.#core.order.some(1, () => true)
       if (id !== undefined) this.ask(this.#core.records.get(id) as MemberRecord)

@@ -132,7 +132,8 @@ export class MultiPrimaryStyle implements Style {
     const { state, nowMs, silenceMs } = core
     if (!covers(state.known, from)) {
       // Ask only once in a while, since every message in flight shows the same gap.
-      if (nowMs - (this.#askedMs.get(peer) ?? -Infinity) < silenceMs / 2) return
+      const askedMs = this.#askedMs.get(peer)
+      if (askedMs !== undefined && nowMs - askedMs < silenceMs / 2) return
       this.#askedMs.set(peer, nowMs)
       return core.send(peer, { type: 'askWrites' })
     }

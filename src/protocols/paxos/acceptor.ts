@@ -55,7 +55,8 @@ export class Acceptor {
     const member = this.#member
     const { slots, durability } = member
     if (!this.#follows(from, ballot, round)) return
-    const count = first - 1 - slots.lastIndex <= maxGapSlots ? values.length : 0
+    const gapSlots = first - 1 - slots.lastIndex
+    const count = gapSlots <= maxGapSlots ? values.length : 0
     if (count > 0) member.accept(values)
     const through = slots.heldThrough(ballot)
     // A vote of another ballot may be for a value that was not chosen.

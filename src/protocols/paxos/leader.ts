@@ -1,3 +1,4 @@
+import { bytesOfEntries } from '../raft/log.ts'
 import { encodeConfiguration, isJoint, leaveJoint } from '../raft/configuration.ts'
 import type { Progress } from '../raft/progress.ts'
 import type { Configuration, EntryKind, NodeId } from '../raft/types.ts'
@@ -7,7 +8,7 @@ import type { MessageOf } from './messages.ts'
 import type { Recovered } from './phase-one.ts'
 import { PhaseTwo } from './phase-two.ts'
 import { firstStep } from './stop-sign.ts'
-import { bytesOfValues, noData, type Value } from './values.ts'
+import { noData, type Value } from './values.ts'
 import { RoundLeader } from '../raft/round-leader.ts'
 import { admitChange, admitProposal, type ChangeRefusal } from '../raft/proposals.ts'
 
@@ -84,7 +85,7 @@ export class Leader extends RoundLeader {
       const change = this.#openChanges[0] ?? Number.POSITIVE_INFINITY
       const index = Math.min(this.#phaseTwo.acceptedByQuorum(), change)
       if (index <= member.commitIndex) break
-      this.#openBytes -= bytesOfValues(member.slots.values(member.commitIndex + 1, index, Infinity))
+      this.#openBytes -= bytesOfEntries(member.slots.values(member.commitIndex + 1, index, Infinity))
       member.learn(index)
       if (index === change) this.#openChanges.shift()
       if (index === member.configurationIndex) this.#configurationChosen()
@@ -132,7 +133,7 @@ export class Leader extends RoundLeader {
 
   #propose(values: readonly Value[]): void {
     for (const { kind, index } of values) if (kind === 'configuration') this.#openChanges.push(index)
-    this.#openBytes += bytesOfValues(values)
+    this.#openBytes += bytesOfEntries(values)
     this.#phaseTwo.propose(values)
   }
 

@@ -1,9 +1,10 @@
 // The messages of Multi-Paxos, and their wire format. Section numbers refer to Lamport's "Paxos Made Simple".
+import { bytesOfEntries } from '../raft/log.ts'
 import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { decodeConfiguration } from '../raft/configuration.ts'
 import type { EntryKind } from '../raft/types.ts'
-import { bytesOfValues, type Value, type Vote } from './values.ts'
+import type { Value, Vote } from './values.ts'
 
 /** What a candidate asks acceptors to report, and how far its own log goes (see `Slots.position`). */
 export interface Request {
@@ -75,7 +76,7 @@ export const messageKinds = Object.keys(numericFields) as readonly PaxosMessage[
 const valueKinds: readonly EntryKind[] = ['command', 'empty', 'configuration']
 
 export function encodeMessage(message: PaxosMessage): Uint8Array {
-  const writer = new BinaryWriter(64 + (message.kind === 'accept' ? bytesOfValues(message.values) : 0))
+  const writer = new BinaryWriter(64 + (message.kind === 'accept' ? bytesOfEntries(message.values) : 0))
   writer.byte(messageKinds.indexOf(message.kind))
   for (const name of numericFields[message.kind]) writer.uint(Reflect.get(message, name) as number)
   if (message.kind === 'accept') for (const value of message.values) writeValue(writer, value)

@@ -1,10 +1,11 @@
+import { bytesOfEntries } from '../raft/log.ts'
 import { isJoint } from '../raft/configuration.ts'
-import { Peers } from '../raft/peers.ts'
+import { Peers, startSnapshot } from '../raft/peers.ts'
 import type { Progress } from '../raft/progress.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { Member } from './member.ts'
 import { encodeMessage, type MessageOf } from './messages.ts'
-import { bytesOfValues, type Value } from './values.ts'
+import type { Value } from './values.ts'
 
 /** What an acceptor has reported, beyond the prefix of slots that it holds. */
 interface Answers {
@@ -66,10 +67,10 @@ export class PhaseTwo {
   feed(peer: Progress): void {
     const { slots, options } = this.#member
     while (peer.isOpen && peer.nextIndex <= this.lastIndex) {
-      if (peer.nextIndex < slots.firstIndex) return this.#startSnapshot(peer)
+      if (peer.nextIndex < slots.firstIndex) return startSnapshot(this.#member, peer)
       const values = slots.values(peer.nextIndex, this.lastIndex, options.messageBytesMax)
       this.#send(peer, peer.nextIndex, values)
-      peer.sent(peer.nextIndex + values.length - 1, bytesOfValues(values))
+      peer.sent(peer.nextIndex + values.length - 1, bytesOfEntries(values))
     }
   }
 
@@ -141,14 +142,6 @@ export class PhaseTwo {
       this.#answers.set(peer, answers)
     }
     return answers
-  }
-
-  /** Sends a snapshot only to a responsive peer. Transfers to the others would fail again and again. */
-  #startSnapshot(peer: Progress): void {
-    const { nowMs, options } = this.#member
-    if (nowMs - peer.lastReplyMs >= options.electionTimeoutMs) return
-    peer.becomeSnapshot()
-    this.#member.emit({ type: 'sendSnapshot', to: peer.id })
   }
 
   #send(peer: Progress, first: number, values: readonly Value[]): void {

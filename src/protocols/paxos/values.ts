@@ -1,6 +1,5 @@
 // The values that Multi-Paxos proposes, the acceptors' votes for them, and the votes' form on disk.
 import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
-import { entryBytes } from '../raft/log.ts'
 import type { Entry } from '../raft/types.ts'
 
 /** A proposal for slot `index`. Its `term` is the ballot that first proposed it, also when it is proposed again. */
@@ -31,12 +30,6 @@ export function noVote(index: number): Vote {
 export function entryOf(value: Value, termBefore: number): Entry {
   if (value.term >= termBefore) return value
   return { index: value.index, term: termBefore, kind: 'empty', data: noData }
-}
-
-export function bytesOfValues(values: readonly Value[]): number {
-  let bytes = 0
-  for (const value of values) bytes += entryBytes(value)
-  return bytes
 }
 
 /** On disk, the entry's term is the vote's ballot, and the value's own term precedes the data. */

@@ -75,7 +75,7 @@ export class Agreement {
     const { claim } = message
     if (compareClaims(claim, { view: this.#replica.view, index: this.#replica.preparedIndex }) <= 0) return
     const others = (this.#prepares.get(from) ?? []).filter((each) => compareClaims(each.claim, claim) !== 0)
-    this.#prepares.set(from, [...others.slice(1 - maxKept), message])
+    this.#prepares.set(from, [...others, message].slice(-maxKept))
     this.#certify(claim)
   }
 
@@ -105,6 +105,7 @@ export class Agreement {
     return { kind: 'commit', view: this.#replica.view, index: this.#replica.preparedIndex }
   }
 
+  /** Appends a pre-prepare's new operations, unless they pass the high watermark, or memory or disk are behind. */
   #accept(message: PrePrepare): void {
     const replica = this.#replica
     const { log, options } = replica

@@ -37,7 +37,7 @@ export class Client {
   /** The signed request for the first queued call. */
   #request: Operation | undefined
   /** The index of the snapshot after which this replica wants a new one. */
-  #wantedAfter = -1
+  #wantedAfter: number | undefined
   #secondedMs = Number.NEGATIVE_INFINITY
 
   /** `deliver` passes a request to this replica itself. */
@@ -84,7 +84,7 @@ export class Client {
   tick(): void {
     const { nowMs, options } = this.#replica
     const longAgoMs = nowMs - callTimeouts * options.electionTimeoutMs
-    while ((this.#calls[0]?.sinceMs ?? nowMs) < longAgoMs)
+    while (this.#calls[0] !== undefined && this.#calls[0].sinceMs < longAgoMs)
       this.#finish({ isExecuted: false, outcome: this.#request ? 'unknown' : 'none', reason: 'timeout' })
     if (this.#request?.view === this.#replica.view) this.#send(this.#request)
     const { snapshotRequests, snapshotIndex } = this.#execution

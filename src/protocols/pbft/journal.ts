@@ -73,7 +73,7 @@ export function recover({ hardState, snapshot, snapshotDigest, entries }: Restor
   const snapshots = trailer?.snapshots ?? []
   return {
     log,
-    view: Math.max(hardState.term, log.lastTerm + Number(isNew)),
+    view: Math.max(hardState.term, isNew ? log.lastTerm + 1 : log.lastTerm),
     prepared: preparedView === 0 ? nothingPrepared : trailer?.prepared,
     preparedView,
     suspicions: trailer?.suspicions ?? [],

@@ -159,11 +159,8 @@ export class Pbft implements GroupMachine {
     const primary = replica.peers.get(replica.primary)
     if (replica.isActive && primary !== undefined && replica.isHeard(primary))
       return { role: 'follower', term, leader: primary.id }
-    return {
-      role: replica.isActive || replica.roster.members.length === 0 ? 'follower' : 'candidate',
-      term,
-      leader: 0,
-    }
+    const isChangingView = !replica.isActive && replica.roster.members.length > 0
+    return { role: isChangingView ? 'candidate' : 'follower', term, leader: 0 }
   }
 
   get #hearsQuorum(): boolean {

@@ -146,7 +146,7 @@ export class Replica {
 
   /** The sequence number of the write that makes the current state durable. */
   get sequence(): number {
-    return this.durability.sequence + Number(this.#mustWrite)
+    return this.durability.sequence + (this.#mustWrite ? 1 : 0)
   }
 
   /** Whether the disk lags so far that the replica must stop taking slots. A quorum can proceed without it. */

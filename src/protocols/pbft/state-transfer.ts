@@ -54,25 +54,19 @@ export class StateTransfer {
     const holders = replica.countPeers(
       ({ status }) => status.logStart <= executed && status.executed > executed,
     )
-    const mayUseLog = holders >= roster.weak && nowMs - this.#stuck.sinceMs < 3 * options.electionTimeoutMs
-    if (
-      this.#source === undefined &&
-      mayUseLog &&
-      (isFetching || nowMs - this.#stuck.sinceMs < options.electionTimeoutMs)
-    )
-      return
+    // While enough replicas still hold the missing slots, fetching those gets a chance first.
+    const patienceMs = (isFetching ? 3 : 1) * options.electionTimeoutMs
+    const mayUseLog = holders >= roster.weak && nowMs - this.#stuck.sinceMs < patienceMs
+    if (this.#source === undefined && mayUseLog) return
     const { id } = this.#chooseSource(attested)
     replica.send(id, { kind: 'fetch-snapshot', after: executed })
   }
 
   receiveFetchSnapshot(from: NodeId, { after }: MessageOf<'fetch-snapshot'>): void {
     const replica = this.#replica
-    const startedMs = this.#startedMs.get(from) ?? Number.NEGATIVE_INFINITY
-    if (
-      (replica.snapshots.at(-1)?.index ?? 0) <= after ||
-      replica.nowMs - startedMs < replica.options.electionTimeoutMs
-    )
-      return
+    if ((replica.snapshots.at(-1)?.index ?? 0) <= after) return
+    const startedMs = this.#startedMs.get(from)
+    if (startedMs !== undefined && replica.nowMs - startedMs < replica.options.electionTimeoutMs) return
     this.#startedMs.set(from, replica.nowMs)
     replica.emit({ type: 'sendSnapshot', to: from })
   }

@@ -29,7 +29,7 @@ export class Suspicion {
   readonly #others = new Map<NodeId, ByteString>()
   #view: number
   #executed: number
-  /** Since when this replica has waited for the view to begin, or for a slot to be executed. */
+  /** Since when this replica has waited for the view to begin, or for a slot to be executed, or `Infinity`. */
   #waitingMs = Number.POSITIVE_INFINITY
   #doublings = 0
   #hasTimedOut = false
@@ -84,12 +84,12 @@ export class Suspicion {
     const isWaiting = isTimed && (!replica.isActive || replica.executed < replica.log.last.index)
     this.#waitingMs = isWaiting ? Math.min(this.#waitingMs, replica.nowMs) : Number.POSITIVE_INFINITY
     // A request gets twice the timeout, since it may be queued behind others.
-    const isLate = replica.nowMs - Math.min(this.#waitingMs, requestMs + this.#timeoutMs) >= this.#timeoutMs
+    const timerStartMs = Math.min(this.#waitingMs, requestMs + this.#timeoutMs)
+    const isLate = replica.nowMs - timerStartMs >= this.#timeoutMs
     const isSuspect = isTimed && (isHopeless || isLate || this.#hasPrimaryLeft)
     this.#hasTimedOut = isLate
-    this.#own = isSuspect
-      ? (this.#own ?? replica.keys.sign(statements.suspicion(replica.view + 1)))
-      : undefined
+    if (isSuspect) this.#own ??= replica.keys.sign(statements.suspicion(replica.view + 1))
+    else this.#own = undefined
     this.#endView()
   }
 
@@ -100,10 +100,10 @@ export class Suspicion {
   /** A view change's timer starts only once this holds, so that a minority does not race through the views. */
   get #hasQuorumInView(): boolean {
     const replica = this.#replica
-    return (
-      1 + replica.countPeers((peer) => peer.status.view >= replica.view && replica.isHeard(peer)) >=
-      replica.roster.quorum
+    const peersInView = replica.countPeers(
+      (peer) => peer.status.view >= replica.view && replica.isHeard(peer),
     )
+    return 1 + peersInView >= replica.roster.quorum
   }
 
   /** Whether the primary is silent, or suspects itself. Once every primary has, the timer paces the views instead. */

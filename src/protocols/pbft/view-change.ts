@@ -60,7 +60,7 @@ export class ViewChange {
     const ownChange = this.#changes.get(replica.id)
     if (ownChange?.view === replica.view) replica.multicast(ownChange, 'durable')
     // A liar may show a certificate but withhold its log. The primary then tries another quorum.
-    const waitedMs = replica.nowMs - (this.#plan?.fetch.progressMs ?? replica.nowMs)
+    const waitedMs = this.#plan === undefined ? 0 : replica.nowMs - this.#plan.fetch.progressMs
     if (replica.primary === replica.id && waitedMs > replica.options.electionTimeoutMs / 4) this.#select()
     this.#plan?.fetch.ask()
   }
@@ -75,7 +75,8 @@ export class ViewChange {
     if (isPrimary && !mayLead) return undefined
     if (isPrimary && this.#plan === undefined) this.#select()
     const plan = this.#plan
-    return plan !== undefined && this.#begin(plan) && isPrimary ? plan.newView : undefined
+    if (plan === undefined || !this.#begin(plan)) return undefined
+    return isPrimary ? plan.newView : undefined
   }
 
   #announce(): void {
@@ -95,8 +96,8 @@ export class ViewChange {
   #substitute(): Certificate | undefined {
     const { preparedView, log } = this.#replica
     const floor = { view: preparedView, index: log.start.index }
-    return this.#validChanges().find(([, { prepared }]) => compareClaims(prepared.claim, floor) >= 0)?.[1]
-      .prepared
+    const certificates = this.#validChanges().map(([, { prepared }]) => prepared)
+    return certificates.find(({ claim }) => compareClaims(claim, floor) >= 0)
   }
 
   /** The valid view-changes for this view, lowest claim first. */
@@ -144,16 +145,16 @@ export class ViewChange {
     const chosen =
       candidates.findLast(([, { prepared }]) => log.has(this.#endOf(prepared))) ??
       candidates[this.#plansMade++ % candidates.length]
-    if (chosen === undefined || chosen[1].prepared.claim.digest === this.#plan?.newView.selected.claim.digest)
-      return
-    const changes = [...valid.slice(0, roster.quorum - 1), chosen].map(
-      ([signer, { prepared, signature }]) => ({
-        signer,
-        claim: prepared.claim,
-        signature,
-      }),
-    )
-    this.#follow({ kind: 'new-view', view, changes, selected: chosen[1].prepared }, chosen[0])
+    if (chosen === undefined) return
+    const [holder, { prepared: selected }] = chosen
+    if (selected.claim.digest === this.#plan?.newView.selected.claim.digest) return
+    const quorum = [...valid.slice(0, roster.quorum - 1), chosen]
+    const changes = quorum.map(([signer, { prepared, signature }]) => ({
+      signer,
+      claim: prepared.claim,
+      signature,
+    }))
+    this.#follow({ kind: 'new-view', view, changes, selected }, holder)
   }
 
   #follow(newView: NewView, holder: NodeId): void {

@@ -41,7 +41,8 @@ export class Hints {
     const core = this.#core
     const keys = this.#keys.get(home)
     if (keys === undefined || keys.size === 0 || !core.isHeard(home)) return
-    if (core.nowMs - (this.#batches.get(home)?.sentMs ?? -Infinity) <= core.silenceMs) return
+    const inFlight = this.#batches.get(home)
+    if (inFlight !== undefined && core.nowMs - inFlight.sentMs <= core.silenceMs) return
     const items: Item[] = []
     let bytes = 0
     for (const key of keys) {

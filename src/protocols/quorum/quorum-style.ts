@@ -79,12 +79,11 @@ export class QuorumStyle implements Style {
   }
 
   gather(call: Call, needsMore: boolean): void {
-    this.#ask(this.#begin(call, undefined, needsMore), 0, 0)
+    this.#ask(this.#begin(call, undefined, needsMore))
   }
 
   hasGathered(call: Call): boolean {
-    const needed = copiesToHear(call.request)
-    return this.#isMet(call, needed)
+    return this.#isMet(call, copiesToHear(call.request))
   }
 
   spread(call: Call, written: readonly Item[]): void {
@@ -98,6 +97,7 @@ export class QuorumStyle implements Style {
     return this.#isMet(call, call.request.w)
   }
 
+  /** Repairs the replicas that have answered a read. The round is kept for a while, if others may still answer. */
   ended(call: Call, outcome: Outcome | undefined): void {
     const round = this.#close(call)
     if (round === undefined) return
@@ -137,8 +137,8 @@ export class QuorumStyle implements Style {
 
   tick(): void {
     const { nowMs, silenceMs } = this.#core
-    for (const round of this.#rounds.values())
-      if (nowMs - round.sentMs >= silenceMs * 0.7) this.#ask(round, 0, 0)
+    const resendMs = silenceMs * 0.7
+    for (const round of this.#rounds.values()) if (nowMs - round.sentMs >= resendMs) this.#ask(round)
     for (const [id, { round }] of this.#lateRounds) {
       if (nowMs - round.sentMs < silenceMs) continue
       this.#lateRounds.delete(id)
@@ -153,7 +153,7 @@ export class QuorumStyle implements Style {
     this.#hints.viewChanged()
     this.#gaps.viewChanged()
     for (const { call, written, asksAll } of [...this.#rounds.values()])
-      this.#ask(this.#begin(call, written, asksAll), 0, 0)
+      this.#ask(this.#begin(call, written, asksAll))
   }
 
   learned(): void {}
@@ -183,8 +183,8 @@ export class QuorumStyle implements Style {
     return round
   }
 
-  /** Sends the round's request to the replicas that have not answered. */
-  #ask(round: Round, after: number, through: number): void {
+  /** Sends the round's request to the replicas that have not answered. A first `store` names its range of stamps. */
+  #ask(round: Round, after = 0, through = 0): void {
     const core = this.#core
     const { id, call, written, asksAll, answered } = round
     const targets = asksAll ? [...core.peers.keys()] : this.#rule.targets(call.request)

@@ -23,12 +23,13 @@ export class LazyFollowers {
   #proposals = 0
   #busySinceMs = 0
   #proposedMs = -Infinity
-  /** An entry that was sent to all followers at once. Those that lack it at its commit become spares. */
-  #raceIndex = Infinity
+  /** During a race, the entry that went to all followers at once. Those that lack it at its commit become spares. */
+  #raceIndex: number | undefined
   #raceDueMs = 0
   /** A moving average of the commit latency, sampled one proposal at a time. */
   #commitMs = 0
   #sample: { readonly index: number; readonly atMs: number } | undefined
+  /** When to stop waiting: to send what was postponed, for a commit, and for a read. `Infinity` if nothing waits. */
   #lagDueMs = Infinity
   #commitHedgeMs = Infinity
   #readHedgeMs = Infinity
@@ -52,12 +53,13 @@ export class LazyFollowers {
     this.#proposals++
     this.#sample ??= { index: log.lastIndex, atMs: nowMs }
     this.#proposedMs = nowMs
-    if (nowMs < this.#raceDueMs || this.#raceIndex !== Infinity) return
+    if (nowMs < this.#raceDueMs || this.#raceIndex !== undefined) return
     // A spare first gets its backlog, so the race begins with the next proposal.
     if (this.#spares.size > 0) this.#spares.clear()
     else if (this.#isBusy) this.#raceIndex = log.lastIndex
   }
 
+  /** Call after the commit index has advanced. Updates the latency, and ends a race whose entry has committed. */
   committed(peers: Iterable<Progress>): void {
     const { nowMs, commitIndex, log, quorum } = this.#core
     if (this.#sample !== undefined && commitIndex >= this.#sample.index) {
@@ -66,8 +68,8 @@ export class LazyFollowers {
     }
     if (this.#commitHedgeMs !== Infinity)
       this.#commitHedgeMs = commitIndex < log.lastIndex ? nowMs + this.#hedgeMs : Infinity
-    if (commitIndex < this.#raceIndex) return
-    this.#raceIndex = Infinity
+    if (this.#raceIndex === undefined || commitIndex < this.#raceIndex) return
+    this.#raceIndex = undefined
     for (const peer of peers)
       if (peer.mayLag && peer.matchIndex < commitIndex && quorum.has(peer.id)) this.#spares.add(peer)
     if (this.#spares.size > 0) this.#raceDueMs = nowMs + raceEveryMs
@@ -107,7 +109,7 @@ export class LazyFollowers {
   /** Treats all followers equally again, because the quorum may need different ones. */
   endSpares(): void {
     this.#spares.clear()
-    this.#raceIndex = Infinity
+    this.#raceIndex = undefined
     this.#raceDueMs = 0
   }
 

@@ -130,6 +130,7 @@ export class Leadership extends RoundLeader {
     this.#replicator.replicate(peer)
   }
 
+  /** The heartbeat slows down while every follower is up to date, and has answered the last round. */
   protected override heartbeatIntervalMs(): number {
     const { log, options } = this.#core
     const { heartbeatMs, quietHeartbeatMs = 0, electionTimeoutMs } = options

@@ -9,6 +9,13 @@ export function entryBytes(entry: Entry): number {
   return entry.data.byteLength + entryOverheadBytes
 }
 
+export function bytesOfEntries(entries: readonly Entry[]): number {
+  let bytes = 0
+  for (const entry of entries) bytes += entryBytes(entry)
+  return bytes
+}
+
+/** Takes the place of a compacted entry, so that its data can be freed. */
 const released: Entry = { index: 0, term: 0, kind: 'empty', data: new Uint8Array(0) }
 const noEntries: readonly Entry[] = []
 

@@ -107,3 +107,10 @@ export class Peers {
     return peer
   }
 }
+
+/** Sends a snapshot only to a responsive peer. Transfers to the others would fail again and again. */
+export function startSnapshot(leader: Pick<Core, 'nowMs' | 'options' | 'emit'>, peer: Progress): void {
+  if (leader.nowMs - peer.lastReplyMs >= leader.options.electionTimeoutMs) return
+  peer.becomeSnapshot()
+  leader.emit({ type: 'sendSnapshot', to: peer.id })
+}

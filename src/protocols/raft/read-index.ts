@@ -68,12 +68,8 @@ export class LeaderReads {
 
   /** Answers the reads of all rounds up to `round`, which a quorum has echoed. */
   roundConfirmed(round: number): void {
-    for (
-      let first = this.#confirming[0];
-      first !== undefined && first.round <= round;
-      first = this.#confirming[0]
-    ) {
-      this.#confirming.shift()
+    while (this.#confirming[0] !== undefined && this.#confirming[0].round <= round) {
+      const first = this.#confirming.shift() as ReadRound
       this.#size -= first.readers.length
       for (const reader of first.readers) this.#answer(reader, first.index)
     }

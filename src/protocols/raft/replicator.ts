@@ -1,6 +1,7 @@
+import { startSnapshot } from './peers.ts'
 import { assert } from '../../core/base/assert.ts'
 import type { Core } from './core.ts'
-import { entryBytes } from './log.ts'
+import { bytesOfEntries } from './log.ts'
 import type { Progress } from './progress.ts'
 import type { Entry, Message } from './types.ts'
 
@@ -31,16 +32,11 @@ export class Replicator {
   replicate(peer: Progress): void {
     while (peer.isOpen && peer.nextIndex <= this.#core.log.lastIndex) {
       const prevLogTerm = this.#core.log.term(peer.nextIndex - 1)
-      if (prevLogTerm === undefined) {
-        this.#startSnapshot(peer)
-        return
-      }
+      if (prevLogTerm === undefined) return startSnapshot(this.#core, peer)
       const { log, options } = this.#core
       const entries = log.entries(peer.nextIndex, log.lastIndex, options.messageBytesMax)
       this.#send(peer, peer.nextIndex - 1, prevLogTerm, entries)
-      let bytes = 0
-      for (const entry of entries) bytes += entryBytes(entry)
-      peer.sent(peer.nextIndex + entries.length - 1, bytes)
+      peer.sent(peer.nextIndex + entries.length - 1, bytesOfEntries(entries))
     }
   }
 
@@ -57,7 +53,7 @@ export class Replicator {
     // The follower's position is compacted. Use index 0, on which all logs agree.
     this.#send(peer, 0, 0, noEntries)
     // Send a snapshot even if the window is full. The entries in flight were lost, or do not reach the log.
-    if (peer.state !== 'snapshot') this.#startSnapshot(peer)
+    if (peer.state !== 'snapshot') startSnapshot(this.#core, peer)
   }
 
   /** Sends the new commit index to a follower that has all entries, or soon will. */
@@ -106,14 +102,6 @@ export class Replicator {
     const afterTerm = log.firstIndexOfTerm(conflictTerm + 1)
     const hasTerm = afterTerm <= rejectedIndex && log.term(afterTerm - 1) === conflictTerm
     return hasTerm ? Math.max(afterTerm, conflictIndex) : conflictIndex
-  }
-
-  /** Sends a snapshot only to a responsive follower. Transfers to the others would fail again and again. */
-  #startSnapshot(peer: Progress): void {
-    const { nowMs, options } = this.#core
-    if (nowMs - peer.lastReplyMs >= options.electionTimeoutMs) return
-    peer.becomeSnapshot()
-    this.#core.emit({ type: 'sendSnapshot', to: peer.id })
   }
 
   #send(peer: Progress, prevLogIndex: number, prevLogTerm: number, entries: readonly Entry[]): void {

@@ -103,6 +103,7 @@ export abstract class RoundLeader {
     this.endQuiet()
   }
 
+  /** Records a reply in `round`. Returns the sender's progress, or `undefined` if the reply must be ignored. */
   protected heardFrom(from: NodeId, round: number): Progress | undefined {
     const peer = this.peers.get(from)
     if (peer === undefined || round < peer.firstRound) return undefined

@@ -24,6 +24,7 @@ export function jumpHash(key: number | bigint, buckets: number): number {
   let bucket = 0
   for (let next = 0; next < buckets; ) {
     bucket = next
+    // The paper's `key = key * multiplier + 1`, in 32-bit halves, since bigints are slow.
     const carried = highOfProduct(low, multiplierLow)
     high = (carried + Math.imul(high, multiplierLow) + Math.imul(low, multiplierHigh)) >>> 0
     low = Math.imul(low, multiplierLow) >>> 0

@@ -60,9 +60,11 @@ export class SegmentBuffer {
 
   /** Adds a fetched segment at monotonic time `nowMs`. Call it only while there is no spare one. */
   add(segment: Segment, nowMs: number): void {
-    const lastedMs = nowMs - (this.#fetchedMs ?? nowMs - shortMs)
-    if (lastedMs < shortMs) this.#step = Math.min(this.#step * 2, this.#steps.max)
-    else if (lastedMs > longMs) this.#step = Math.max(Math.floor(this.#step / 2), this.#steps.min)
+    if (this.#fetchedMs !== undefined) {
+      const lastedMs = nowMs - this.#fetchedMs
+      if (lastedMs < shortMs) this.#step = Math.min(this.#step * 2, this.#steps.max)
+      else if (lastedMs > longMs) this.#step = Math.max(Math.floor(this.#step / 2), this.#steps.min)
+    }
     this.#fetchedMs = nowMs
     this.#spare = segment
     if (this.#left === 0) this.#switchToSpare()

@@ -3,7 +3,7 @@ import * as form from '../../core/contracts/binary-format.ts'
 import type { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { decodeConfiguration } from '../raft/configuration.ts'
-import { entryBytes } from '../raft/log.ts'
+import { bytesOfEntries } from '../raft/log.ts'
 import type { Entry } from '../raft/types.ts'
 import { type Frame, peerStates } from './packets.ts'
 
@@ -38,9 +38,8 @@ const frameFormat: form.Format<Frame> = form.union('kind', bodies)
 export const frameKinds = Object.keys(bodies) as readonly Frame['kind'][]
 
 export function encodeFrame(frame: Frame): Uint8Array {
-  let bytes = 48
-  if (frame.kind === 'PROPOSE') for (const entry of frame.entries) bytes += entryBytes(entry)
-  return form.encode(frameFormat, frame, bytes)
+  const expectedBytes = 48 + (frame.kind === 'PROPOSE' ? bytesOfEntries(frame.entries) : 0)
+  return form.encode(frameFormat, frame, expectedBytes)
 }
 
 /** Returns `undefined` for malformed bytes. The data of entries are views into `bytes`. */

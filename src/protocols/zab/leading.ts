@@ -62,7 +62,8 @@ export class Leading {
   isOver(): boolean {
     const { nowMs, role, mayCampaign, quorum, options } = this.#core
     if (role !== 'leader' && !mayCampaign) return true
-    if (this.#broadcast?.handOver.hasResigned ?? nowMs >= this.#discoveryDeadlineMs) return true
+    if (this.#broadcast === undefined && nowMs >= this.#discoveryDeadlineMs) return true
+    if (this.#broadcast?.handOver.hasResigned === true) return true
     if (nowMs >= this.#quorumDeadlineMs)
       this.#quorumDeadlineMs = quorum.acknowledged(this.learners.lastReplyMsOf) + options.electionTimeoutMs
     return nowMs >= this.#quorumDeadlineMs

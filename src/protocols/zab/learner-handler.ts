@@ -1,5 +1,5 @@
 import { assert } from '../../core/base/assert.ts'
-import { entryBytes } from '../raft/log.ts'
+import { bytesOfEntries } from '../raft/log.ts'
 import type { Progress } from '../raft/progress.ts'
 import { lastCommonIndex } from './history.ts'
 import type { AckEpoch } from './packets.ts'
@@ -108,9 +108,7 @@ export class LearnerHandler {
       if (progress.nextIndex < log.firstIndex) return this.close()
       if (!progress.isOpen || progress.nextIndex > log.lastIndex) return
       const entries = log.entries(progress.nextIndex, log.lastIndex, options.messageBytesMax)
-      let bytes = 0
-      for (const entry of entries) bytes += entryBytes(entry)
-      progress.sent(progress.nextIndex + entries.length - 1, bytes)
+      progress.sent(progress.nextIndex + entries.length - 1, bytesOfEntries(entries))
       const committed = this.#phase === 'broadcast' ? this.#tellCommitted() : 0
       this.#session?.send({ kind: 'PROPOSE', committed, entries })
     }

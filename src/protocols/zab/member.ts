@@ -119,6 +119,7 @@ export class Member {
     else if (this.#acceptsInvitation(from, epoch, notification)) this.#follow(from)
   }
 
+  /** Whether to follow `from`. A member that has a leader, or tries to lead, yields only to a stronger claim. */
   #acceptsInvitation(from: NodeId, epoch: number, invitation: Notification): boolean {
     const { term, asCandidate } = this.#core
     const { leading } = this

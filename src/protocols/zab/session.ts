@@ -51,13 +51,11 @@ export class Session {
     const ready: Packet[] = []
     if (packet.sequence > this.#delivered) this.#early.set(packet.sequence, packet)
     else {
-      for (
-        let next: Packet | undefined = packet;
-        next !== undefined;
-        next = this.#early.get(this.#delivered)
-      ) {
+      let next: Packet | undefined = packet
+      while (next !== undefined) {
         ready.push(next)
         this.#early.delete(this.#delivered++)
+        next = this.#early.get(this.#delivered)
       }
       this.#breaksAtMs = Number.POSITIVE_INFINITY
     }
