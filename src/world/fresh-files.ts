@@ -58,10 +58,7 @@ export class FreshFiles<Value> {
       this.#logger.log(
         'error',
         'could not reload the TLS certificates or secret; the previous ones stay in use',
-        {
-          files: this.#paths,
-          reason: errorText(error),
-        },
+        { files: this.#paths, reason: errorText(error) },
       )
     }
   }

@@ -19,7 +19,8 @@ export class PendingTimer implements Timer {
     if (head === undefined) return
     this.#next = head
     this.#previous = head.#previous
-    this.#previous.#next = head.#previous = this
+    this.#previous.#next = this
+    head.#previous = this
   }
 
   readonly fire = (): void => {

@@ -52,7 +52,8 @@ export class NodeRandom implements Random {
       randomFillSync(this.#block)
       this.#used = 0
     }
-    return (this.#used += length) - length
+    this.#used += length
+    return this.#used - length
   }
 
   /** Erases the bytes that were handed out, since they may have become a secret. */

@@ -134,10 +134,7 @@ class CertificateSecurity implements TransportSecurity {
           logger.log(
             'warn',
             "this process's certificate is expired or not yet valid, so peers will reject it",
-            {
-              file: certFile,
-              reason: problem,
-            },
+            { file: certFile, reason: problem },
           )
         return certificates
       },

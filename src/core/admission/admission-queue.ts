@@ -225,7 +225,8 @@ export class AdmissionQueue {
 
   #nextLane(): Lane {
     // A round has a fixed length, or a stream of new callers would never let it end.
-    const lane = this.#roundLeft-- > 0 ? this.#round?.next().value : undefined
+    const lane = this.#roundLeft > 0 ? this.#round?.next().value : undefined
+    this.#roundLeft--
     if (lane !== undefined) return lane
     this.#round = this.#lanes.values()
     this.#roundLeft = this.#lanes.size
@@ -234,7 +235,7 @@ export class AdmissionQueue {
 
   #startNext(nowMs: number): void {
     const lane = this.#lanes.get(finishingLane) ?? this.#nextLane()
-    // Old requests that will not be shed must not be overtaken for ever.
+    // Under overload, a greedy lane runs newest first. Other lanes are not shed, so their old requests must not starve.
     const isLifo =
       this.#settings.isOrdered !== true && this.#detector.isOverloaded(nowMs) && this.#isGreedy(lane, 0.75)
     const ticket = (isLifo ? lane.newest : lane.oldest) as Ticket
@@ -249,7 +250,8 @@ export class AdmissionQueue {
   }
 
   #refuseIfExpired(ticket: Ticket, nowMs: number): boolean {
-    if (nowMs < (ticket.waiter.deadlineMs ?? Infinity)) return false
+    const { deadlineMs } = ticket.waiter
+    if (deadlineMs === undefined || nowMs < deadlineMs) return false
     const place = this.place.name
     this.place.expired++
     this.#expired ??= refusal('timeout', `the request timed out before it could start (${place})`, { place })

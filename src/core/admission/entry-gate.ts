@@ -25,8 +25,8 @@ export class EntryGate {
     const turn = this.#slots.enter()
     if (turn !== undefined) await turn
     const askedMs = clock.monotonicMs()
-    const served = this.#served
-    const failure = turn && this.#failure
+    const servedBefore = this.#served
+    const failure = turn === undefined ? undefined : this.#failure
     let isServed = false
     try {
       if (failure !== undefined && arrivedMs <= failure.arrivedByMs) throw failure.error
@@ -37,8 +37,9 @@ export class EntryGate {
       })
     } catch (error) {
       const tookMs = clock.monotonicMs() - askedMs
-      if (this.#served === served && tookMs >= slowFailureMs && signal?.aborted !== true)
-        this.#failure = { error, arrivedByMs: askedMs + tookMs / 10 }
+      const isStuck = this.#served === servedBefore && tookMs >= slowFailureMs
+      // Callers that arrived early in this wait (its first tenth) have already waited about as long.
+      if (isStuck && signal?.aborted !== true) this.#failure = { error, arrivedByMs: askedMs + tookMs / 10 }
       throw error
     } finally {
       if (!isServed) this.#slots.leave()

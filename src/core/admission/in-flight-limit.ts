@@ -29,6 +29,7 @@ export class InFlightLimit {
   #limitedMs = -Infinity
   /** Requests that started before the limit was set. They do not count against it, since they may be long polls. */
   #earlierRequests = 0
+  /** The mean latency without a queue, its long-term best, and the mean of the last interval. */
   #usualMs = Infinity
   #bestMs = Infinity
   #recentMs = 0
@@ -123,10 +124,12 @@ export class InFlightLimit {
     if (this.#limit === Infinity) this.#trialEndMs = Infinity
   }
 
+  /** An answer is "slow" beyond this latency. It is only "delayed" from a quarter above the usual one. */
   get #slowMs(): number {
     return 2 * this.#usualMs + targetMs / 2
   }
 
+  /** Sets a first limit after a streak of delayed answers during which requests piled up. */
   #detectQueue(isDelayed: boolean, nowMs: number, inFlight: number): void {
     const streak = this.#streak
     if (streak.answers === 0) streak.sinceMs = nowMs
@@ -142,6 +145,7 @@ export class InFlightLimit {
     this.#beginTrial(limit, nowMs, inFlight, Math.min(maxDrainMs, inFlight / answersPerMs))
   }
 
+  /** Updates the latencies. Then it lowers the limit if most answers were slow, and otherwise raises or lifts it. */
   #endInterval(nowMs: number): void {
     const { sinceMs, answers, delayed, slow, inFlight, totalMs } = this.#interval
     this.#interval = newInterval(nowMs)
@@ -155,7 +159,7 @@ export class InFlightLimit {
     this.#bestMs = Math.min(1.001 * this.#bestMs, this.#usualMs)
     if (this.#limit === Infinity) return
     const rate = answers / (nowMs - sinceMs)
-    if (2 * slow > answers) {
+    if (slow > answers / 2) {
       // On a node, refusals slow the answers too. A limit below the resting one would only shrink its batches.
       const lowest = this.#restingLimit === Infinity ? minLimit : Math.min(this.#limit, this.#restingLimit)
       // Slow requests at the resting limit indicate no queue. A slower disk must not keep the limit down for good.
@@ -172,8 +176,9 @@ export class InFlightLimit {
     this.#goodRate = rate
     this.#goodLimit = Math.min(this.#limit, inFlight)
     this.#idleIntervals = 2 * inFlight < this.#limit ? this.#idleIntervals + 1 : 0
-    if (this.#idleIntervals === 0)
-      this.#limit *= 2 * delayed > answers ? 1 + Math.min(1, 0.05 + this.#usualMs / 400) : 2
+    // The limit doubles, unless most answers were delayed. Then it grows by 5%, or more if round trips are long.
+    const growth = delayed > answers / 2 ? 1 + Math.min(1, 0.05 + this.#usualMs / 400) : 2
+    if (this.#idleIntervals === 0) this.#limit *= growth
     else if (this.#idleIntervals > maxUnused) this.#relaxLimit(inFlight)
     this.#limit = Math.min(this.#limit, this.#ceiling)
     // Fast answers may hide requests that starve. By Little's law, more than this would wait.

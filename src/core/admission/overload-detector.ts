@@ -38,6 +38,7 @@ export class OverloadDetector {
   // The remaining fields describe the current interval.
   #sinceMs = -Infinity
   #starts = 0
+  /** Whether every arrival in this interval faced a long wait. */
   #isStanding = false
   #hasShed = false
   #isLate = false
@@ -69,13 +70,16 @@ export class OverloadDetector {
     const expectedMs = waiting === 0 ? 0 : waiting / this.#startsPerMs
     const timeoutMs = deadlineMs === Infinity ? assumedTimeoutMs : deadlineMs - nowMs
     const leftMs = waiting > this.maxBurst ? Math.min(1_000, timeoutMs) : timeoutMs
-    const vote = expectedMs * (this.#isLate ? 2 : 1) > leftMs ? 1 : -1
-    this.#votes = Math.max(-maxVotes, Math.min(maxVotes, this.#votes + vote))
+    // Once starts come close to their deadlines, the expected wait counts double.
+    const wouldBeLate = expectedMs * (this.#isLate ? 2 : 1) > leftMs
+    this.#votes = Math.max(-maxVotes, Math.min(maxVotes, this.#votes + (wouldBeLate ? 1 : -1)))
     if (this.#growingIntervals === 0) this.#growsSinceMs = nowMs - targetMs
     // A slow start may be a cold cache. So the backlog must grow for most of a known timeout before shedding begins.
-    const minGrowthMs = leftMs * (leftMs === deadlineMs - nowMs ? 0.75 : 0.2)
+    const isTimeoutKnown = leftMs === deadlineMs - nowMs
+    const minGrowthMs = leftMs * (isTimeoutKnown ? 0.75 : 0.2)
+    const hasGrownLong = this.#isGrowing && nowMs - this.#growsSinceMs >= minGrowthMs
     if (expectedMs < Math.min(targetMs, leftMs / 2)) this.#isStanding = false
-    else if (vote > 0 && this.#votes > 0 && this.#isGrowing && nowMs - this.#growsSinceMs >= minGrowthMs) {
+    else if (wouldBeLate && this.#votes > 0 && hasGrownLong) {
       this.#overloadedUntilMs = nowMs + holdMs
       this.#growingIntervals = 0
     }
@@ -126,12 +130,9 @@ export class OverloadDetector {
     this.#startsPerMs += (rate - this.#startsPerMs) * (rate > this.#startsPerMs ? 0.7 : 0.2)
     const isOverloaded = this.isOverloaded(nowMs)
     if (this.#hasShed && this.#hadShed) this.#overloadedUntilMs = nowMs + holdMs
+    const hasGrown = this.#backlog > this.#peak || this.#isLate
     if (isOverloaded || !this.#isStanding) this.#growingIntervals = this.#backlog = this.#peak = 0
-    else
-      this.#growingIntervals = Math.max(
-        0,
-        this.#growingIntervals + (this.#backlog > this.#peak || this.#isLate ? 1 : -0.5),
-      )
+    else this.#growingIntervals = Math.max(0, this.#growingIntervals + (hasGrown ? 1 : -0.5))
     this.#peak = Math.max(this.#peak, this.#backlog)
     this.#hadShed = this.#hasShed
     this.#hasShed = this.#isLate = false

@@ -60,11 +60,8 @@ export class RequestGate {
     const isNew = connection !== undefined && !this.#connections.has(connection)
     if (isNew) this.#connections.add(connection)
     // A server that was just idle schedules nothing, so it also works under a test's fake timers.
-    if (
-      nowMs - this.#busySinceMs < targetMs / 2 &&
-      queue.waiting === 0 &&
-      queue.running < queue.concurrency
-    ) {
+    const wasJustIdle = nowMs - this.#busySinceMs < targetMs / 2
+    if (wasJustIdle && queue.waiting === 0 && queue.running < queue.concurrency) {
       queue.enter()
       return nowMs
     }

@@ -59,8 +59,10 @@ export class RetryGate {
     this.#timer?.cancel()
     for (const go of this.#waiting) {
       const waitMs = this.#take()
-      if (waitMs > 0)
-        return void (this.#timer = this.#world.timers.after(Math.ceil(waitMs), () => this.#admit()))
+      if (waitMs > 0) {
+        this.#timer = this.#world.timers.after(Math.ceil(waitMs), () => this.#admit())
+        return
+      }
       go()
     }
   }

@@ -1,6 +1,7 @@
 /** A first-come, first-served semaphore. It sheds nothing, so its callers must bound their own waits. */
 export class Slots {
   readonly #waiting: (() => void)[] = []
+  /** Negative while callers wait. */
   #free: number
 
   constructor(count: number) {

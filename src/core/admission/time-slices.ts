@@ -4,6 +4,8 @@ import type { World } from '../contracts/world.ts'
 /** The steps of a slice. Microtasks run between them, so the clock also shows what `async` handlers cost. */
 const steps = 8
 const maxPostponedTurns = 64
+const maxStartsPerStep = 256
+const maxSliceMs = 50
 
 interface Work {
   canStart(): boolean
@@ -86,10 +88,11 @@ export class TimeSlices {
       // Reading and refusing must not crowd out the work: the longer they took, the longer the slice.
       // While connections still wait in the kernel, a long slice would let them time out there unseen.
       const earnedMs = (this.#postponedTurns > maxPostponedTurns ? 0.25 : 4) * (nowMs - this.#yieldedMs)
-      this.#endMs = nowMs + Math.max(this.#sliceMs, Math.min(50, earnedMs))
+      this.#endMs = nowMs + Math.max(this.#sliceMs, Math.min(maxSliceMs, earnedMs))
       this.#starts = 0
       this.#growsUntilMs = nowMs + (this.#endMs - nowMs) / 3
-    } else if (nowMs < this.#growsUntilMs) this.#startsPerStep = Math.min(256, 2 * this.#startsPerStep)
+    } else if (nowMs < this.#growsUntilMs)
+      this.#startsPerStep = Math.min(maxStartsPerStep, 2 * this.#startsPerStep)
     try {
       let left = this.#sliceMs === Infinity ? Infinity : this.#startsPerStep
       for (; left > 0 && nowMs < this.#endMs && this.#work.canStart(); left--) {
@@ -99,7 +102,8 @@ export class TimeSlices {
       }
     } finally {
       if (--this.#stepsLeft === 0) {
-        this.#startsPerStep = 1 + Math.min(255, this.#starts >> 2)
+        // The next slice begins with a quarter of this one's starts in each step.
+        this.#startsPerStep = Math.min(maxStartsPerStep, 1 + Math.floor(this.#starts / 4))
         if (this.#work.canStart() || (this.#starts > 0 && nowMs >= this.#endMs)) this.#schedule()
       }
     }

@@ -399,7 +399,8 @@ const tabMark = /(null|\{?\})(\t+)/g
 
 /** A collection gets a last field, which {@link revived} turns into the function that builds it. */
 function markAsText(_: string, end: string, { length }: string): string {
-  return end === 'null' ? `"\\u0000n${length}"` : `${end === '{}' ? '{' : ','}"build":"\\u0000c${length}"}`
+  if (end === 'null') return `"\\u0000n${length}"`
+  return `${end === '{}' ? '{' : ','}"build":"\\u0000c${length}"}`
 }
 
 function revived(_: string, part: unknown): unknown {

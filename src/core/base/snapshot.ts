@@ -7,8 +7,10 @@ import { types } from 'node:util'
 export function snapshot(value: unknown, levels = 8): unknown {
   if (typeof value !== 'object' || value === null || levels === 0) return value
   if (Array.isArray(value)) return value.map((each) => snapshot(each, levels - 1))
-  if ('toJSON' in value)
-    return types.isDate(value) ? new Date(value) : Buffer.isBuffer(value) ? Buffer.from(value) : value
+  if ('toJSON' in value) {
+    if (types.isDate(value)) return new Date(value)
+    return Buffer.isBuffer(value) ? Buffer.from(value) : value
+  }
   if (Object.getPrototypeOf(value) !== Object.prototype) return copyOfCollection(value, levels)
   const copy: Record<string, unknown> = { ...value }
   for (const name in copy) {

@@ -234,10 +234,7 @@ export class ExclusiveHold {
         this.#options.world.logger.log(
           'debug',
           'could not revoke a lease that a new one has replaced; the old lease will expire by itself',
-          {
-            lease: lease.id,
-            error: String(error),
-          },
+          { lease: lease.id, error: String(error) },
         )
       }
     }

@@ -281,10 +281,7 @@ export function invalidArgument(field: string, given: unknown, allowed: string):
   return new AlthingError(
     'invalid-argument',
     `${name} is ${cut(maskedText(show(given).slice(0, 4_096)))}, but must be ${allowed}`,
-    {
-      outcome: 'none',
-      details: { field: name },
-    },
+    { outcome: 'none', details: { field: name } },
   )
 }
 

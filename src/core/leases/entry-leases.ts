@@ -41,6 +41,7 @@ export class EntryLeases {
   /** Returns a lease for this many keys that should last `keepMs`. On `lease-not-found`, call {@link forget}. */
   async leaseFor(keepMs: number, keys: number): Promise<LeaseId> {
     const { leaseTtlMsMin, leaseTtlMsMax } = limitsOf(this.#store.capabilities)
+    // TTLs are rounded up to a power of two, so that similar ones share a lease.
     const classMs = 2 ** Math.ceil(Math.log2(Math.max(keepMs, leaseTtlMsMin, 1_000)))
     const windowMs = classMs * windowShare
     const nowMs = this.#world.clock.monotonicMs()

@@ -59,6 +59,7 @@ export class LeaseKeeper {
   readonly #world: World
   readonly #maxStallMs: number
   readonly #maxLeases: number
+  /** Shared memory, in which the renewal thread records each lease's last renewal. Each lease has one slot. */
   readonly #slots: SharedSlots
   readonly #freeSlots: number[]
   readonly #slotOf = new Map<LeaseId, number>()
@@ -175,18 +176,16 @@ export class LeaseKeeper {
       served?.()
       return { grant, sentMs }
     }
-    if (signal?.aborted !== true) {
-      const granting =
-        rest.timeoutMs === undefined ? this.#grants.pass(clock, signal, sendGrant) : sendGrant()
-      try {
-        return await untilAborted(granting, signal)
-      } catch (error) {
-        // The caller has left, so a lease that is still granted belongs to nobody.
-        granting.then(({ grant }) => this.#revokeQuietly(grant.lease)).catch(() => {})
-        throw error
-      }
+    // This only throws the usual error for an aborted call.
+    if (signal?.aborted === true) return await untilAborted(new Promise<never>(() => {}), signal)
+    const granting = rest.timeoutMs === undefined ? this.#grants.pass(clock, signal, sendGrant) : sendGrant()
+    try {
+      return await untilAborted(granting, signal)
+    } catch (error) {
+      // The caller has left, so a lease that is still granted has no owner.
+      granting.then(({ grant }) => this.#revokeQuietly(grant.lease)).catch(() => {})
+      throw error
     }
-    return await untilAborted(new Promise<never>(() => {}), signal)
   }
 
   #add(grant: LeaseGrant, slot: number, sentMs: number): KeptLease {
@@ -357,9 +356,7 @@ export class LeaseKeeper {
       this.#world.logger.log(
         'warn',
         'could not start the lease renewal thread; leases are renewed on the event loop instead, and can expire if it is blocked',
-        {
-          error: String(error),
-        },
+        { error: String(error) },
       )
       return this.#startLoopRenewer()
     }

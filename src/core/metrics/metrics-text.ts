@@ -65,7 +65,8 @@ function labelSet(labels: MetricValue['labels']): string {
 }
 
 function numberText(value: number): string {
-  return Number.isFinite(value) || Number.isNaN(value) ? String(value) : value > 0 ? '+Inf' : '-Inf'
+  if (value === Infinity) return '+Inf'
+  return value === -Infinity ? '-Inf' : String(value)
 }
 
 function escaped(text: string): string {

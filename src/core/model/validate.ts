@@ -213,7 +213,10 @@ export function validateWrittenOnce(operations: readonly Operation[], branch: st
     const end = operation.op === 'put' ? `${operation.key}\u0000` : rangeEnd(operation)
     if (end === null || end > operation.key) written.push({ from: operation.key, end, index })
   }
-  written.sort((a, b) => (a.from < b.from ? -1 : a.from > b.from ? 1 : a.index - b.index))
+  written.sort((a, b) => {
+    if (a.from === b.from) return a.index - b.index
+    return a.from < b.from ? -1 : 1
+  })
   for (let i = 1; i < written.length; i++) {
     const before = written[i - 1] as Written
     const after = written[i] as Written

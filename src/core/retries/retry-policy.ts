@@ -54,7 +54,7 @@ export function decideRetry(
   { jitter, doublings = earlier }: Pacing = {},
 ): RetryDecision {
   const isCounted = retryHint.isUncounted !== true
-  const attempts = earlier + Number(isCounted)
+  const attempts = isCounted ? earlier + 1 : earlier
   if (retryHint.reason !== undefined || (isCounted && attempts >= maxAttempts)) return { attempts, isCounted }
   const delayMs =
     retryHint.delayMs ?? (jitter ? backoffMs(jitter, backoff, doublings) : doubledMs(backoff, doublings))

@@ -275,8 +275,10 @@ class Call<T> {
     const doublings = Math.max(0, this.#silences - Math.floor(this.#endpoints.all.length / 2))
     return this.#world.timers.after(silenceMs * 2 ** doublings, () => {
       // Sending it again would only put it at the back of the burst.
-      if ((this.#pending?.movedMs ?? -Infinity) > sentMs)
-        return void (this.#timer = this.#watchSilence(endpoint, done))
+      if (this.#pending !== undefined && this.#pending.movedMs > sentMs) {
+        this.#timer = this.#watchSilence(endpoint, done)
+        return
+      }
       const isSilent = endpoint.generation === generation && endpoint.lastHeardMs < sentMs
       if (isSilent) this.#endpoints.distrust(endpoint)
       if (this.#request.repetition === 'once') return

@@ -110,7 +110,7 @@ export class Endpoint {
   dial(): void {
     if (this.#isClosed || this.isReady) return
     const nowMs = this.#world.clock.monotonicMs()
-    if (nowMs - (this.#dialledMs ?? -Infinity) < redialMs) return
+    if (this.#dialledMs !== undefined && nowMs - this.#dialledMs < redialMs) return
     this.#rotate()
     if (this.#dialledMs !== undefined) {
       this.#keepAsSlow(this.#client, nowMs)
@@ -238,7 +238,7 @@ export class Endpoint {
   }
 
   #keepAsSlow(client: GrpcClient, nowMs: number): void {
-    if (nowMs - (this.#slowDial?.sinceMs ?? -Infinity) < maxSlowDialMs) return
+    if (this.#slowDial !== undefined && nowMs - this.#slowDial.sinceMs < maxSlowDialMs) return
     const channel = client.getChannel()
     if (channel.getConnectivityState(false) !== connecting) return
     this.#slowDial?.client.close()

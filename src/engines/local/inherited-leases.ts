@@ -61,6 +61,7 @@ export class InheritedLeases {
   #save(): Promise<void> {
     const bytes = jsonBytes(Object.fromEntries([...this.#deadlines].filter(([, ms]) => ms < Infinity)))
     const write = () => replaceFile(this.#world.disk, this.#path, bytes)
-    return (this.#saved = this.#saved.then(write, write))
+    this.#saved = this.#saved.then(write, write)
+    return this.#saved
   }
 }

@@ -28,9 +28,7 @@ export async function shareStore(
     logger.log(
       'warn',
       "could not open the data folder's control socket; the store works, but the althing command cannot reach it while this process runs",
-      {
-        error: errorText(error),
-      },
+      { error: errorText(error) },
     )
     return undefined
   }

@@ -73,10 +73,7 @@ export class SnapshotKeeper {
         this.#options.world.logger.log(
           'warn',
           'could not save a snapshot of the store to NATS; the stream keeps its messages until a snapshot succeeds',
-          {
-            code,
-            message,
-          },
+          { code, message },
         )
         return false
       })

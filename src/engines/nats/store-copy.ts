@@ -262,10 +262,7 @@ export class StoreCopy {
         this.#world.logger.log(
           'error',
           'the NATS store has failed, and rejects all calls until it is reopened',
-          {
-            code: error.code,
-            message: error.message,
-          },
+          { code: error.code, message: error.message },
         )
         this.#stop(error)
         this.#onFailed(error)

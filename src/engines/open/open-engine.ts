@@ -201,9 +201,7 @@ function checkUnusedLogin({ logger }: World, url: string, options: ClientSecurit
     logger.log(
       'warn',
       `ignoring the tls, user and password options, because this engine reads them only from its URL: ${form}`,
-      {
-        unused: unused.join(', '),
-      },
+      { unused: unused.join(', ') },
     )
 }
 

@@ -136,6 +136,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     await this.#send(batch)
     this.#sent.delete(batch)
     const { gatherTurns = 0, halvesAbove = Infinity } = this.#options
+    // A lone caller has no others to wait for.
     if (entries.length + this.#waiting.length === 1) return
     for (let turn = 0; turn < gatherTurns && this.#waiting.length < halvesAbove; turn++)
       await new Promise<void>((resolve) => this.#calls.world.timers.immediate(resolve))

@@ -120,9 +120,7 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
       calls.world.logger.log(
         'warn',
         'lost the connection that receives bus messages; messages sent before it reconnects are missed',
-        {
-          store: connection.name,
-        },
+        { store: connection.name },
       )
     this.#resetListening()
   }

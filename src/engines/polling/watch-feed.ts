@@ -122,7 +122,8 @@ export class WatchFeed {
       if (lastIntact !== undefined) watch.historyLost(lastIntact)
     }
     this.#listener.start()
-    if (this.#followAtMs < Infinity) this.#followAtMs = -Infinity
+    const isListening = this.#followAtMs < Infinity
+    if (isListening) this.#followAtMs = -Infinity
     this.#emptyReadings = 0
     this.#wake()
     return watch.stream
@@ -162,6 +163,7 @@ export class WatchFeed {
     void this.#run()
   }
 
+  /** Runs rounds while there is work, and then schedules the next poll. */
   async #run(): Promise<void> {
     let pauseMs = 0
     try {
@@ -193,6 +195,7 @@ export class WatchFeed {
     this.#poll = this.#world.timers.after(pauseMs, () => this.#wake())
   }
 
+  /** Mutes notifications while other clients' writes flood the channel. `revisions` is the last round's advance. */
   #muteFlood(revisions: number): boolean {
     const needed = this.#floodedReadings >= flood.readings ? 1 : flood.revisions
     const isFlooded = this.#emptyReadings >= idle.readings && revisions >= needed
@@ -255,6 +258,7 @@ export class WatchFeed {
     if (this.#published === 0) this.#published = newest
   }
 
+  /** Reads pages until each watch is current. A watch whose next events are lost or purged gets a resync instead. */
   async #catchUp(group: readonly PolledWatch[]): Promise<void> {
     for (let watches = group.filter(isBehind); watches.length > 0; watches = watches.filter(isBehind)) {
       const lost = watches.find(({ lostFrom }) => lostFrom !== undefined)
@@ -361,10 +365,7 @@ export class WatchFeed {
       this.#world.logger.log(
         'warn',
         'the server has lost changes that were already acknowledged or delivered to watchers; check its persistence and failover settings',
-        {
-          store: this.#storeName,
-          lostAfter,
-        },
+        { store: this.#storeName, lostAfter },
       )
     for (const watch of this.#watches) watch.historyLost(lostAfter)
     this.#published = Math.min(this.#published, lostAfter)

@@ -172,7 +172,8 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
   }
 
   #unlessStalled(statement: Statement): Statement {
-    const reserved = Number(this.#options.hasBudget === true && this.#broadcasts?.isOver === false)
+    // In the store's own small pool, a listener for broadcasts takes up one connection.
+    const reserved = this.#options.hasBudget === true && this.#broadcasts?.isOver === false ? 1 : 0
     if (!this.#abandoned.wouldStall(statement, reserved)) return statement
     throw new AlthingError(
       'unavailable',

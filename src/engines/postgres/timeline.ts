@@ -76,10 +76,7 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${in
       this.#world.logger.log(
         'warn',
         'PostgreSQL has failed over: revisions and fencing tokens skip ahead so that none is reused; no action is needed',
-        {
-          store: this.#place.name,
-          timeline,
-        },
+        { store: this.#place.name, timeline },
       )
     const [run, table] = instance.split('/') as [string, string]
     if (this.#server !== '' && !this.#server.endsWith(`/${table}`))

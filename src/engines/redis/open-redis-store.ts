@@ -72,9 +72,7 @@ export async function connectRedis(
       world.logger.log(
         'warn',
         "Redis may evict the whole store when its memory is full: set 'maxmemory-policy noeviction', or store only disposable data",
-        {
-          'maxmemory-policy': settings.evictionPolicy,
-        },
+        { 'maxmemory-policy': settings.evictionPolicy },
       )
     const split = await watchForSplit(world, checked, connection)
     return storeOn({ world, checked, server, connection, adapters, split }, found)

@@ -7,7 +7,7 @@ import {
   type RangeRequest,
   storeLimits,
 } from '../../core/contracts/store.ts'
-import { compacted, futureRevision } from '../../core/model/key-space.ts'
+import { compacted, futureRevision, keyValueBytes } from '../../core/model/key-space.ts'
 import type { Attempt } from '../polling/calls.ts'
 import { assertSameRun, type ChangesReader } from './changes.ts'
 import { boundArgs, flag } from './command-args.ts'
@@ -82,9 +82,7 @@ export class RangeReader {
       throw new AlthingError(
         'unavailable',
         'the revision was compacted while it was being read; retry the read',
-        {
-          cause: error,
-        },
+        { cause: error },
       )
     }
   }
@@ -134,7 +132,7 @@ export class RangeReader {
       newest = Math.max(newest, page.revision)
       for (const kv of page.kvs) {
         if (kv.modRevision > request.revision) continue
-        bytes += kv.key.length + 32
+        bytes += keyValueBytes(kv)
         shown.push({ key: kv.key, modRevision: kv.modRevision, head: kv })
       }
       const last = page.kvs.at(-1)?.key
@@ -180,7 +178,7 @@ export class RangeReader {
     const kvs: KeyValue[] = []
     let bytes = 0
     const fits = (kv: KeyValue): boolean => {
-      bytes += kv.key.length + kv.value.byteLength + 32
+      bytes += keyValueBytes(kv)
       return bytes <= maxBytes
     }
     for (let next = 0; next < shown.length; ) {

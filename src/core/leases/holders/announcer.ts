@@ -28,7 +28,9 @@ const entryTtlMs = { min: 15_000, max: 3_600_000 }
 const maxWrites = 64
 const closeMs = 1_000
 
-/** Stores an entry for this process and a mark on each of its leases, so that others can end them if it dies. */
+/**
+ * Stores an entry for this process, and a key (a "mark") on each of its leases. Others can then end them if it dies.
+ */
 export class Announcer {
   readonly #parts: HolderParts
   readonly #id: string

@@ -19,6 +19,7 @@ const firstCheckMs = 500
 const shortTtlMs = 30_000
 /** The longest that a lease waits for its mark. */
 const markMs = 2_000
+/** Marks the options of the lease for the process's own entry, which needs no mark. */
 const isEntryLease = Symbol('isEntryLease')
 
 /**
@@ -88,8 +89,9 @@ export class Holders {
         return value === undefined || objectFromBytes<ProcessEntry>(value)?.isMissed === true
       }
       void witness.see(kvs).then(checked.resolve)
-      if (changed?.includes(ownKey) !== false && isMissed(ownKey)) announcer.refresh()
-      if (changed?.some(isMissed) !== false) for (const listener of this.listeners) listener()
+      // Without `changed`, any key may have changed.
+      if ((changed === undefined || changed.includes(ownKey)) && isMissed(ownKey)) announcer.refresh()
+      if (changed === undefined || changed.some(isMissed)) for (const listener of this.listeners) listener()
     }
     const following = followRange({ store, world, range: prefixRange(processesPrefix), signal, onState })
     // The store is closed, or the role may not read the entries. Leases then just expire.

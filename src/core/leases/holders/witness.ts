@@ -26,7 +26,7 @@ interface OtherProcess {
   readonly left: AbortController
   /** True if it runs on this machine, which can tell whether it is alive. */
   isNear: boolean
-  nextLookMs: number
+  nextCheckMs: number
 }
 
 const tickMs = 2_000
@@ -64,7 +64,7 @@ export class Witness {
       const known = this.#others.get(kv.key)
       if (kv.key === this.#ownKey || known?.kv.modRevision === kv.modRevision) continue
       const entry = objectFromBytes<ProcessEntry>(kv.value) ?? {}
-      const other = known ?? { kv, entry, left: new AbortController(), isNear: false, nextLookMs: 0 }
+      const other = known ?? { kv, entry, left: new AbortController(), isNear: false, nextCheckMs: 0 }
       this.#others.set(kv.key, Object.assign(other, { kv, entry }))
       if (known === undefined) examined.push(new Promise((done) => void this.#follow(other, done)))
     }
@@ -76,7 +76,8 @@ export class Witness {
     const { world } = this.#parts
     while (!this.#signal.aborted) {
       const remote = [...this.#others.values()].filter(({ isNear }) => !isNear)
-      const order = ({ kv }: OtherProcess): string => `${Number(kv.key < this.#ownKey)}${kv.key}`
+      // The order is a ring that starts after this process's own key.
+      const order = ({ kv }: OtherProcess): string => `${kv.key < this.#ownKey ? 1 : 0}${kv.key}`
       remote.sort((a, b) => (order(a) < order(b) ? -1 : 1))
       try {
         await this.#checkRenewals(remote)
@@ -87,6 +88,7 @@ export class Witness {
     }
   }
 
+  /** Follows a process on this machine until it dies. `examine` returns true once there is nothing more to find out. */
   #follow(other: OtherProcess, onExamined: () => void): Promise<void> {
     const { world, ownsFolder } = this.#parts
     const { sign } = other.entry
@@ -124,12 +126,12 @@ export class Witness {
   async #checkRenewals(remote: readonly OtherProcess[]): Promise<void> {
     const { store, world } = this.#parts
     for (const other of remote.filter(({ entry }) => !entry.isMissed).slice(0, maxChecked)) {
-      if (world.clock.monotonicMs() < other.nextLookMs) continue
+      if (world.clock.monotonicMs() < other.nextCheckMs) continue
       const { lease } = other.kv
       const found = await store.leases({ signal: this.#signal }, [lease])
       const { ttlMs = tickMs, remainingMs = ttlMs } = found.find((each) => each.lease === lease) ?? {}
       const untilOverdueMs = remainingMs - overdueShare * ttlMs
-      other.nextLookMs = world.clock.monotonicMs() + untilOverdueMs
+      other.nextCheckMs = world.clock.monotonicMs() + untilOverdueMs
       if (untilOverdueMs < 0) await this.#markMissed(other)
     }
   }
@@ -140,15 +142,15 @@ export class Witness {
     const { kv, entry } = other
     const call = { signal: this.#signal }
     const compare = [writtenAt(kv.key, kv.modRevision)]
-    const left = (await this.#marksOf(other)).map(({ lease }) => lease)
-    const statuses = left.length === 0 ? [] : await store.leases(call, left)
+    const leases = (await this.#marksOf(other)).map(({ lease }) => lease)
+    const statuses = leases.length === 0 ? [] : await store.leases(call, leases)
     const then = [putJson(kv.key, { ...entry, isMissed: true }, kv.lease)]
     const { succeeded } = await store.txn({ compare, then }, call)
     const waitMs = statuses
-      .filter(({ lease }) => left.includes(lease))
+      .filter(({ lease }) => leases.includes(lease))
       .reduce((longest, { ttlMs, remainingMs = ttlMs }) => Math.max(longest, Math.ceil(remainingMs)), 0)
     if (succeeded && waitMs > 0)
-      world.logger.log('warn', waitMessage, { program: entry.program, leases: left.length, waitMs })
+      world.logger.log('warn', waitMessage, { program: entry.program, leases: leases.length, waitMs })
   }
 
   async #marksOf({ kv }: OtherProcess): Promise<(Partial<LeaseMark> & { readonly lease: LeaseId })[]> {

@@ -58,7 +58,7 @@ interface Entry {
 }
 
 /** How often to check whether a stalled application is running again. */
-const silencePollMs = 250
+const stallPollMs = 250
 /** A long lease must not sleep through the end of an outage. */
 const maxRetryPauseMs = 3_000
 const minRetryPauseMs = 250
@@ -91,7 +91,7 @@ export class LeaseRenewal {
   /** The latest time at which to send `timePassed`, or `undefined` if nothing is due. */
   nextWakeMs(moment: RenewalMoment): number | undefined {
     let wakeMs = Number.POSITIVE_INFINITY
-    const earliestMs = this.#isSilent(moment) ? moment.nowMs + silencePollMs : 0
+    const earliestMs = this.#isApplicationStalled(moment) ? moment.nowMs + stallPollMs : 0
     for (const entry of this.#entries.values()) {
       const deadlineMs = localDeadlineMs(entry.sentMs, entry.ttlMs)
       const dueMs = entry.isInFlight ? deadlineMs : Math.max(entry.dueMs, earliestMs)
@@ -152,7 +152,7 @@ export class LeaseRenewal {
 
   #advance(moment: RenewalMoment): RenewalEffect[] {
     const effects: RenewalEffect[] = []
-    const isSilent = this.#isSilent(moment)
+    const isStalled = this.#isApplicationStalled(moment)
     let hasRegularRenewal = false
     for (const [lease, entry] of this.#entries) {
       if (entry.dueMs <= moment.nowMs || entry.failures > 0)
@@ -161,7 +161,7 @@ export class LeaseRenewal {
       if (leftMs <= 0) {
         this.#entries.delete(lease)
         effects.push({ type: 'giveUp', lease, reason: 'lapsed' })
-      } else if (!entry.isInFlight && !isSilent && entry.dueMs <= moment.nowMs) {
+      } else if (!entry.isInFlight && !isStalled && entry.dueMs <= moment.nowMs) {
         hasRegularRenewal ||= entry.failures === 0
         effects.push(this.#renew(lease, entry, moment.nowMs))
       }
@@ -183,7 +183,7 @@ export class LeaseRenewal {
     return { type: 'renew', lease, timeoutMs: attemptTimeoutMs(entry, nowMs) }
   }
 
-  #isSilent(moment: RenewalMoment): boolean {
+  #isApplicationStalled(moment: RenewalMoment): boolean {
     return moment.nowMs - moment.applicationAliveMs > this.#maxStallMs
   }
 }

@@ -28,9 +28,7 @@ export async function declareInTransaction(
       world,
       'could not register the schema of a message type in the store; its next use tries again',
       error,
-      {
-        type: type.name,
-      },
+      { type: type.name },
     ),
   )
   if (!waits.has(type)) waits.set(type, settledWithin(world, declared, secondConnectionMs))
