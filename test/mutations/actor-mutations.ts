@@ -8,8 +8,8 @@ export const actorMutations: readonly Mutation[] = [
   {
     name: 'actor-call-overtakes-a-tell',
     file: 'blocks/actors/calling/caller.ts',
-    find: 'this.#sent.mayHave(id) && !this.#skipsMailbox(call)',
-    replace: 'this.#sent.mayHave(id) && this.#skipsMailbox(call)',
+    find: 'this.#sentTells.mayHave(id) && !this.#skipsMailbox(call)',
+    replace: 'this.#sentTells.mayHave(id) && this.#skipsMailbox(call)',
     source: 'a tell goes through the store, and a call straight to the host',
     expected: ['awaited-order'],
     recipe: 'actors',

@@ -36,6 +36,8 @@ const optionNames = [
   ...['attempts', 'backoff', 'timeout', 'readOnly', 'targets', 'version', 'migrate', 'copyValues'],
 ]
 const targetVerbs = { job: 'add', workflow: 'start', publish: 'publish' } as const
+/** A caller's timeout may be this long, or ten times the actor type's `timeout` if that is more. */
+const leastMaxCallMs = 60_000
 
 /** The validated definition of an actor type. A "part" is a field of its state. */
 export class ActorKind {
@@ -117,7 +119,7 @@ export class ActorKind {
   }
 
   get maxCallMs(): number {
-    return this.hasTimeout ? Math.max(60_000, 10 * this.timeoutMs) : 60_000
+    return this.hasTimeout ? Math.max(leastMaxCallMs, 10 * this.timeoutMs) : leastMaxCallMs
   }
 
   get keepKeysMs(): number {

@@ -23,6 +23,8 @@ import type { ActorPageOptions } from './actor-types.ts'
 import { homeOf, homesIn, type HomesRecord, mainHome } from './homes/home-map.ts'
 import { type HomeAccess, Locator } from './homes/locator.ts'
 
+const maxRangesPerRead = 32
+
 /** Where an actor type keeps its data. `parts` are the state's fields, including those of earlier versions. */
 export interface Layout extends KindRecord {
   readonly keys: ActorKeys
@@ -158,6 +160,7 @@ interface PageRequest extends Required<Pick<ActorPageOptions, 'prefix' | 'after'
   readonly isHere: (name: string) => boolean
 }
 
+/** The first `limit` actors under all `roots` together. A root whose first reply falls short is read further. */
 async function pageIn(
   store: Store,
   roots: readonly string[],
@@ -169,7 +172,7 @@ async function pageIn(
     .filter(({ range }) => range.key < range.end)
   let page: Page = []
   while (spans.length > 0) {
-    const batch = spans.splice(0, Math.min(32, limitsOf(store.capabilities).txnOperationsMax))
+    const batch = spans.splice(0, Math.min(maxRangesPerRead, limitsOf(store.capabilities).txnOperationsMax))
     const { replies } = await store.txn({ then: batch.map(({ range }) => ({ op: 'range', ...range })) }, call)
     const found = new Map(page)
     for (const [index, { root, range }] of batch.entries()) {

@@ -268,7 +268,7 @@ class OpenActors {
     // Validate first: invalid options must leave the old host running.
     settingsOf(options)
     this.#assertOpen()
-    for (let old; (old = this.#hostOfType()) !== undefined; )
+    for (let old = this.#hostOfType(); old !== undefined; old = this.#hostOfType())
       await (await old.catch(() => undefined))?.close()
     return await this.#startHost(options, false)
   }

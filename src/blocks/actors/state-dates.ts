@@ -49,6 +49,7 @@ function hasChanged(times: ReadonlyMap<Date, number>): boolean {
   return false
 }
 
+/** Maps every date in a value through `replace`. Changed containers are frozen copies, and the others are shared. */
 function withDates<T>(value: T, replace: (date: Date) => Date): T {
   if (typeof value !== 'object' || value === null) return value
   if (isDate(value)) return replace(value) as T

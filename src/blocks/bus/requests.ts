@@ -64,6 +64,7 @@ export class Requests {
     this.#bursts = new BurstTracker(parts.world)
   }
 
+  /** Sends a request to the subject's repliers in rotation, and awaits the answer. One that has left is skipped. */
   async ask({ header, data, signal, ...question }: Question): Promise<unknown> {
     const { world, repliers, send, self, newId } = this.#parts
     const { subject } = header
@@ -101,16 +102,8 @@ export class Requests {
         const leftMs = pending.waitsInBurst
           ? timeoutMs
           : Math.ceil(askedMs + timeoutMs - world.clock.monotonicMs())
-        const request = {
-          ...header,
-          id,
-          to,
-          from: self,
-          replyTo,
-          timeoutMs: Math.max(0, leftMs),
-          retriesLeft,
-        }
-        await send(request, data, address, limit.signal)
+        const budget = { timeoutMs: Math.max(0, leftMs), retriesLeft }
+        await send({ ...header, id, to, from: self, replyTo, ...budget }, data, address, limit.signal)
         const answer = await answered.promise
         if (answer.header.hasLeft !== true) return answer
         outcome = 'none'

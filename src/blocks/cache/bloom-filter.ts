@@ -35,12 +35,8 @@ export class BloomFilter {
   /** Restores a filter from the result of `toBytes`. */
   static fromBytes(bytes: Uint8Array): BloomFilter {
     const [savedVersion, bitsPerKey = 0] = bytes
-    if (
-      savedVersion !== version ||
-      bitsPerKey < 1 ||
-      bitsPerKey > maxBitsPerKey ||
-      bytes.length <= headBytes
-    ) {
+    const hasValidHead = savedVersion === version && bitsPerKey >= 1 && bitsPerKey <= maxBitsPerKey
+    if (!hasValidHead || bytes.length <= headBytes) {
       throw invalidArgument('bytes', `${bytes.length} bytes`, 'what `toBytes` of a BloomFilter returned')
     }
     const filter = new BloomFilter({ keys: 1 })

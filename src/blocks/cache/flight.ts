@@ -406,6 +406,7 @@ export class Flight<Value> {
     return { value: former.value, from: 'load', isStale: true }
   }
 
+  /** Stores a loaded value in the shared cache and in memory, unless the key has changed since the load began. */
   async #keep(
     value: Value | undefined,
     entry: NewEntry,

@@ -365,6 +365,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   #puts(key: string, entry: NewEntry, job = ''): PlainStep[] {
     const json = storedJson('value', entry.value, valueDialects.store)
     const limit = storeLimits.valueBytesMax
+    // A character has at most three bytes, so short values need no measuring.
     if (json.length > limit / 3 && Buffer.byteLength(json) > limit)
       throw refusal(
         'too-large',

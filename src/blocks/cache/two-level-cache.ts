@@ -278,10 +278,13 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     } catch (error) {
       if (needsStore) throw error
       const isInDoubt = isAlthingError(error) && error.outcome === 'unknown'
-      if (this.#isClosed || !(isInDoubt || isOutage(error) || isAlthingError(error, 'no-space'))) throw error
+      const mustInvalidateLater = isInDoubt || isOutage(error) || isAlthingError(error, 'no-space')
+      if (this.#isClosed || !mustInvalidateLater) throw error
       this.#unsent.add(invalidation)
       this.#doubt('key' in invalidation ? invalidation.key : undefined)
-      if (!isOutage(error) || (options.timeout !== undefined && isAlthingError(error, 'timeout'))) throw error
+      // An outage is hidden from the caller, unless it has used up the caller's own timeout.
+      const isOwnTimeout = options.timeout !== undefined && isAlthingError(error, 'timeout')
+      if (!isOutage(error) || isOwnTimeout) throw error
       return undefined
     } finally {
       turn?.end()

@@ -45,8 +45,9 @@ export function madeAt(key: string, timeMs: number, data: unknown, clockMs = tim
 }
 
 export function checkedTimeMs(field: string, time: number | Date | string): number {
-  const timeMs: unknown =
-    typeof time === 'string' ? isoTimeMs(time) : typeof time === 'object' ? time?.getTime?.() : time
+  let timeMs: unknown = time
+  if (typeof time === 'string') timeMs = isoTimeMs(time)
+  else if (typeof time === 'object') timeMs = time?.getTime?.()
   if (typeof timeMs === 'number' && timeMs >= 0 && timeMs < maxTimeMs) return Math.floor(timeMs)
   const expected = "a Date, milliseconds since 1970, or a time with its zone, such as '2026-01-31T12:00:00Z'"
   throw invalidArgument(field, time, expected)

@@ -315,7 +315,9 @@ function checkSeekTarget(to: SeekTarget): void {
   if (typeof to !== 'object' || to === null)
     throw invalidArgument('to', to, '{ partition, offset } or { time }')
   assertKnownOptions(to, 'time' in to ? ['time'] : ['partition', 'offset'])
-  if ('time' in to) return void timeMsOf('time', to)
-  wholeNumber('partition', to.partition, 0)
-  wholeNumber('offset', to.offset, 0)
+  if ('time' in to) timeMsOf('time', to)
+  else {
+    wholeNumber('partition', to.partition, 0)
+    wholeNumber('offset', to.offset, 0)
+  }
 }

@@ -6,6 +6,9 @@ import { type CallOptions, limitsOf, type Operation, type Store } from '../../co
 import type { GroupKeys } from './topic-keys.ts'
 import type { TopicDeadLetter, TopicMessage } from './topic-types.ts'
 
+/** A dead letter with its message stays this far below the store's limit on a value. */
+const spareBytes = 16_384
+
 export type RawMessage = TopicMessage<Uint8Array | undefined>
 export type Failure = Pick<TopicDeadLetter, 'error' | 'cause' | 'attempts' | 'atMs'>
 
@@ -41,7 +44,8 @@ export class DeadLetters {
       ...record,
       copy: { key, headers, value: data && Buffer.from(data).toString('base64') },
     })
-    const fits = includesMessage && whole.length <= limitsOf(this.#store.capabilities).valueBytesMax - 16_384
+    const fits =
+      includesMessage && whole.length <= limitsOf(this.#store.capabilities).valueBytesMax - spareBytes
     return { op: 'put', key: this.#key('dead', idOf(record)), value: fits ? whole : jsonBytes(record) }
   }
 

@@ -75,7 +75,8 @@ export class GroupOffset {
     return this.#writes.run(async () => {
       const wanted = offset()
       const anchor = this.finished !== undefined && this.finished[0] < wanted ? this.finished : this.anchor
-      const begun = (this.begun?.offset ?? -1) < wanted ? undefined : this.begun
+      // The crash count is dropped once the offset has passed its message.
+      const begun = this.begun !== undefined && this.begun.offset >= wanted ? this.begun : undefined
       while (wanted > this.#stored.offset)
         await this.#tryWrite({ ...this.#stored, offset: wanted, anchor, begun }, call)
     })
@@ -84,20 +85,18 @@ export class GroupOffset {
   /** Writes as the owner. With `past`, the offset moves past that message in the same commit. */
   writeWith(then: readonly Operation[], past: Anchor | undefined, call: CallOptions): Promise<void> {
     const moved = past && { offset: past[0] + 1, anchor: past }
-    return this.#writes.run(async () => {
-      while (!(await this.#tryWrite({ ...this.#stored, ...moved }, call, then)));
-    })
+    return this.#writes.run(() => this.#write(() => ({ ...this.#stored, ...moved }), call, then))
   }
 
   noteBegun(begun: Begun | undefined, call: CallOptions): Promise<void> {
     return this.#writes.run(async () => {
-      if ((begun ?? this.begun) !== undefined)
-        while (!(await this.#tryWrite({ ...this.#stored, begun }, call)));
+      if (begun === undefined && this.begun === undefined) return
+      await this.#write(() => ({ ...this.#stored, begun }), call)
     })
   }
 
   moveTo(offset: number, call: CallOptions): Promise<void> {
-    return this.#writes.run(() => this.#write({ offset }, call))
+    return this.#writes.run(() => this.#write(() => ({ offset }), call))
   }
 
   /** Commits the changes atomically with the offset. Returns false, changing nothing, if a comparison fails. */
@@ -161,12 +160,15 @@ export class GroupOffset {
       await this.#refresh(call)
       await writer.commit([], offset, call)
     }
-    await this.#write({ offset, anchor: this.anchor, isNative: true }, call)
+    const record = { offset, anchor: this.anchor, isNative: true }
+    await this.#write(() => record, call)
     return native
   }
 
-  async #write(record: OffsetRecord, call: CallOptions): Promise<void> {
-    while (!(await this.#tryWrite(record, call)));
+  /** Retries until the write succeeds. Each failure refreshes the stored record, which `recordOf` may build on. */
+  async #write(recordOf: () => OffsetRecord, call: CallOptions, also?: readonly Operation[]): Promise<void> {
+    let isWritten = false
+    while (!isWritten) isWritten = await this.#tryWrite(recordOf(), call, also)
   }
 
   async #tryWrite(

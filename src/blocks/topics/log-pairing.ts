@@ -112,7 +112,10 @@ export class LogPairing {
     return {
       record: records.sort((a, b) => b.generation - a.generation)[0],
       incarnation: undefined,
-      replace: async (record) => (await this.#notes?.write(topics, JSON.stringify(record)), true),
+      replace: async (record) => {
+        await this.#notes?.write(topics, JSON.stringify(record))
+        return true
+      },
     }
   }
 }

@@ -237,6 +237,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     return { records: [], next: divergence.offset, highWatermark: Infinity }
   }
 
+  /** Decodes and buffers a reply's records. An unreadable one is skipped, or thrown after the earlier ones. */
   async #buffer({ records, next }: ReadReply, until: number): Promise<void> {
     const messages: TopicMessage<Data>[] = []
     let failure: AlthingError | undefined

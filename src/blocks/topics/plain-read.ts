@@ -39,11 +39,13 @@ export class PlainRead<Data> {
     }
   }
 
+  /** Starts a reader for each partition. An endless read of the whole topic also picks up partitions added later. */
   async #start(): Promise<void> {
     const { store, world, catalog, format } = this.#parts
     const { from = 'start', until, unreadable = 'fail' } = this.#options
     const call = { signal: this.#ended.signal }
     const { log, topic } = await this.#parts.open(call.signal)
+    // Called only to reject offsets of partitions that do not exist.
     partitionsAt('from', from, topic)
     const chosen = this.#options.partitions?.map((each) => checkedPartition('partitions', each, topic))
     const spans = await Promise.all(

@@ -97,8 +97,8 @@ export class Producer {
       return call.fail(refusal('overloaded', text, { limit: maxBufferBytes }))
     }
     const topic = this.#parts.catalog.known(this.#parts.topic, sender.wanted)
-    if (!isAsync && this.#unrouted === undefined && this.#link !== undefined && topic !== undefined)
-      return this.#route(call, sender, messages, topic)
+    const isReady = this.#unrouted === undefined && this.#link !== undefined
+    if (isReady && !isAsync && topic !== undefined) return this.#route(call, sender, messages, topic)
     const bytes = isAsync ? uncheckedBytes : messages.reduce((sum, each) => sum + each.bytes, 0)
     this.#bytes += bytes
     if (this.#unrouted !== undefined) return void this.#unrouted.push({ call, sender, messages, bytes })

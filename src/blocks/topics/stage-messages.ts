@@ -37,8 +37,10 @@ export async function stageMessages(
   const published = messages.map((outgoing) => {
     const partition = format.partitionOf(outgoing, topic) ?? anyPartition
     let batch = batches.findLast((each) => each.partition === partition)
-    if (batch === undefined || batch.bytes + outgoing.bytes > logLimits.maxBatchBytes)
-      batches.push((batch = { partition, records: [], bytes: 0 }))
+    if (batch === undefined || batch.bytes + outgoing.bytes > logLimits.maxBatchBytes) {
+      batch = { partition, records: [], bytes: 0 }
+      batches.push(batch)
+    }
     batch.records.push(outgoing.record)
     batch.bytes += outgoing.bytes
     return { partition, offset: undefined }

@@ -86,15 +86,17 @@ export class TopicCatalog {
     if (this.#user?.isOwnLog === true) await assertNotMoved(this.#user.store, call)
     if (log.shared !== undefined) this.#refreshing ??= detached(() => this.#keepRefreshing())
     let listed: readonly TopicSettings[] = []
-    const lookUp = async (): Promise<TopicSettings | undefined> =>
-      log.shared === undefined
-        ? (listed = await log.topics(call)).find((topic) => topic.name === name)
-        : await log.shared.topic(name, call)
+    const lookUp = async (): Promise<TopicSettings | undefined> => {
+      if (log.shared !== undefined) return await log.shared.topic(name, call)
+      listed = await log.topics(call)
+      return listed.find((topic) => topic.name === name)
+    }
     let found = await lookUp()
     // A cluster hides the topics that a role may not use, and would audit each denied read of their record.
     const isHidden = found === undefined && wanted.create === false && this.#user?.store.hasRole === true
     const user =
       this.#known.has(name) || isHidden ? undefined : this.#user && { ...this.#user, log, world: this.#world }
+    // The store records which separate log holds the topic, at the topic's first use.
     const isUnrecorded = user !== undefined && !(await checkRecordedLog(user, name, call)) && !user.isOwnLog
     if (isUnrecorded) await assertNothingUnmoved(user, name, lookUp, call)
     if (found === undefined && wanted.create !== false) {
@@ -153,7 +155,9 @@ export class TopicCatalog {
     if (this.#refreshing === undefined || signal.aborted) return
     let seen = topic.partitions
     const see = (partitions: number): void => {
-      if (partitions > seen) onGrown({ ...topic, partitions: (seen = partitions) })
+      if (partitions <= seen) return
+      seen = partitions
+      onGrown({ ...topic, partitions })
     }
     const follower = { name: topic.name, see }
     this.#followers.add(follower)

@@ -69,6 +69,7 @@ export class Attempts {
     )
   }
 
+  /** Runs the request's method. A synchronous one finishes here; any other is tracked until {@link end}. */
   start(actor: Activation, request: Request, isReader: boolean): void {
     const { kind, catalog, shutdown, parts } = this.#silo
     const method = kind.methods.get(request.method) ?? builtInMethod(request)
@@ -92,8 +93,11 @@ export class Attempts {
       result = error
     }
     this.depth--
-    const pending = isThrown ? undefined : isThenable(result) ? result : Turn.load(turn)?.then(() => result)
-    if (pending === undefined && !isThrown && !isReader && isPlainRead(actor, request, turn)) {
+    // Even a synchronous method is still pending if its changes need records to be loaded.
+    let pending: PromiseLike<unknown> | undefined
+    if (!isThrown) pending = isThenable(result) ? result : Turn.load(turn)?.then(() => result)
+    const hasReturned = pending === undefined && !isThrown
+    if (hasReturned && !isReader && isPlainRead(actor, request, turn)) {
       catalog.apply(actor, 'finish')
       return request.succeed(result, undefined)
     }
@@ -114,6 +118,7 @@ export class Attempts {
     return true
   }
 
+  /** Ends a tracked attempt with its result or error. An attempt without a request is a wake-up that failed. */
   end(attempt: Attempt, isThrown: boolean, value: unknown): void {
     const { actor, request, turn, sinceMs, stop, isReader } = attempt
     if (!this.remove(attempt)) return
@@ -245,5 +250,6 @@ export class Attempts {
 
 /** The most common call: the method has nothing to commit, and no earlier write to wait for. */
 function isPlainRead({ phase, lastWrite }: Activation, { key, mailKey }: Request, turn: Turn): boolean {
-  return phase === 'running' && (Turn.end(turn) ?? lastWrite ?? key ?? mailKey) === undefined
+  if (phase !== 'running' || Turn.end(turn) !== undefined) return false
+  return lastWrite === undefined && key === undefined && mailKey === undefined
 }

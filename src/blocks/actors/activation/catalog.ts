@@ -12,6 +12,10 @@ import { runSleep } from './wake-and-sleep.ts'
 const maxSleeps = 500
 /** Up to this many loaded actors do not burden the garbage collector, so their state is not packed. */
 const maxUnpacked = 2_000
+/** When over `maxAwake`, up to 1% more actors are evicted than necessary, but no more than this. */
+const maxSpareEvictions = 256
+/** How many busy actors one search for the oldest may skip. */
+const maxBusySkipped = { evicting: 1_000, idle: 10_000 }
 
 /** The actors that one host has loaded. It activates them, changes their phases, and deactivates idle ones. */
 export class Catalog {
@@ -46,8 +50,8 @@ export class Catalog {
     this.loader.add(actor)
     const excess = this.size - settings.maxAwake
     // Evict several at once, since each search for the oldest must skip the map's deleted entries.
-    const spare = Math.min(256, Math.floor(settings.maxAwake / 100))
-    if (excess > 0) this.#collectOldest(excess + spare, this.#tick, 1_000)
+    const spare = Math.min(maxSpareEvictions, Math.floor(settings.maxAwake / 100))
+    if (excess > 0) this.#collectOldest(excess + spare, this.#tick, maxBusySkipped.evicting)
   }
 
   touch(actor: Activation): void {
@@ -127,11 +131,12 @@ export class Catalog {
   }
 
   /** Deactivates up to `count` least recently used actors. Returns true if it found that many. */
-  #collectOldest(count: number, maxUsedTick: number, maxBusy = 10_000): boolean {
+  #collectOldest(count: number, maxUsedTick: number, maxBusy = maxBusySkipped.idle): boolean {
     let left = count
     let visitsLeft = count + maxBusy
     for (const actor of this.#actors.values()) {
-      if (left === 0 || visitsLeft-- === 0 || actor.usedTick > maxUsedTick) break
+      if (left === 0 || visitsLeft === 0 || actor.usedTick > maxUsedTick) break
+      visitsLeft--
       if (this.deactivateIfDone(actor)) left--
     }
     return left === 0

@@ -41,10 +41,11 @@ export class Loader {
           silo.kind.parts.size + (former === undefined ? 0 : former.length + 1),
         )
         let room = txnOperationsMax
-        const count = actors.findIndex(
-          (actor) => (room -= keysPerActor + firstRecordsOf(silo, actor).length) < 0,
-        )
-        return count === -1 ? actors.length : Math.max(1, count)
+        for (const [index, actor] of actors.entries()) {
+          room -= keysPerActor + firstRecordsOf(silo, actor).length
+          if (room < 0) return Math.max(1, index)
+        }
+        return actors.length
       },
       run: async (actors) => {
         const waking = actors.filter(({ phase }) => phase === 'activating')
@@ -93,7 +94,8 @@ export class Loader {
     const found = await inTraceOf(requests, () => readTogether(store, keys)).catch(() => undefined)
     for (const [index, actor] of actors.entries()) {
       const recordKeys = records[index] as string[]
-      const recordKvs = found?.slice(recordsAt, (recordsAt += recordKeys.length))
+      const recordKvs = found?.slice(recordsAt, recordsAt + recordKeys.length)
+      recordsAt += recordKeys.length
       if (actor.phase !== 'activating') continue
       let otherVersion: OtherVersion | undefined
       try {

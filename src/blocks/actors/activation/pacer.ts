@@ -23,6 +23,7 @@ export class Pacer {
   readonly #resume: () => void
   readonly #costs = new Map<string, { readonly ms: number; readonly atMs: number }>()
   readonly #gaps = new Map<string, Gaps>()
+  /** When the first call ended in the current turn of the event loop. */
   #firstEndMs: number | undefined
   #lastEndMs = 0
   #batchStartedMs = 0
@@ -50,7 +51,8 @@ export class Pacer {
   }
 
   ended(method: string, startedMs: number): void {
-    if (startedMs >= (this.#firstEndMs ?? Infinity)) return
+    // A call that started within this turn of the event loop says nothing about the backlog.
+    if (this.#firstEndMs !== undefined && startedMs >= this.#firstEndMs) return
     const nowMs = this.#world.clock.monotonicMs()
     if (this.#firstEndMs === undefined) {
       // Calls that started together may end over several turns, none of which is long by itself.
@@ -78,7 +80,7 @@ export class Pacer {
     for (const [method, { count, totalMs }] of this.#gaps)
       if (count >= minGaps && totalMs / count < (this.#costs.get(method)?.ms ?? 0) / 2)
         this.#costs.delete(method)
-    this.#wasBusy = this.#lastEndMs - (this.#firstEndMs ?? Infinity) >= aheadMs
+    this.#wasBusy = this.#firstEndMs !== undefined && this.#lastEndMs - this.#firstEndMs >= aheadMs
     this.#firstEndMs = undefined
   }
 }

@@ -5,6 +5,9 @@ import type { Clock } from '../../../core/contracts/world.ts'
 import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
 import type { Activation } from './activation.ts'
 
+/** An actor is hot once one caller's calls to it are more than this share of all waiting calls. */
+const hotShare = 1 / 8
+
 interface SlotEvents {
   start(slot: Slot): void
   remove(slot: Slot): void
@@ -110,7 +113,8 @@ export class Scheduler {
     else if (this.queue.tryEnter()) this.#entered()
     else return false
     const isFast = runMs < uncheckedRun.ms && !this.isPaused
-    this.#runLeft = this.#runLength = isFast ? Math.min(uncheckedRun.max, 2 * this.#runLength + 1) : 0
+    this.#runLength = isFast ? Math.min(uncheckedRun.max, 2 * this.#runLength + 1) : 0
+    this.#runLeft = this.#runLength
     this.#checkedMs = nowMs
     return true
   }
@@ -120,7 +124,7 @@ export class Scheduler {
     const flow = flows.get(request.caller) ?? new Flow()
     this.#flows.set(actor, flows.set(request.caller, flow))
     // A hot actor counts as a caller of its own, so it cannot crowd out the other calls of the same process.
-    const isHot = flow.size > Math.max(2, this.queue.waiting / 8)
+    const isHot = flow.size > Math.max(2, this.queue.waiting * hotShare)
     const slot = new Slot(this.#events, actor, flow, request)
     slot.caller = isHot ? flow : request.caller
     slot.isFinishing = isFinishing

@@ -39,6 +39,7 @@ export class CallGraph {
   readonly hosts = new Set<Attempts>()
   #roundMs = -Infinity
 
+  /** Starts probes from slow methods that block others, and finds out which calls each slow method awaits. */
   findCycles(nowMs: number): void {
     if (nowMs - this.#roundMs < roundMs) return
     this.#roundMs = nowMs
@@ -86,8 +87,8 @@ function waitsOf(name: string, ended: Promise<void>): Waits {
 }
 
 function sendProbes({ waits, stop }: Attempt, origin: string, before: readonly string[]): void {
-  if (waits === undefined || stop !== undefined || waits.origins.has(origin) || before.length >= maxPath)
-    return
+  if (waits === undefined || stop !== undefined) return
+  if (waits.origins.has(origin) || before.length >= maxPath) return
   waits.origins.add(origin)
   for (const [call, caller] of waits.calls) {
     if (call.isOver) waits.calls.delete(call)

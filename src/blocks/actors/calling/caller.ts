@@ -96,6 +96,7 @@ export class Caller {
     )
   }
 
+  /** Validates a call and sends it to the actor's host, after this process's earlier tells to the same actor. */
   call(
     id: string,
     method: string,
@@ -160,7 +161,10 @@ export class Caller {
   /** The name under which a method's calls are counted. */
   workName(method: string): string {
     let name = this.#workNames.get(method)
-    if (name === undefined) this.#workNames.set(method, (name = `${this.type}.${shownMethod(method)}`))
+    if (name === undefined) {
+      name = `${this.type}.${shownMethod(method)}`
+      this.#workNames.set(method, name)
+    }
     return name
   }
 
@@ -227,7 +231,8 @@ export class Caller {
   }
 
   #sendAfterTells(call: Call): void {
-    const { signal } = (call.heldBack = new AbortController())
+    call.heldBack = new AbortController()
+    const { signal } = call.heldBack
     this.follow()
     detached(() => void this.#failIfTooLate(call, signal))
     detached(() => this.#sentTells.untilHandled(call.id, signal)).then(
@@ -325,6 +330,7 @@ export class Caller {
     this.#sweepAt(Math.max(nextMs, nowMs + minSweepMs, nowMs + this.calls.size * sweepMsPerCall))
   }
 
+  /** The most likely reason why a call timed out, for its error message. */
   #timeoutReason(call: Call): string {
     if (this.view === undefined) return 'the store cannot be reached'
     if (this.view.hosts.length === 0) return 'no process hosts these actors; call host() in at least one'

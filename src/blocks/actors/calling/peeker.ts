@@ -99,7 +99,8 @@ export class Peeker {
   }
 
   async #countPartitions({ signal, timeoutMs }: Settings): Promise<number> {
-    return (this.#partitions = await settlePartitions(this.#parts, { signal, timeoutMs }))
+    this.#partitions = await settlePartitions(this.#parts, { signal, timeoutMs })
+    return this.#partitions
   }
 
   #rootOf(field: string): string {

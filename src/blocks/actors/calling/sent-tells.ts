@@ -114,6 +114,7 @@ export class SentTells {
     }
   }
 
+  /** Waits until the tell's key is deleted, which means that the actor has handled it. */
   async #untilGone(partition: number, key: string, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const { kvs, revision } = await this.#read(partition, { key, keysOnly: true })
@@ -183,6 +184,8 @@ export class SentTells {
 /** Adds a tell, and drops those that sort before it and were stored no later: the actor handles them first. */
 function remember(byActor: ByActor, id: string, sent: Sent): void {
   const { key, revision = -Infinity } = sent
-  const others = byActor.get(id)?.filter((each) => each.key > key || (each.revision ?? Infinity) > revision)
+  const mayBeLater = (each: Sent): boolean =>
+    each.key > key || each.revision === undefined || each.revision > revision
+  const others = byActor.get(id)?.filter(mayBeLater)
   byActor.set(id, [...(others ?? []), sent])
 }

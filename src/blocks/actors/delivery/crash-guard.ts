@@ -193,7 +193,8 @@ export class CrashGuard {
     const { world, signal } = this.#silo
     if (signal.aborted || this.#recoveries.get(recovery.partition) !== recovery) return recovery.writes
     const write = () => settledWithin(world, this.#writes.write({ compare: [], then: [operation] }), recordMs)
-    return (recovery.writes = recovery.writes.then(write))
+    recovery.writes = recovery.writes.then(write)
+    return recovery.writes
   }
 
   #keyOf({ index }: Partition): string {

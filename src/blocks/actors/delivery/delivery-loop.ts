@@ -187,7 +187,8 @@ export class DeliveryLoop {
     for (let kv = upcoming.first; kv !== undefined; kv = upcoming.first) {
       const waitMs = this.#untilDueMs(kv)
       if (waitMs > 0) this.#awaitUpcoming(queue, upcoming, waitMs)
-      if (waitMs > 0 || share-- <= 0 || this.#inFlight >= maxInFlight) return true
+      if (waitMs > 0 || share <= 0 || this.#inFlight >= maxInFlight) return true
+      share--
       upcoming.delete(kv.key)
       this.#take(queue, skipped, kv)
     }
@@ -219,7 +220,8 @@ export class DeliveryLoop {
       return this.#resume(queue)
     }
     const atMs = this.#silo.nowMs + delayMs
-    if (!this.#mayDeliver(queue) || atMs >= (queue.alarm?.atMs ?? Infinity)) return
+    const currentAlarmMs = queue.alarm?.atMs ?? Infinity
+    if (!this.#mayDeliver(queue) || atMs >= currentAlarmMs) return
     queue.alarm?.timer.cancel()
     const onAlarm = (): void => {
       queue.alarm = undefined

@@ -20,8 +20,11 @@ export function withEndingsInTurn(kvs: readonly KeyValue[]): readonly KeyValue[]
   const merged: KeyValue[] = []
   let next = 0
   for (const kv of kvs.slice(count)) {
-    while ((endings[next]?.modRevision ?? Infinity) <= kv.modRevision)
-      merged.push(endings[next++] as KeyValue)
+    for (; next < count; next++) {
+      const ending = endings[next] as KeyValue
+      if (ending.modRevision > kv.modRevision) break
+      merged.push(ending)
+    }
     merged.push(kv)
   }
   return [...merged, ...endings.slice(next)]

@@ -161,7 +161,10 @@ export class Relay {
       .map(
         ({ key, value }): Operation => ({ op: 'put', key: locator.keys.of('mail', to, orderOf(key)), value }),
       )
-      .filter((put, index) => (room -= sizeOf(put)) >= 0 || index === 0)
+      .filter((put, index) => {
+        room -= sizeOf(put)
+        return room >= 0 || index === 0
+      })
     const next = puts.map((put) => orderOf(put.key)).join(' ')
     const isUnchanged =
       cursor === ''

@@ -101,7 +101,8 @@ export class HomeConnection {
   #lookUp(): Promise<unknown> | undefined {
     if (this.#world.clock.monotonicMs() < this.#nextLookupMs) return this.#lookup
     this.#nextLookupMs = Infinity
-    return (this.#lookup = detached(() => this.#reconnect()))
+    this.#lookup = detached(() => this.#reconnect())
+    return this.#lookup
   }
 
   async #reconnect(): Promise<unknown> {

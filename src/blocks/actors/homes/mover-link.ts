@@ -23,6 +23,7 @@ export interface MoverContext {
 
 /** Partitions may be waiting, so a move gives up on a store that fails for this long. */
 const outageMs = 5_000
+const operationOverheadBytes = 64
 
 /** Retries a call that is safe to repeat, through a short outage. */
 export async function briefly<T>({ world, signal }: MoverContext, call: () => Promise<T>): Promise<T> {
@@ -68,7 +69,8 @@ export class MoverLink {
       const isTooLarge = batch.length > 0 && bytes + sizeOf(operation) > txnBytesMax / 2
       if (batch.length === txnOperationsMax - 1 || isTooLarge) {
         await this.txn(batch)
-        ;[batch, bytes] = [[], 0]
+        batch = []
+        bytes = 0
       }
       batch.push(operation)
       bytes += sizeOf(operation)
@@ -97,5 +99,5 @@ export class MoverLink {
 /** An upper bound of the operation's share of a transaction, in bytes. */
 export function sizeOf(operation: Operation): number {
   const payloadBytes = operation.op === 'put' ? operation.value.length : (operation.end?.length ?? 0)
-  return 64 + operation.key.length + payloadBytes
+  return operationOverheadBytes + operation.key.length + payloadBytes
 }

@@ -65,6 +65,7 @@ export class PartitionCopy {
     }
   }
 
+  /** Collects the source's changes during the copy. Fails the copy if the watch or the backlog falls too far behind. */
   async #follow(watch: Watch): Promise<void> {
     this.#watches.set(watch, 0)
     try {
@@ -104,6 +105,7 @@ export class PartitionCopy {
     return changes.length
   }
 
+  /** Applies changes to the target. If a cached lease has expired there, it tries once more with new ones. */
   async #write(
     changes: readonly (readonly [string, KeyValue | undefined])[],
     isRetry = false,

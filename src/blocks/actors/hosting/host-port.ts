@@ -90,6 +90,7 @@ export class HostPort {
     })
   }
 
+  /** A peer's first frame is its hello. Each later one is a list of requests, and an empty list is a ping. */
   #onFrame(peer: Peer, frame: Uint8Array): void {
     if (!this.#peers.has(peer)) return
     const nowMs = this.#silo.world.clock.monotonicMs()
@@ -131,18 +132,19 @@ function isSilent({ heardMs, channel }: Peer, nowMs: number): boolean {
 }
 
 export function isRequest(fields: readonly unknown[]): fields is WireRequest {
+  const [number, partition, , id, method, key, flags, leftMs] = fields
   return (
-    Number.isSafeInteger(fields[0]) &&
-    typeof fields[1] === 'number' &&
-    typeof fields[3] === 'string' &&
-    typeof fields[4] === 'string' &&
-    (fields[5] === 0 || typeof fields[5] === 'string') &&
-    typeof fields[6] === 'number' &&
-    typeof fields[7] === 'number'
+    Number.isSafeInteger(number) &&
+    typeof partition === 'number' &&
+    typeof id === 'string' &&
+    typeof method === 'string' &&
+    (key === 0 || typeof key === 'string') &&
+    typeof flags === 'number' &&
+    typeof leftMs === 'number'
   )
 }
 
-/** A call from another process. `WireRequest` names the positions in `wire`. */
+/** A call from another process. */
 class RemoteRequest implements Request {
   readonly isRemote = true
   readonly id: string
@@ -152,39 +154,40 @@ class RemoteRequest implements Request {
   readonly keepMs: number
   readonly isRepeat: boolean
   readonly operation: Operation | undefined
-  readonly #guest: Peer
+  readonly #peer: Peer
   readonly #channel: Channel
   readonly #number: number
   readonly #deadlineMs: number
 
   constructor(peer: Peer, channel: Channel, wire: WireRequest, nowMs: number) {
-    this.#guest = peer
+    const [number, , , id, method, key, flags, leftMs, traceparent, input] = wire
+    this.#peer = peer
     this.#channel = channel
-    this.#number = wire[0]
-    this.id = wire[3]
-    this.method = wire[4]
-    this.key = wire[5] === 0 ? undefined : wire[5]
-    this.keepMs = 1_000 * Math.floor(wire[6] / keepSecondFlag)
-    this.isRepeat = (wire[6] & requestFlags.isRepeat) !== 0
-    this.#deadlineMs = nowMs + wire[7]
-    this.input = wire[9]
-    if (typeof wire[8] !== 'string') return
-    const remote = parseTraceparent(wire[8])
+    this.#number = number
+    this.id = id
+    this.method = method
+    this.key = key === 0 ? undefined : key
+    this.keepMs = 1_000 * Math.floor(flags / keepSecondFlag)
+    this.isRepeat = (flags & requestFlags.isRepeat) !== 0
+    this.#deadlineMs = nowMs + leftMs
+    this.input = input
+    if (typeof traceparent !== 'string') return
+    const remote = parseTraceparent(traceparent)
     const name = 'althing.actors.serve'
     this.operation = beginOperation({ name, subject: peer.kind, kind: 'server', remote })
   }
 
   get caller(): string | undefined {
-    return this.#guest.name
+    return this.#peer.name
   }
 
   /** Nobody reads the answer once the connection has closed. A caller that still waits sends the call again. */
   get deadlineMs(): number {
-    return this.#guest.isGone === true ? 0 : this.#deadlineMs
+    return this.#peer.isGone === true ? 0 : this.#deadlineMs
   }
 
   serial(): string {
-    return `${this.#guest.name}.${this.#number}`
+    return `${this.#peer.name}.${this.#number}`
   }
 
   around(work: () => unknown): unknown {

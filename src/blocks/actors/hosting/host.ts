@@ -279,6 +279,7 @@ export class Host implements ActorHost, LocalHost {
     await updateSchema(silo, kind.version, [listing], signal)
   }
 
+  /** Until the host closes: waits for the loss of its lease, and then rejoins, retrying with a random pause. */
   async #serve(): Promise<void> {
     const { world, kind } = this.#parts
     const { signal } = this.#closing

@@ -18,7 +18,8 @@ export function startUpkeep(silo: Silo): void {
   const tickMs = Math.min(1_000, idleMs / 4, Math.max(10, silo.kind.timeoutMs / 4))
   let ticks = 0
   void every(silo, tickMs, (periods) => {
-    if (++ticks % Math.round(1_000 / tickMs) === 0) silo.deliveries.tick()
+    ticks++
+    if (ticks % Math.round(1_000 / tickMs) === 0) silo.deliveries.tick()
     if (ticks % Math.round(answerMs / tickMs) === 0) silo.homes.answerClaims()
     silo.writer.tick()
     silo.catalog.tick(Math.ceil(idleMs / tickMs), periods)
@@ -61,7 +62,10 @@ function publishMetrics(silo: Silo): void {
   void every(silo, metricsEveryMs, async () => {
     const awake = silo.catalog.size
     const isSmall = Math.abs(awake - published) < published * smallChange.share
-    if (awake === published || (isSmall && ++rounds % smallChange.rounds !== 0)) return
+    if (awake === published) return
+    // A small change is published only every few rounds.
+    if (isSmall) rounds++
+    if (isSmall && rounds % smallChange.rounds !== 0) return
     const put = putJson(
       silo.kind.keys.metrics + silo.id,
       { awake } satisfies HostMetricsRecord,

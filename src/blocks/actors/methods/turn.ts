@@ -53,7 +53,8 @@ export class Turn implements ActorContext<AnyState, unknown> {
     this.#hops = hops
     this.#actor = actor
     this.#silo = silo
-    this.#state = actor.state = silo.kind.dates.asStored(actor.state)
+    actor.state = silo.kind.dates.asStored(actor.state)
+    this.#state = actor.state
   }
 
   /** Forbids further changes. Returns those made so far, if any. */
@@ -143,9 +144,9 @@ export class Turn implements ActorContext<AnyState, unknown> {
     if (watched.includes(part)) write.isWatched = true
     if (version > 1) Turn.draft(this).stampVersion(write)
     const state = { ...this.#state }
+    if (json === undefined) state[part] = dates.own(defaults[part])
     // Only JSON with a tab can hold a date.
-    state[part] =
-      json === undefined ? dates.own(defaults[part]) : json.includes('\t') ? dates.keep(value) : value
+    else state[part] = json.includes('\t') ? dates.keep(value) : value
     this.#state = Object.freeze(state)
   }
 

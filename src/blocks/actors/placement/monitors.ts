@@ -58,6 +58,7 @@ export class Monitors {
     }
   }
 
+  /** Stays connected to another host, and revokes its lease once it is surely dead, so its actors move early. */
   async #monitor(host: LiveHost, signal: AbortSignal): Promise<void> {
     const { world, store, kind } = this.#parts
     const fields = { actors: kind.name, address: host.tlsAddress ?? host.address }

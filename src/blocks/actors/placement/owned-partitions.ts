@@ -49,6 +49,7 @@ export class OwnedPartitions {
     partition.held.push(request)
   }
 
+  /** Adopts the actors that a former owner has finished with, and takes over newly assigned partitions. */
   viewChanged(view: View): void {
     const silo = this.#silo
     for (const partition of this.all) {

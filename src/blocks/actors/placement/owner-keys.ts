@@ -20,13 +20,14 @@ export async function claimPartitions(silo: Silo, indexes: readonly number[]): P
   const { homes, ownerKeys } = silo.view
   const isSpread = homes !== undefined
   const record: OwnerRecord = { host: silo.id, instance: silo.settings.instance }
-  const batch = indexes.slice(0, silo.limits.txnOperationsMax - Number(isSpread))
+  const guards = isSpread ? [isPresent(keys.hosts + silo.id)] : []
+  const batch = indexes.slice(0, silo.limits.txnOperationsMax - guards.length)
   const isFree = (index: number): Compare =>
     isSpread
       ? writtenAt(keys.owner(index), ownerKeys?.[index]?.modRevision ?? 0)
       : isAbsent(keys.owner(index))
   await silo.store.txn({
-    compare: [...(isSpread ? [isPresent(keys.hosts + silo.id)] : []), ...batch.map(isFree)],
+    compare: [...guards, ...batch.map(isFree)],
     then: batch.map((each) => putJson(keys.owner(each), record, isSpread ? undefined : silo.lease.id)),
   })
 }

@@ -10,6 +10,8 @@ import { erasedResult, receiptName } from './receipts.ts'
 /** A shorter result is never split, since a reference is about as long. */
 const shortChars = 128
 const referencePrefix = '!{"parts":'
+/** Generous allowances for a receipt's separators, and for the key and framing of the operation that stores it. */
+const overheadBytes = { receipt: 8, operation: 512 }
 
 interface Reference {
   readonly parts: readonly [name: string, count: number, bytes: number]
@@ -27,13 +29,16 @@ export function partsOfResult(
   request: Request,
   json: string,
 ): { readonly parts: readonly Write[]; readonly reference: string } | undefined {
-  if (json.length < shortChars || (16 * json.length < room.receiptBytes && 2 * write.bytes < room.bytes))
-    return undefined
+  // Fast path without encoding the result: it is far below the limit, and the write is at most half full.
+  const surelyFits = 16 * json.length < room.receiptBytes && 2 * write.bytes < room.bytes
+  if (json.length < shortChars || surelyFits) return undefined
   const result = Buffer.from(json)
   const isKept = keptKeyOf(kind, request) !== undefined
   // A receipt also has the call's name.
-  const receiptBytes = result.length + Buffer.byteLength(receiptName(request)) + 8
-  const size = { operations: 0, bytes: (isKept ? 2 : 1) * (receiptBytes + 512), receiptBytes }
+  const receiptBytes = result.length + Buffer.byteLength(receiptName(request)) + overheadBytes.receipt
+  // A kept key stores the result a second time.
+  const copies = isKept ? 2 : 1
+  const size = { operations: 0, bytes: copies * (receiptBytes + overheadBytes.operation), receiptBytes }
   if (fitsBeside({ operations: 0, bytes: write.bytes, receiptBytes: 0 }, size, room)) return undefined
   const name = digestOf(receiptName(request))
   const partBytes = Math.floor(Math.min(room.receiptBytes, room.bytes / 2))

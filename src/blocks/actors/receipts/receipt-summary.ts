@@ -109,8 +109,8 @@ export function readSummary(root: string, { key, value }: Entry): Summary | unde
   const first = key.slice(root.length + summaryMark.length)
   const span = { key: root + first, end: root + first.slice(0, -last.length) + last }
   const isPowerOfTwo = bits.length > 0 && (bits.length & (bits.length - 1)) === 0
-  if (!isPowerOfTwo || rest.length > 0 || !/^[\da-z]{11}$/.test(last) || span.end <= span.key)
-    return undefined
+  const isWellFormed = isPowerOfTwo && rest.length === 0 && /^[\da-z]{11}$/.test(last)
+  if (!isWellFormed || span.end <= span.key) return undefined
   return { span, mayHave: (name) => probe(bits, name, false) }
 }
 

@@ -38,6 +38,8 @@ const slackMs = 1.5
 export const beatsMs = { short: 10, long: 20 }
 /** Batches that take longer than this get the long beat. */
 const slowRunMs = 2.5
+/** `#runMs` is a moving average over about this many batches. */
+const runSmoothing = 16
 
 export class Batcher<Item> {
   readonly #options: BatcherOptions<Item>
@@ -137,7 +139,8 @@ export class Batcher<Item> {
     this.#linger?.cancel()
     this.#linger = undefined
     await this.#options.run(items, lane)
-    this.#runMs += (Math.min(beatsMs.long, clock.monotonicMs() - startMs) - this.#runMs) / 16
+    const tookMs = Math.min(beatsMs.long, clock.monotonicMs() - startMs)
+    this.#runMs += (tookMs - this.#runMs) / runSmoothing
     if (this.#options.leader?.()?.isLoaded === true) return
     if (this.isLoaded || this.#items.length + items.length >= minLoadCount) this.#lingerUntil(beatMs)
   }
@@ -163,6 +166,7 @@ export class Batcher<Item> {
     const length = Math.max(this.#items.length, this.#followerCount)
     if (length === 0 && this.#wasEmpty) this.#loadedUntilMs = 0
     this.#wasEmpty = length === 0
+    // Lingering paid off if more than an eighth of the batch arrived in its second half.
     if (this.#lateCount > length / 8) {
       this.#misses = 0
       if (length < minLoadCount) return

@@ -124,6 +124,7 @@ export class Committer {
     return succeeded ? number : Number(textFromBytes(kvsOf(reply)[0]?.value ?? new Uint8Array()))
   }
 
+  /** Builds one transaction from the writes and their receipts. It succeeds only while this host owns them. */
   #transaction(writes: readonly Write[], number: number, leases: RecordLeases): TxnRequest {
     const { keys } = this.#silo.kind
     const owned = writes.filter(({ fence }) => fence === undefined)

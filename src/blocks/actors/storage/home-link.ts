@@ -17,6 +17,8 @@ export const stallMs = 1_000
 
 /** Longer than any pause between retries. After this time without a call, nothing is waiting for the home. */
 const forgetMs = 2_000
+/** How many batches may be in flight at once. */
+const maxInFlight = { reads: 4, writes: 2 }
 
 function silence() {
   return { inFlight: 0, sinceMs: Infinity, endedMs: 0 }
@@ -36,8 +38,8 @@ export class HomeLink {
   constructor(world: World, store: Store) {
     this.store = store
     this.#world = world
-    this.#reads = this.#batcher('read', 4)
-    this.#writes = this.#batcher('write', 2)
+    this.#reads = this.#batcher('read', maxInFlight.reads)
+    this.#writes = this.#batcher('write', maxInFlight.writes)
   }
 
   get isStalled(): boolean {
@@ -87,10 +89,11 @@ export class HomeLink {
       bytesOf: ({ then }) => then.reduce((sum, each) => sum + sizeOf(each), 0),
       maxCount(entries) {
         let left = txnOperationsMax
-        const firstExcess = entries.findIndex(
-          ({ compare, then }) => (left -= Math.max(compare.length, then.length)) < 0,
-        )
-        return firstExcess < 0 ? entries.length : Math.max(1, firstExcess)
+        for (const [index, { compare, then }] of entries.entries()) {
+          left -= Math.max(compare.length, then.length)
+          if (left < 0) return Math.max(1, index)
+        }
+        return entries.length
       },
       defer: (start) => detached(() => this.#world.timers.immediate(start)),
       run: async (entries) => {

@@ -91,8 +91,10 @@ export class Writer {
     const large = partsOfResult(kind, room, write, request, json)
     const stored = large?.reference ?? json
     // A receipt must not make a tell fail that fits without it.
-    if (mailKey === undefined || (key !== undefined && hasRoom(write, stored, room)))
-      write.addReceipt((receipt = receiptName(request)), stored)
+    if (mailKey === undefined || (key !== undefined && hasRoom(write, stored, room))) {
+      receipt = receiptName(request)
+      write.addReceipt(receipt, stored)
+    }
     const keptKey = receipt && keptKeyOf(kind, request)
     const writes = this.#split(write, request, keptKey ? 2 : 0)
     const commit = writes[0]

@@ -83,6 +83,7 @@ export class LiveFollower implements Addressee {
     this.#wake?.()
   }
 
+  /** Waits for news, and returns the events after the cursor: new chunks, or a reset if the stream restarted. */
   async #next(): Promise<Event[]> {
     if (!this.#hasNews) await new Promise<void>((resolve) => (this.#wake = resolve))
     this.#signal.throwIfAborted()

@@ -45,6 +45,7 @@ export class UiMessageEncoder {
     return lineOf({ type: 'error', errorText })
   }
 
+  /** Returns the text to send for a chunk. A chunk that the client already has at this position is not sent again. */
   #chunk(chunk: UiChunk): string {
     if (chunk.type === 'start')
       return lineOf({ ...chunk, messageId: (this.#messageId ??= chunk.messageId ?? this.#name) })

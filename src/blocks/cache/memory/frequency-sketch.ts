@@ -33,6 +33,7 @@ export class FrequencySketch {
     let word = this.#firstWord(hash)
     let choice = mixBits(hash)
     let hasIncreased = false
+    // Each of the 4 rows has 4 words. Of its 5 bits of `choice`, 2 pick the word and 3 pick the counter in it.
     for (let row = 0; row < 4; row++) {
       const at = word + (choice & 3)
       const shift = choice & 0x1c
@@ -68,6 +69,7 @@ export class FrequencySketch {
 
   #halve(): void {
     for (let at = 0; at < this.#counters.length; at++) {
+      // The mask clears the bit that each counter receives from its neighbor.
       this.#counters[at] = ((this.#counters[at] as number) >>> 1) & 0x77777777
     }
     this.#seen >>>= 1

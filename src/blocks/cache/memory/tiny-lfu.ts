@@ -21,6 +21,8 @@ const windowAndSecuredShare = 0.8
 
 /** The most entries that one call moves between lists, so that it stays short when the window's share changes. */
 const maxMoves = 16
+/** A fairly popular candidate sometimes wins although its count is lower than the victim's. */
+const randomAdmission = { aboveCount: 5, chance: 1 / 128 }
 
 export class TinyLfu implements EvictionOrder {
   readonly #weightOf: (slot: number) => number
@@ -86,7 +88,7 @@ export class TinyLfu implements EvictionOrder {
     const count = this.#sketch.count(this.#hashes[candidate] as number)
     if (count > this.#sketch.count(this.#hashes[victim] as number)) return true
     // Without some randomness, an attacker who knows the hash could keep a victim's count high for ever.
-    return count > 5 && this.#random.float() < 1 / 128
+    return count > randomAdmission.aboveCount && this.#random.float() < randomAdmission.chance
   }
 
   #put(list: Segment, slot: number): void {

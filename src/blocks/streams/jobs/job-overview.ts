@@ -19,6 +19,8 @@ import { totalsOf } from './stage-totals.ts'
 /** An instance commits whenever it has had events. After this long without a commit, its rate counts as 0. */
 const staleMs = 10_000
 const maxSkips = 100
+/** A backlog counts as jammed from this share of its limit on. */
+const jammedShare = 0.75
 
 export function statusOf(view: JobView): JobSummary['status'] {
   const { job } = view
@@ -129,7 +131,9 @@ function programAt(view: JobView, key: string): string | undefined {
 /** A sender resumes as soon as there is room, so a backlog that holds it up stays near the limit, not at it. */
 function pressureOf(view: JobView, stage: StageRecord): StageDescription['pressure'] {
   const isJammed = (to: StageRecord, input: number): boolean =>
-    instancesOf([to]).some((id) => view.backlogs(id, input).some((bytes) => 4 * bytes >= 3 * maxBacklogBytes))
+    instancesOf([to]).some((id) =>
+      view.backlogs(id, input).some((bytes) => bytes >= jammedShare * maxBacklogBytes),
+    )
   const waitsFor = (to: StageRecord): boolean =>
     to.inputs.some((from, i) => 'stage' in from && from.stage === stage.name && isJammed(to, i))
   if (view.job.stages.some(waitsFor)) return 'held'

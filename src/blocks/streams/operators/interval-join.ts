@@ -15,6 +15,8 @@ type Combine = (left: never, right: never) => unknown
 /** An outer join has slices and timers, whose keys must differ. */
 const sliceMark = 's'
 const timerMark = 't'
+/** The index of `isSettled` in a {@link Waiting}, which is changed in place. */
+const settledAt = 3
 
 export class IntervalJoin implements Operator {
   protected readonly parts: OperatorParts
@@ -104,8 +106,8 @@ export class IntervalJoin implements Operator {
       const otherClockMs = other[2] ?? otherMs
       const data = this.resultOf(side, event.data, other[1])
       isMatched ||= otherClockMs <= timeMs + withinMs
-      if (other[3] === false && clockMs <= otherMs + withinMs) {
-        other[3] = true
+      if (other[settledAt] === false && clockMs <= otherMs + withinMs) {
+        other[settledAt] = true
         state.set(cell, cell.value)
       }
       emit({ key, data, timeMs: Math.max(timeMs, otherMs), clockMs: Math.max(clockMs, otherClockMs), origin })
@@ -128,10 +130,11 @@ export class OuterJoin extends IntervalJoin {
     const { state, emit, guarded } = this.parts
     for (const [side, all] of ((own.value ?? []) as Slice).entries())
       for (const waiting of all) {
-        if (waiting[3] !== false || waiting[0] + this.withinMs !== timeMs) continue
-        waiting[3] = true
+        const [eventMs, data, , isSettled] = waiting
+        if (isSettled !== false || eventMs + this.withinMs !== timeMs) continue
+        waiting[settledAt] = true
         state.set(own, own.value)
-        const alone = madeAt(key.slice(1), timeMs, waiting[1])
+        const alone = madeAt(key.slice(1), timeMs, data)
         guarded(alone, () => emit({ ...alone, data: this.resultOf(side, alone.data, undefined) }))
       }
   }

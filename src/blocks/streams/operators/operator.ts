@@ -21,7 +21,7 @@ export interface InstanceTime {
   readonly latestMs: number
   /** Timed entries before this time may have fired ahead of the watermark, while the sources were silent. */
   readonly firedAheadMs: number
-  /** Events up to this time may be stored in the format of release 0.1. */
+  /** Events up to this time may be stored in the state's first format, which is still read. */
   readonly firstFormatUntilMs: number
 }
 

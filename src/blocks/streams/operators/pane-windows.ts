@@ -13,6 +13,7 @@ import { slidingOf } from './windows.ts'
 /** One key's state: the end of its last window that has fired, and its panes in order. */
 export type Panes = [firedMs: number, startsMs: number[], totals: unknown[]]
 
+/** Creates the operator. `take` adds an event to its pane, and `fire` emits the window whose timer is due. */
 export function paneWindows({ state, shape, emit, late }: OperatorParts, aggregate: AnyAggregate): Operator {
   const { sizeMs, everyMs, latenessMs, paneMs, firstEndMs, lastEndMs } = slidingOf(shape)
   const firstPaneFrom = (startsMs: readonly number[], timeMs: number): number =>
@@ -45,6 +46,7 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
       }
       keep(cell, panes)
       const firstOpenMs = firstEndMs(Math.max(timeMs, clockMs - latenessMs))
+      // Windows that have already fired emit an update. The first that has not gets a timer.
       for (let endMs = firstOpenMs; endMs <= lastMs; endMs += everyMs) {
         if (!state.hasFired(endMs - 1, key)) return state.mark(endMs - 1, key)
         emitOne(key, panes, endMs, clockMs)
@@ -62,7 +64,9 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
       panes[0] = Math.max(firedMs, endMs)
       keep(own, panes)
       const nextMs = endMs + everyMs
-      if ((startsMs[firstPaneFrom(startsMs, nextMs - sizeMs)] ?? nextMs) < nextMs) state.mark(nextMs - 1, key)
+      const nextPaneMs = startsMs[firstPaneFrom(startsMs, nextMs - sizeMs)]
+      const nextHasEvents = nextPaneMs !== undefined && nextPaneMs < nextMs
+      if (nextHasEvents) state.mark(nextMs - 1, key)
       emitOne(key, panes, endMs, endMs <= firedMs ? timeMs : undefined)
     },
   }

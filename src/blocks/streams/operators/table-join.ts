@@ -46,6 +46,7 @@ function clockOf([timeMs, , clockMs = timeMs]: Version): number {
   return clockMs
 }
 
+/** Drops the oldest versions up to `passedMs`, except the newest of those and `maxHistory` before it. */
 function stillNeeded(all: readonly Version[], passedMs: number): Version[] {
   const loaded = all.findLast((each) => clockOf(each) === 0)
   const versions = all.filter((each) => clockOf(each) > 0 || each === loaded)

@@ -29,6 +29,8 @@ export function slidingOf({ sizeMs = 1, everyMs = 1, latenessMs = 0 }: OperatorS
   }
 }
 
+// Keeps one total per key and window. An open window's cell is due at its last millisecond, which fires it. While late
+// events are allowed, a second cell keeps the total of a window that has fired.
 export function slidingWindows(
   { state, shape, emit, late, time }: OperatorParts,
   aggregate: AnyAggregate,
@@ -47,6 +49,7 @@ export function slidingWindows(
     },
     take(event, _, cells, first) {
       const { key, timeMs, clockMs } = event
+      // The cells come in the order in which `needs` requested them.
       let at = first
       let endMs = lastEndMs(timeMs)
       if (endMs > timeMs && endMs + latenessMs <= clockMs) return late(event)

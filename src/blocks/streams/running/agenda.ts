@@ -29,7 +29,9 @@ export class Agenda {
       if (entry === undefined || !isBefore(entry, before)) return undefined
       if (entry === added) this.#added.pop()
       else this.#at++
-      if (isBefore(this.#last, entry)) return (this.#last = entry)
+      if (!isBefore(this.#last, entry)) continue
+      this.#last = entry
+      return entry
     }
   }
 }

@@ -51,6 +51,8 @@ const maxSharedCommitMs = 10_000
 const yieldEveryMs = 20
 const minColdBatch = 4_000
 const metricsWindowMs = 2_000
+/** A batch is cold if over one event in `readShare` needed a read. The next one is then `growth` times as large. */
+const coldBatch = { readShare: 10, growth: 8 }
 
 export class Instance {
   readonly #parts: InstanceParts
@@ -161,10 +163,10 @@ export class Instance {
     this.#takenAtMs[i] = this.#nowMs
     this.#releaseUntilMs = this.#nowMs + settings.commitEveryMs
     // A join keeps small batches: it may give many results for each event, and cannot commit within a batch.
-    const isCold =
-      10 * (state.reads - reads) > Math.max(minColdBatch, events.length) && operator?.shape.kind !== 'join'
+    const readsMuch = coldBatch.readShare * (state.reads - reads) > Math.max(minColdBatch, events.length)
+    const isCold = readsMuch && operator?.shape.kind !== 'join'
     this.#batchSize = isCold
-      ? Math.min(state.maxBatch, Math.max(minColdBatch, 8 * events.length))
+      ? Math.min(state.maxBatch, Math.max(minColdBatch, coldBatch.growth * events.length))
       : this.#batchSize >> 1
   }
 

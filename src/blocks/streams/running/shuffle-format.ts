@@ -118,6 +118,7 @@ function headOf(
   return writer
 }
 
+/** Decodes a message's events. Times and offsets are deltas from the previous event, and flags mark optional fields. */
 function readEvents(reader: BinaryReader): KeyedEvent[] {
   const keys = reader.text()
   const sequence = unpackSequence(reader.bytes())
@@ -127,14 +128,16 @@ function readEvents(reader: BinaryReader): KeyedEvent[] {
   let timeMs = 0
   let { topic, partition, offset } = nowhere
   while (!reader.isAtEnd) {
-    const key = keys.slice(keyAt, (keyAt += reader.uint()))
+    const keyEnd = keyAt + reader.uint()
+    const key = keys.slice(keyAt, keyEnd)
+    keyAt = keyEnd
     timeMs += readDelta(reader)
     const flags = reader.byte()
     const clockMs = flags & hasClock ? timeMs + readDelta(reader) : timeMs
     const count = flags & hasCount ? reader.uint() : undefined
     if (flags & hasNewPlace) [topic, partition] = [reader.text(), reader.uint()]
-    const origin =
-      flags & isFromOperator ? reader.text() : { topic, partition, offset: (offset += readDelta(reader)) }
+    if (!(flags & isFromOperator)) offset += readDelta(reader)
+    const origin = flags & isFromOperator ? reader.text() : { topic, partition, offset }
     const data = flags & hasOwnData ? unpackValue(reader.bytes()) : sequence[dataAt++]
     events.push(
       count === undefined

@@ -80,7 +80,8 @@ export class KeyStorage implements StateStorage {
 
   #mayDefer(bytes: number): boolean {
     const { maxBytes, maxUnwritten, max } = smallRuns
-    return bytes <= maxBytes && (this.#unwritten?.size ?? Infinity) < maxUnwritten && this.#small.size < max
+    if (this.#unwritten === undefined) return false
+    return bytes <= maxBytes && this.#unwritten.size < maxUnwritten && this.#small.size < max
   }
 
   #removal(run: string): Operation {

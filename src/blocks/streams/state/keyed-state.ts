@@ -136,7 +136,10 @@ export class KeyedState implements Expiry {
     let timeMs = Number.NaN
     let prefix = ''
     const wanted = cells.map((cell) => {
-      if (cell.bucket.timeMs !== timeMs) prefix = prefixOf((timeMs = cell.bucket.timeMs))
+      if (cell.bucket.timeMs !== timeMs) {
+        timeMs = cell.bucket.timeMs
+        prefix = prefixOf(timeMs)
+      }
       const key = prefix + cell.key
       return { key, hash: hashOfKey(key), cell }
     })
@@ -229,6 +232,7 @@ export class KeyedState implements Expiry {
     return { entries, until: last === undefined ? { timeMs: untilMs, key: '' } : after(last) }
   }
 
+  /** Up to `max` entries in memory from `from` to before `until`, ordered by time and key. */
   #youngDue(from: Position, until: Position, max: number): DueEntry[] {
     const entries: DueEntry[] = []
     const buckets = [...this.#young.values()].filter(

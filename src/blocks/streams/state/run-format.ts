@@ -96,8 +96,10 @@ export class BlockReader {
     for (; i < this.#valueAt && j < other.#valueAt; i++, j++) {
       const a = mine[i] as number
       const b = theirs[j] as number
-      // UTF-8 sorts differently from UTF-16 only from U+E000 on.
-      if (a !== b) return a < 0xee || b < 0xee ? a - b : this.key < other.key ? -1 : 1
+      if (a === b) continue
+      // UTF-8 sorts differently from UTF-16 only from U+E000 on, whose first byte is 0xee.
+      if (a < 0xee || b < 0xee) return a - b
+      return this.key < other.key ? -1 : 1
     }
     return this.#valueAt - i - (other.#valueAt - j)
   }
@@ -132,6 +134,7 @@ export class BlockReader {
 
   copyEntry(to: Buffer, at: number): void {
     const block = this.#block
+    // For a short entry, a loop is faster than a call into Node.js.
     if (this.entryBytes > 64) block.copy(to, at, this.#at, this.#end)
     else for (let from = this.#at, i = at; from < this.#end; ) to[i++] = block[from++] as number
   }

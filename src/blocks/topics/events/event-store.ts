@@ -181,7 +181,9 @@ export class EventStore<Types extends EventTypes = EventTypes> {
       return await this.#commands.run(call, (pending) =>
         withTurn(store, async (turn) => {
           const inTurn = async (leftMs: number): Promise<number> => {
-            const turnReached = ++attempts > 1 && turn(this.#prefix + stream)
+            attempts++
+            // After a conflict, this process's commands on the stream take turns instead of racing.
+            const turnReached = attempts > 1 && turn(this.#prefix + stream)
             if (turnReached)
               await untilAborted(settledWithin({ timers: pending }, turnReached, Math.max(0, leftMs)), signal)
             return await attempt(call)

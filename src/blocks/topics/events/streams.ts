@@ -187,6 +187,7 @@ export class Streams {
     }
   }
 
+  /** Appends in the three steps described above. An append that was already stored under its ID succeeds again. */
   async #appendInSteps(
     append: Append,
     { fence, ...call }: WriteOptions,
@@ -226,7 +227,8 @@ export class Streams {
   /** Yields the appends with events after version `after`, oldest first. Reads no message of another stream. */
   async *appendsAfter(head: Head, after: number, call: CallOptions): AsyncGenerator<Append> {
     for (const block of await this.blocksAfter(head, after, call)) {
-      const wanted = block.filter((_, i) => (block[i + 1]?.[0] ?? Infinity) > after + 1)
+      // An append ends just before the next one's first version. The block's last is always wanted.
+      const wanted = block.filter((_, i) => i === block.length - 1 || (block[i + 1] as Link)[0] - 1 > after)
       yield* await this.#fetch(head, wanted, call)
     }
     if (head.pending !== undefined && head.version > after) yield head.pending

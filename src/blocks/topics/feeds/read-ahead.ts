@@ -33,7 +33,8 @@ export async function* readAhead<Item>(
     while (!buffer.isOver || buffer.items.length > 0) {
       await arrived.promise
       taken.resolve()
-      ;[arrived, taken] = [createDeferred(), createDeferred()]
+      arrived = createDeferred()
+      taken = createDeferred()
       buffer.bytes = 0
       if (buffer.items.length > 0) yield buffer.items.splice(0)
     }

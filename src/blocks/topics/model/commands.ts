@@ -40,6 +40,7 @@ export function isAppend(bytes: Uint8Array): boolean {
 
 export function encodeAppend(request: AppendRequest): Uint8Array {
   const { records, acks = 'quorum', compression = 'none', producer, transaction = 0, original } = request
+  // An estimate of the size, so that the buffer rarely has to grow.
   let bytes = 64 + 3 * (producer?.id.length ?? 0)
   for (const { key, value } of records) bytes += 8 + (key?.byteLength ?? 0) + (value?.byteLength ?? 0)
   const writer = new BinaryWriter(bytes)

@@ -16,7 +16,8 @@ export class OffsetRanges {
   }
 
   has(offset: number): boolean {
-    return (this.#ranges[this.#firstEndingAfter(offset)]?.[0] ?? Number.POSITIVE_INFINITY) <= offset
+    const range = this.#ranges[this.#firstEndingAfter(offset)]
+    return range !== undefined && range[0] <= offset
   }
 
   /** The range must not overlap an existing one. */

@@ -110,7 +110,10 @@ function viewOf(partition: number, record: LogRecord, maxBytes: number): Message
   const [keyText, keyBase64] = textOrBase64(key, maxBytes)
   const [valueText, valueBase64] = textOrBase64(value, maxBytes)
   let room = maxBytes
-  const kept = Object.entries(headers).filter(([name, text]) => (room -= name.length + text.length + 1) >= 0)
+  const kept = Object.entries(headers).filter(([name, text]) => {
+    room -= name.length + text.length + 1
+    return room >= 0
+  })
   const isCut = room < 0 || Math.max(key?.byteLength ?? 0, value?.byteLength ?? 0) > maxBytes
   return {
     ...{ partition, offset, timeMs, key: keyText, keyBase64, value: valueText, valueBase64 },

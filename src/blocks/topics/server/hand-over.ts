@@ -72,7 +72,7 @@ export async function checkHandOver(
       )
     if (found !== undefined && mismatch === undefined && keepsLess(found, topic))
       lost.push(`the prepared topic ${topic.name} has a shorter retention`)
-    await groupKeysOf(parts.store, topic.name)
+    await idleGroupKeys(parts.store, topic.name)
   }
   return lost
 }
@@ -132,7 +132,7 @@ export async function handOver(
       found !== undefined && parts.replace && (await mismatchOf(parts, topic, found)) !== undefined
     if (isReplaced) await to.remove(topic.name, call)
     if (isReplaced || found === undefined) await to.create(topic, call)
-    const kvs = await groupKeysOf(store, topic.name)
+    const kvs = await idleGroupKeys(store, topic.name)
     for (const partition of allPartitions(topic)) {
       const copy = await copyPartition(parts, { topic: topic.name, partition }, kvs)
       if (copy.count !== copy.end && (await hasEvents(store, topic.name)))
@@ -149,6 +149,7 @@ export async function handOver(
   return copies.reduce((sum, { count }) => sum + count, 0)
 }
 
+/** Checks that nothing was created, published or consumed during the copy, and stores the translated offsets. */
 async function moveOffsets(
   { store, from }: HandOverParts,
   topics: readonly TopicSettings[],
@@ -158,7 +159,7 @@ async function moveOffsets(
     if (!topics.some((topic) => topic.name === name)) throw inUse(name)
   for (const { of, end } of copies)
     if ((await from.state(of, call)).highWatermark !== end) throw inUse(of.topic)
-  for (const { name } of topics) await groupKeysOf(store, name)
+  for (const { name } of topics) await idleGroupKeys(store, name)
   for (const { of, groups } of copies)
     for (const { kv, ...moved } of groups) {
       const request = { compare: [writtenAt(kv.key, kv.modRevision)], then: [putJson(kv.key, moved)] }
@@ -166,7 +167,8 @@ async function moveOffsets(
     }
 }
 
-async function groupKeysOf(store: Store, topic: string): Promise<readonly KeyValue[]> {
+/** Reads the keys of the topic's consumer groups. Throws `conflict` if any group has a member. */
+async function idleGroupKeys(store: Store, topic: string): Promise<readonly KeyValue[]> {
   const { kvs } = await readWholeRange(store, prefixRange(groupsPrefix(topic)), call)
   if (kvs.some(({ key, lease }) => lease !== 0 && /\/members\/[^/]+$/.test(key))) throw inUse(topic)
   return kvs

@@ -172,6 +172,7 @@ interface RestoredPartition {
   readonly configuration: Configuration
 }
 
+/** Creates each partition's group, and streams its frames from a second pass over the backup file. */
 async function restorePartitions(
   storage: NodeStorage,
   partitions: readonly RestoredPartition[],

@@ -90,8 +90,11 @@ export class TopicServer {
     if (!(replica instanceof PartitionHost) || replica.group.role !== 'leader')
       throw this.#redirectError(partition, id, replica)
     const { log: logSeal, store } = this.#options.seals()
-    if (logSeal !== undefined && (isAppend(request) || (logSeal !== store && isFromConsumer(request))))
-      throw sealedError(logSeal)
+    if (logSeal !== undefined) {
+      // A migration has sealed the log. If the store has stayed, its consumers' offsets now refer to the new log.
+      const movedAlone = logSeal !== store
+      if (isAppend(request) || (movedAlone && isFromConsumer(request))) throw sealedError(logSeal)
+    }
     replica.ask(request, (error, answer) => {
       // A replica that has moved to another node reports `closed`, but this node is still running, so redirect.
       const isGone = error?.code === 'closed'

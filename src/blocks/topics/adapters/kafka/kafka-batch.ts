@@ -146,7 +146,9 @@ class Cursor {
 
   /** If another client has repeated a header, the last one counts. */
   readRecord(firstOffset: number, batchTimeMs: number, hasAppendTime: boolean): LogRecord {
-    const end = this.#readInt() + this.at++
+    const end = this.#readInt() + this.at
+    // Skip the attributes byte, which is unused.
+    this.at++
     const laterMs = this.#readInt()
     const offset = firstOffset + this.#readInt()
     const key = this.#readField()

@@ -101,7 +101,9 @@ export function committed(batches: readonly Batch[], aborted: readonly Aborted[]
   const visible: LogRecord[] = []
   for (const { end, producerId, isControl, isTransactional, records } of batches) {
     while ((coming.at(-1)?.firstOffset ?? Infinity) < end) aborting.add(coming.pop()?.producerId as bigint)
-    if (isControl && records[0]?.key?.[3] === 0) aborting.delete(producerId)
+    // A marker's key is its version (2 bytes) and its type (2 bytes), where 0 is an abort.
+    const isAbortMarker = isControl && records[0]?.key?.[3] === 0
+    if (isAbortMarker) aborting.delete(producerId)
     if (isControl || (isTransactional && aborting.has(producerId))) continue
     for (const record of records) visible.push(record)
   }

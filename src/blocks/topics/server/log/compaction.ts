@@ -66,6 +66,7 @@ export class Compaction {
     this.#cleanEnd = end
   }
 
+  /** Maps each key to its newest offset, as far as memory allows. `end` is where the scan stopped. */
   async #newestOffsets(dirty: readonly Segment[]): Promise<{ newest: Map<string, number>; end: number }> {
     const newest = new Map<string, number>()
     let bytes = 0
@@ -75,9 +76,9 @@ export class Compaction {
       for await (const frames of this.#framesOf(segment.base, segment.end))
         for (const { key, offset } of frames.flatMap((frame) => this.#recordsOf(frame))) {
           if (key === undefined) continue
-          const { size } = newest
-          if (newest.set(byteStringFromBytes(key), offset).size > size)
-            bytes += keyOverheadBytes + key.byteLength
+          const sizeBefore = newest.size
+          newest.set(byteStringFromBytes(key), offset)
+          if (newest.size > sizeBefore) bytes += keyOverheadBytes + key.byteLength
         }
       end = segment.end
     }

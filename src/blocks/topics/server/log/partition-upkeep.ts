@@ -53,6 +53,7 @@ export class PartitionUpkeep {
     const { world, group, segments, model, files } = this.#options
     if (group.isLeaderReady && segments.base > model.start)
       throw corruptFile(files.directory, 0, `the segments before offset ${segments.base} are missing`)
+    // An idle partition flushes its buffer and frees its cache.
     if (segments.end === this.#lastEnd) {
       segments.write()
       segments.recent.clear()

@@ -24,7 +24,8 @@ export class RecentFrames {
   /** The frames that end after `offset`, or `undefined` if some of those may no longer be cached. */
   from(offset: number): Frame[] | undefined {
     const frames = this.#frames
-    if (offset < (frames[0]?.offset ?? Number.POSITIVE_INFINITY)) return undefined
+    const oldest = frames[0]
+    if (oldest === undefined || offset < oldest.offset) return undefined
     return frames.slice(firstWhere(frames.length, (i) => (frames[i] as Frame).end > offset))
   }
 
