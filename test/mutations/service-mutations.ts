@@ -326,7 +326,7 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'exchange-routes-by-old-bindings',
     file: 'blocks/bus/exchange.ts',
-    find: 'compare: [isSame, ...writes',
+    find: 'compare: [isUnchanged, ...writes',
     replace: 'compare: [...writes',
     source: 'a copy of the bindings can be old',
     recipe: 'bus',

@@ -206,10 +206,7 @@ export class ComputeService extends Service {
     }
   }
 
-  /**
-   * Submits one task per input, as a gang: all start together or none does. If one fails, the unfinished ones
-   * restart together.
-   */
+  /** Submits one task per input, as a gang: all start together or none does. A failure restarts all unfinished ones. */
   async gang<Result = unknown>(
     what: Runnable,
     inputs: readonly unknown[],

@@ -221,7 +221,8 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     const { localCopy, world } = this.#options
     try {
       const copy = await localCopy?.read(this.service)
-      if (copy === undefined || (this.#isConfirmed && !isLastResort) || this.#closing.signal.aborted) return
+      const isNeeded = !this.#isConfirmed || isLastResort
+      if (copy === undefined || !isNeeded || this.#closing.signal.aborted) return
       await this.#evaluate(copy.records, true)
       if (this.#applied?.isLocal === true) this.#confirmedAtMs = copy.confirmedAtMs
     } catch (error) {
@@ -356,14 +357,10 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     for (const scope of ['global', 'service'] as const) {
       const known = this.#applied?.records[scope]
       const next = records[scope]
-      if (
-        known === undefined ||
-        next === undefined ||
-        known.lineage !== next.lineage ||
-        next.latest >= known.latest ||
-        (isCurrent && writtenMs(next) > writtenMs(known))
-      )
-        continue
+      if (known === undefined || next === undefined || known.lineage !== next.lineage) continue
+      if (next.latest >= known.latest) continue
+      const isWrittenAfterRestore = isCurrent && writtenMs(next) > writtenMs(known)
+      if (isWrittenAfterRestore) continue
       const name = scope === 'global' ? 'the global layer' : this.service
       const message = `the store has version ${next.latest} of ${name}, older than ${known.latest}, which this instance has seen`
       return { kind: 'behind', message, version: next.latest }

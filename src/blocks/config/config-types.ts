@@ -20,10 +20,7 @@ export interface OpenConfigOptions<Values> {
   readonly instance?: string
   /** Up to 32 labels, by which staged releases can select this instance. */
   readonly labels?: Readonly<Record<string, string>>
-  /**
-   * A file that caches the last valid version, for starting while the store is down. Each reader needs its
-   * own. Default: none.
-   */
+  /** A file that caches the last valid version, to start while the store is down. One per reader. Default: none. */
   readonly localCopy?: string
   /** How often to poll the store, in addition to watching it. At least 1 s. Default: `'1m'`. */
   readonly pullEvery?: Duration

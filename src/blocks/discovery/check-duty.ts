@@ -34,10 +34,7 @@ export interface CheckDutyOptions {
   readonly accept?: readonly Guarantee[]
   /** This process's unique name in the election for the health checker. */
   readonly candidate: string
-  /**
-   * Enables script checks. Anyone who can write to the registry can then run programs on this machine.
-   * Default: false.
-   */
+  /** Enables script checks. Anyone who can write to the registry can then run programs here. Default: false. */
   readonly allowScripts?: boolean
 }
 

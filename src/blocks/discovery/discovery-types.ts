@@ -63,10 +63,7 @@ export function isEligible(instance: ServiceInstance): boolean {
 export interface RegisterOptions {
   /** The service name, 1 to 128 characters of `A-Z a-z 0-9 . _ -`. */
   readonly service: string
-  /**
-   * The instance id, in the same format as `service`. An id in use fails with `conflict` unless `takeOver` is
-   * set. Default: random.
-   */
+  /** The instance id, formatted like `service`. Without `takeOver`, a used id is a `conflict`. Default: random. */
   readonly id?: string
   /** `host:port`, with an IPv6 host in brackets. */
   readonly address: string

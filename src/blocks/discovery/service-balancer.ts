@@ -65,10 +65,7 @@ export interface Picked {
   readonly instance: ServiceInstance
   /** Reports that the call succeeded. Only the first `done()` or `failed()` counts. */
   done(): void
-  /**
-   * Reports that the instance failed the call. `isRefused` (unreachable) ejects it at once; `isShed`
-   * (overloaded) does not eject it.
-   */
+  /** Reports a failed call. `isRefused` (unreachable) ejects the instance at once; `isShed` (overloaded) never does. */
   failed(cause?: string, options?: { readonly isRefused?: boolean; readonly isShed?: boolean }): void
 }
 
@@ -81,10 +78,7 @@ interface Candidate extends WeightedCandidate {
 
 const ejectionDefaults = { maxFailures: 5, ejectMs: 5_000, ejectMsMax: 60_000, shareMax: 0.5 } as const
 
-/**
- * A client-side load balancer, created by `discovery.balancer()`. It uses the last known instances while the
- * store is unreachable.
- */
+/** A client-side load balancer, from `discovery.balancer()`. If the store is down, it uses the last known instances. */
 export class ServiceBalancer {
   readonly service: string
   readonly #world: World
@@ -246,19 +240,19 @@ export class ServiceBalancer {
     return {
       instance: candidate.instance,
       done: () => end('success', ''),
-      failed: (cause = 'failed', { isRefused = false, isShed = false } = {}) =>
-        end(isRefused ? 'refused' : isShed ? 'shed' : 'failure', cause),
+      failed: (cause = 'failed', { isRefused = false, isShed = false } = {}) => {
+        if (isRefused) end('refused', cause)
+        else end(isShed ? 'shed' : 'failure', cause)
+      },
     }
   }
 
   #noInstanceError(): AlthingError {
     const { instances, stale } = this.#liveSet.current
-    const why =
-      instances.length === 0
-        ? 'it has none'
-        : this.#all.length === 0
-          ? 'none is healthy, has the requested version and has a weight above 0'
-          : 'all are at their limit of calls in flight (maxPicksPerInstance)'
+    let why = 'all are at their limit of calls in flight (maxPicksPerInstance)'
+    if (instances.length === 0) why = 'it has none'
+    else if (this.#all.length === 0)
+      why = 'none is healthy, has the requested version and has a weight above 0'
     return refusal('unavailable', `no instance of service "${this.service}" can be picked: ${why}`, {
       instances: instances.length,
       stale,

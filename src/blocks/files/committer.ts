@@ -101,10 +101,7 @@ export class Committer {
     throw contended()
   }
 
-  /**
-   * Commits a change, or rejects with the error that it throws. For other errors, `outcome` says whether it
-   * may have been applied.
-   */
+  /** Commits a change, or rejects with its error. For other errors, `outcome` says whether it may have been applied. */
   async submit<T>(submission: Submission<T>, signal: AbortSignal): Promise<T> {
     const length = submission.bytes?.length ?? 0
     if (this.#queue.length >= maxWaiting || this.#queue.bytes + length > maxWaitingBytes)

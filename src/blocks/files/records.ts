@@ -72,6 +72,7 @@ export function encodeEntry(entry: Entry): Uint8Array {
   if (entry.kind === 'directory') {
     writer.text(entry.id)
     writer.uint(entry.createdMs)
+    // The lowest bit is `isCounted`, and the others hold the role.
     writer.byte(Number(entry.isCounted) + 2 * roles.indexOf(entry.role))
   } else {
     writer.text(entry.etag)
@@ -105,6 +106,7 @@ export function encodePack({ blob, slots }: Pack): Uint8Array {
   const writer = new BinaryWriter()
   writer.byte(tags.pack)
   writer.text(blob)
+  // The lowest bit is `isFree`, and the others hold the length.
   writeList(writer, slots, (_, { length, isFree }) => writer.uint(length * 2 + Number(isFree)))
   return writer.copy()
 }

@@ -78,10 +78,7 @@ export interface RoutingOptions {
    * interchangeable instances. Default: off.
    */
   readonly hedgeAfter?: Duration
-  /**
-   * The request priority unless `priorityOf` or `priorityHeader` gives one. Under load, `low` is shed first.
-   * Default: `'normal'`.
-   */
+  /** The priority unless `priorityOf` or `priorityHeader` gives one. `low` is shed first. Default: `'normal'`. */
   readonly priority?: Priority
   /** The lower-case header that carries a request's priority. Accepted only from `trustedProxies`. Default: none. */
   readonly priorityHeader?: string
@@ -89,10 +86,7 @@ export interface RoutingOptions {
   readonly priorityOf?: (request: ProxyRequest) => Priority | undefined
   /** Sheds requests by priority when latency exceeds this. Use a few times the normal latency. Default: off. */
   readonly latencyTarget?: Duration
-  /**
-   * The maximum number of requests in flight per client (verified user, or else address). Further ones get
-   * 429. Default: unlimited.
-   */
+  /** The most requests in flight per client (verified user, else address). Further ones get 429. Default: unlimited. */
   readonly maxClientRequests?: number
   /** The rate limit per client. Further requests get 429. Default: unlimited. */
   readonly clientRequestsPerSecond?: number

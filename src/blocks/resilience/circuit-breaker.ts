@@ -84,6 +84,7 @@ export class CircuitBreaker {
   readonly bounds: BreakerBounds
   readonly #random: { float(): number }
   readonly #counts: RollingCounts<'calls' | 'failures' | 'slow'>
+  /** Only a shared breaker is `held` (open by the cluster's decision) or `readmitting` (closing gradually). */
   #state: BreakerState | 'held' | 'readmitting' = 'closed'
   #failuresInARow = 0
   /** How often the breaker has opened since it was last closed. */

@@ -183,11 +183,13 @@ export class PolicyCall {
     const budgetMs = this.#leftMs()
     const { skip }: SkippingClock = world.clock
     for (let leftMs = waitMs; leftMs > 0; leftMs = tokens.take(this.#nowMs())) {
+      // `stop` is set only for such a job or step. It ends the longer wait if that work is stopped.
       const stop = this.#caller?.passed.has(tokens) ? this.#caller.owner.signal : undefined
       const endMs = sinceMs + Math.min((stop ? midwayWaitMs : limit?.waitMs) ?? 0, budgetMs)
       const refill = tokens.ask?.(this.#nowMs())
       const mayWait = refill !== undefined || this.#nowMs() + leftMs <= endMs
       const wait = (signal?: AbortSignal) => pause(world, leftMs, signal, true)
+      // A test's clock skips the longer wait instead of sleeping.
       if (mayWait && stop && skip && !refill) skip(Math.ceil(leftMs))
       else if (mayWait)
         await (refill ?? (stop ? withAnySignal([this.#signal, stop], wait) : wait(this.#signal)))

@@ -33,8 +33,11 @@ export class RollingCounts<Kind extends string> {
   msUntilGone(kind: Kind, amount: number, nowMs: number): number {
     this.#slotAt(nowMs)
     let number = this.#newest
-    for (let gone = 0; gone < amount && number < this.#newest + slotCount; )
-      gone += this.#slots[++number % slotCount]?.[kind] ?? 0
+    // Each future slot reuses the place of the oldest one, whose events then leave the window.
+    for (let gone = 0; gone < amount && number < this.#newest + slotCount; ) {
+      number += 1
+      gone += this.#slots[number % slotCount]?.[kind] ?? 0
+    }
     return Math.ceil(number * this.#slotMs - nowMs) + 1
   }
 

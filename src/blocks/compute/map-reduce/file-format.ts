@@ -23,10 +23,7 @@ export interface FileFormat {
   readonly header?: boolean
   /** The character around cells, or false if quotes are ordinary text. Default `'"'`. */
   readonly quote?: string | false
-  /**
-   * Whether cells may contain line breaks. If false, several tasks can share one file, and such a cell is an
-   * error. Default: true.
-   */
+  /** Whether cells may contain line breaks. If false, such a cell fails, but tasks can share a file. Default: true. */
   readonly multiline?: boolean
 }
 

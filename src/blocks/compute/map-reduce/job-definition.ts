@@ -15,10 +15,7 @@ export interface MapContext<Params = unknown> {
  * are computed again.
  */
 export interface MapReduceJob<Item = string, K extends Key = string, Value = unknown, Params = unknown> {
-  /**
-   * Emits key-value pairs for one item: a line or record of a file, an element of an iterable, or a data
-   * set's `[key, value]`.
-   */
+  /** Emits key-value pairs for one item: a file's line or record, an iterable's element, or a data set's pair. */
   map(item: Item, emit: (key: K, value: Value) => void, context: MapContext<Params>): void
   /** Merges two values of a key before they are sent to the reducer. Must be associative. */
   combine?(a: Value, b: Value): Value

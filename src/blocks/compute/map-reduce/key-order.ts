@@ -119,7 +119,8 @@ function radixOrder(leads: Uint32Array): Uint32Array {
     for (let digit = 1; digit <= mask; digit++) (starts[digit] as number) += starts[digit - 1] as number
     for (let at = 0; at < length; at++) {
       const index = order[at] as number
-      next[(starts[((leads[index] as number) >>> shift) & mask] as number)++] = index
+      const digit = ((leads[index] as number) >>> shift) & mask
+      next[(starts[digit] as number)++] = index
     }
     ;[order, next] = [next, order]
   }

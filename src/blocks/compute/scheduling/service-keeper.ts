@@ -98,7 +98,9 @@ export class ServiceKeeper {
     mayReplace &&= [...this.#pool.workers].some(([id, worker]) => new Room(id, worker).fits(service.spec))
     for (let index = 0; index < size; index++) {
       const task = byIndex.get(index)
-      if (task !== undefined && (isCurrent(task) || (!mayReplace && this.#pool.runs.has(task.id)))) continue
+      if (task !== undefined && isCurrent(task)) continue
+      // An outdated instance that is running waits for its turn, so that only one is replaced at a time.
+      if (task !== undefined && !mayReplace && this.#pool.runs.has(task.id)) continue
       mayReplace = false
       // This cannot clash with a user's task id, since `keySegment` escapes colons.
       const id = `${name}:${index}`

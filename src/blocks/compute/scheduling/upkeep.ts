@@ -75,13 +75,15 @@ function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now:
   const isService = task.service !== undefined
   const losses = failure === workerLost ? (task.retry?.losses ?? 0) + 1 : undefined
   const grown = withMoreMemory(pool, task, run, failure)
+  // An attempt that is retried with more memory does not count against the task's attempts.
+  const taskHint = grown ? { isUncounted: true } : (afterLosses(task, losses) ?? run.wish ?? {})
   const { attempts, delayMs } = decideRetry(
     {
       attempts: isService ? Infinity : task.attempts,
       backoff: { minMs: backsOff ? Math.max(minMs, 2 * pauseMs) : 0, maxMs },
     },
     failures - uncounted,
-    isService ? {} : grown ? { isUncounted: true } : (afterLosses(task, losses) ?? run.wish ?? {}),
+    isService ? {} : taskHint,
     { doublings: 0 },
   )
   if (delayMs !== undefined) {

@@ -78,12 +78,8 @@ export class Attempt {
     const wanted = [keys.tasks + id, keys.inputs + id, keys.saved + id]
     const [stored, input, saved] = await insist(world, gone, () => readKeys(store, wanted, { signal: gone }))
     const task = stored && recordIn<TaskRecord>(stored)
-    if (
-      stored !== undefined &&
-      task?.nonce === this.#run.nonce &&
-      !this.#stop.signal.aborted &&
-      !this.#isDraining
-    ) {
+    const isStopping = this.#stop.signal.aborted || this.#isDraining
+    if (stored !== undefined && task?.nonce === this.#run.nonce && !isStopping) {
       this.#isService = task.service !== undefined
       const isUnchanged = writtenAt(stored.key, stored.modRevision)
       const call = {

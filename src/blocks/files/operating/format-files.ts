@@ -10,17 +10,15 @@ import { shownLocation } from '../../../core/contracts/location.ts'
 import type { EntryInfo, FileCheck, FileUsage } from '../file-types.ts'
 
 export function formatEntry(entry: EntryInfo): string {
-  const facts =
-    entry.kind === 'file'
-      ? [
-          ['size', counted(entry.size, 'byte')],
-          ['modified', formatTime(entry.modifiedMs)],
-          ['etag', entry.etag],
-        ]
-      : entry.createdMs === 0
-        ? []
-        : [['created', formatTime(entry.createdMs)]]
-  return formatTable([[entry.kind, entry.path], ...facts])
+  const rows = [[entry.kind, entry.path]]
+  if (entry.kind === 'file')
+    rows.push(
+      ['size', counted(entry.size, 'byte')],
+      ['modified', formatTime(entry.modifiedMs)],
+      ['etag', entry.etag],
+    )
+  else if (entry.createdMs !== 0) rows.push(['created', formatTime(entry.createdMs)])
+  return formatTable(rows)
 }
 
 export function formatUsage(path: string, { bytes, names, quota }: FileUsage): string {

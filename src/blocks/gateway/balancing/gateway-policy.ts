@@ -552,8 +552,9 @@ export class GatewayPolicy {
     const candidates: Candidate[] = []
     for (const { id, weight } of instances) {
       const share = this.#startShare(id, nowMs)
-      if (share === 0 || (share < 1 && isHashed(balancer) && this.#hash(`${id} ${key}`) / 2 ** 32 >= share))
-        continue
+      if (share === 0) continue
+      // During slow start, a hashing balancer gives an instance only that share of its keys.
+      if (share < 1 && isHashed(balancer) && this.#hash(`${id} ${key}`) / 2 ** 32 >= share) continue
       const { requests, tunnels } = this.#loads.of(id)
       const latencyMs = balancer === 'least-latency' ? this.#latencies.of(id, nowMs) : 0
       candidates.push({ id, weight: weight * share, load: requests + tunnels, latencyMs })

@@ -85,10 +85,7 @@ export function checkedRules(routes: unknown): readonly GatewayRule[] {
   return checkedDocument('rules', rulesSchema, { routes }).routes as readonly GatewayRule[]
 }
 
-/**
- * The schema of a configuration that holds gateway rules under `routes`. Pass it to `config.open()` or
- * `config.setSchema()`.
- */
+/** The schema of a configuration with gateway rules under `routes`, for `config.open()` or `config.setSchema()`. */
 export const gatewayRules: StandardSchema<GatewayRules> = z
   .object({ routes: z.array(storedRule).max(maxRules).overwrite(withCurrentRuleNames).optional() })
   .superRefine(({ routes = [] }, context) => {

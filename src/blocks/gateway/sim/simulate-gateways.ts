@@ -276,7 +276,8 @@ class GatewaySimulation {
         { sentMs, outcome: hasReply ? 'replied' : 'failed', tellsLatency: true },
         this.#nowMs,
       )
-      const outcome = hasReply ? 'success' : condition === 'crash' ? 'refused' : 'failure'
+      const failure = condition === 'crash' ? 'refused' : 'failure'
+      const outcome = hasReply ? 'success' : failure
       const scope = policy.scopeOf({ target }, question.identity)
       if (policy.record(id, outcome, condition, this.#nowMs, scope)) this.#ejected(gateway, id)
       gateway.failures.set(id, hasReply ? [] : [...(gateway.failures.get(id) ?? []), { user, target }])

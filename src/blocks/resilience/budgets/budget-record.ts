@@ -113,6 +113,7 @@ export function settled(
   unused: Amounts,
   owed: Amounts,
 ): BudgetRecord {
+  // The overdraft is capped at two periods' budget.
   const level = amountsOf((i) => Math.max(-2 * sizes[i], record.level[i] + unused[i] - owed[i]))
   const isPaused = record.pausedUntilMs > record.atMs
   return {
@@ -159,6 +160,7 @@ export function obstacleTo(
   const others = othersIn(record, id)
   const retryTime = (times: readonly number[]): number => Math.max(atMs + roundMs, Math.min(...times))
   // A call that lacks room outranks its equals until it has booked. Otherwise their small chunks could starve it.
+  // Half a step of priority does that without outranking the next level.
   const hasRoom = covers(roomFor(record, bounds, id), head)
   const rank = !hasRoom || record.peers[id]?.priority === priority + 0.5 ? priority + 0.5 : priority
   const ahead = others.filter((peer) => isWaiting(peer, atMs) && peer.priority > rank)
@@ -183,6 +185,7 @@ export function bookingFor(
   const { atMs, level, credited } = record
   const { head, total, count, keys, priority } = demand
   const rivals = othersIn(record, id).filter((peer) => isWaiting(peer, atMs) && peer.priority >= priority)
+  // This process's fraction of all waiting keys decides how many of a round's calls it books.
   const share = keys / rivals.reduce((sum, peer) => sum + peer.keys, keys)
   const rates = ratesOf(record, bounds)
   const callsIn = (amounts: Amounts): number => Math.min(...amountsOf((i) => (amounts[i] * count) / total[i]))
@@ -194,6 +197,7 @@ export function bookingFor(
   const needed = amountsOf((i) => Math.max(head[i], Math.min(total[i], (calls * total[i]) / count)))
   const isPlenty = rivals.length === 0 && covers(plus(level, pool), total)
   const spare = amountsOf((i) => (isPlenty ? Math.min(ahead[i], (level[i] + pool[i] - total[i]) / 2) : 0))
+  // Book what the calls need plus the spare, within the room, less what the pool already holds.
   const amounts = amountsOf((i) => Math.max(0, Math.min(room[i], needed[i] + spare[i]) - pool[i]))
   const mark = amountsOf((i) => credited[i] + amounts[i] - level[i])
   const restMs = Math.min(msFor(amounts) / share, Math.max(maxRestMs, 4 * msFor(amounts)))

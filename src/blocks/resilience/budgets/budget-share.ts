@@ -146,6 +146,7 @@ export class BudgetShare<Item extends Waiter> {
     const pausedUntilMs = this.#pausedUntilMs
     const wasThrottled = this.#isThrottled
     if (wasThrottled) record = throttled(record, pausedUntilMs)
+    // If a booking is due, higher priorities or a lack of room in other processes may still block it.
     const demand = nowMs >= this.#bookMs ? this.#demand : undefined
     const obstacle = demand && obstacleTo(record, bounds, id, demand)
     if (obstacle !== undefined || nowMs >= this.#expiresMs) this.giveBack(nowMs)
@@ -206,6 +207,7 @@ export class BudgetShare<Item extends Waiter> {
     return { head, priority, keys: queue.keysAt(priority), total: queue.total, count: queue.waiters.size }
   }
 
+  /** When to book next: never if the pool covers all waiters, and at once if it cannot cover a more urgent call. */
   get #bookMs(): number {
     const head = this.queue.peek()
     if (head === undefined || covers(this.#pool, this.queue.total)) return Infinity
@@ -216,7 +218,8 @@ export class BudgetShare<Item extends Waiter> {
   /** How much to book in advance. It doubles while calls keep coming, to keep a busy process's writes rare. */
   get #ahead(): Amounts {
     const { sizes, everyMs } = this.#bounds()
-    if (this.#spent[1] < 2) return nothing
+    const [, spentRequests] = this.#spent
+    if (spentRequests < 2) return nothing
     return amountsOf((i) => Math.min(2 * this.#spent[i], sizes[i] * Math.min(0.1, aheadMs / everyMs)))
   }
 

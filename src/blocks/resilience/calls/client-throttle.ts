@@ -26,8 +26,12 @@ export class ClientThrottle {
     this.#answered *= decay
     this.#refused *= decay
     if (nowMs >= this.#untilMs) return undefined
+    // Each call earns the fraction of calls that may be sent. A whole credit sends one.
     this.#credit += Math.min(1, (2 * this.#answered + freeRefusals) / (this.#answered + this.#refused))
-    if (this.#credit >= 1) return void this.#credit--
+    if (this.#credit >= 1) {
+      this.#credit -= 1
+      return undefined
+    }
     this.#refused++
     return this.#refusal
   }

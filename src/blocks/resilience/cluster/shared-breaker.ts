@@ -102,6 +102,7 @@ export class SharedBreaker implements BreakerListener {
 
   opened(): void {
     const { decision } = this.#view
+    // The shared breaker is open already, so a trial call has failed. Renew the decision, with a longer pause.
     if (decision.value.state === 'open') {
       this.#isTrying = false
       void this.#decide({ ...decision.value, openings: decision.value.openings + 1 })
@@ -124,6 +125,7 @@ export class SharedBreaker implements BreakerListener {
     this.#isTrying = false
     this.#hasReached = true
     this.#clearFailure()
+    // This instance's trial has succeeded, which closes the breaker for all.
     if (decision.value.state === 'open') {
       this.#breaker.readmit(this.#nowMs, readmitMs)
       void this.#decide({ ...decision.value, state: 'closed' })

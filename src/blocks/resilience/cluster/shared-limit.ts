@@ -98,7 +98,8 @@ export class SharedLimit implements RateLimit {
     this.#paceMs = Math.min(maxPaceMs, this.#lifeMs)
     this.#calls = calls
     this.#everyMs = everyMs
-    this.#isExact = calls <= 1_000 && (calls * 1_000) / everyMs <= 10
+    const callsPerSecond = (calls * 1_000) / everyMs
+    this.#isExact = calls <= 1_000 && callsPerSecond <= 10
     this.#maxOwed = Math.ceil(calls * aloneShare)
     this.#ledger = new TokenLedger(rules, nowMs)
     this.#sinceMs = nowMs
@@ -115,6 +116,7 @@ export class SharedLimit implements RateLimit {
       return 0
     }
     if (nowMs < this.#pausedUntilMs) this.#streak += calls
+    // During an outage, admit every call or use the fallback bucket, and retry the store in the background.
     if (this.#isDown && this.#failsOpen) {
       if (nowMs >= this.#pausedUntilMs) void this.#fetch()
       return 0

@@ -153,9 +153,9 @@ function ranked(shifts: readonly Shift[]): Change[] {
   const changes = all.map(({ change }) => change)
   for (const each of all)
     if (isBystander(each.change, changes)) each.change = { ...each.change, kind: 'unexplained' }
-  for (const symptom of all.toSorted(
-    (a, b) => Number(a.change.kind === 'loop') - Number(b.change.kind === 'loop'),
-  )) {
+  // Blocked loops come last, so that they pass on the weight that they have gained as causes themselves.
+  const isLoop = ({ change }: (typeof all)[number]): boolean => change.kind === 'loop'
+  for (const symptom of [...all.filter((each) => !isLoop(each)), ...all.filter(isLoop)]) {
     const cause = all.find(
       ({ change, weight }) => explains(change, symptom.change) && weight * maxAmplification > symptom.weight,
     )

@@ -115,17 +115,16 @@ function pathWithin(
   const attempts = node.attempts?.filter((attempt) => !ancestors.includes(attempt)) ?? []
   // While `result()` waits, follow the work's attempts. Its children are only reads that poll for the result.
   const isAwaited = attempts.length > 0
-  const parts = (ancestors.length >= maxDepth ? [] : isAwaited ? attempts : node.children).map(
-    (part): Stretch => {
-      const partAheadMs = aheadMs + (isAwaited ? workerAheadOf(attempts, node) : aheadOf(part, node))
-      return {
-        node: part,
-        startMs: part.span.startMs + partAheadMs,
-        endMs: endOf(part) + partAheadMs,
-        aheadMs: partAheadMs,
-      }
-    },
-  )
+  const below = isAwaited ? attempts : node.children
+  const parts = (ancestors.length >= maxDepth ? [] : below).map((part): Stretch => {
+    const partAheadMs = aheadMs + (isAwaited ? workerAheadOf(attempts, node) : aheadOf(part, node))
+    return {
+      node: part,
+      startMs: part.span.startMs + partAheadMs,
+      endMs: endOf(part) + partAheadMs,
+      aheadMs: partAheadMs,
+    }
+  })
   const hasGivenUp = node.span.error !== undefined || abandonedAttribute in node.span.attributes
   let cursorMs = toMs
   for (const part of parts.sort((a, b) => b.endMs - a.endMs)) {

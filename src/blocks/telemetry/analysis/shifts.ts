@@ -49,6 +49,7 @@ export function msPerCall({ ms, calls }: Observation): number {
   return ms / Math.max(1, calls)
 }
 
+/** Tests whether a cause takes longer per call, at each of the `bars` in turn. */
 export function slower(sides: Sides, drift: Drift): Shift | undefined {
   const usual = sides.before.map(msPerCall)
   const medianMs = quantile(usual, 0.5)
@@ -96,6 +97,7 @@ function standsOut(
   )
 }
 
+/** Tests whether requests make at least half as many calls again as the earlier median or 99th percentile. */
 export function moreCalls(sides: Sides, drift: Drift): Shift | undefined {
   const usual = sides.before.map(({ calls }) => calls)
   const meanCalls = sum(usual) / sides.before.length
@@ -117,6 +119,7 @@ export function moreCalls(sides: Sides, drift: Drift): Shift | undefined {
   return undefined
 }
 
+/** Tests whether a cause fails more often. Less evidence suffices if it never failed before. */
 export function moreErrors(sides: Sides, drift: Drift): Shift | undefined {
   const failedIn = (side: Side) => side.filter(({ errors }) => errors.length > 0)
   const affected = failedIn(sides.after)

@@ -32,7 +32,7 @@ export function emptyCount({
 export function addDuration(count: WorkCount, ms: number, hasFailed: boolean): void {
   const bucket = Math.round(bucketsPerDoubling * Math.log2(Math.max(1, ms / firstBucketMs)))
   count.total += 1
-  count.failed += Number(hasFailed)
+  if (hasFailed) count.failed += 1
   count.sumMs += ms
   count.buckets[bucket] = (count.buckets[bucket] ?? 0) + 1
 }

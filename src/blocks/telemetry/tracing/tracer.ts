@@ -176,6 +176,7 @@ export class Tracer implements TraceHome {
       trace.isKept = true
       if (trace.isKnown) detached(() => this.#options.chosen(trace.id))
     }
+    // Buffer the operation only if the trace is kept, or may still be: by another process, or by a later outcome.
     if (trace.isKept || trace.isKnown || trace.inFlight > 0) {
       const isAdded = trace.add(operation, place)
       if (isAdded && trace.isKnown) this.#known.count(1)

@@ -157,8 +157,8 @@ function serviceReply(
   const endpoints = drawByWeight(eligible, options.random).flatMap((instance) => endpointOf(instance) ?? [])
   if (type === recordTypes.ANY) return minimalAnyReply
   if (type === recordTypes.SRV) return portsReply(endpoints, ttlOf(options))
-  const wanted = type === recordTypes.A ? 'A' : type === recordTypes.AAAA ? 'AAAA' : undefined
-  if (isForPorts || wanted === undefined) return noData
+  if (isForPorts || (type !== recordTypes.A && type !== recordTypes.AAAA)) return noData
+  const wanted = type === recordTypes.A ? 'A' : 'AAAA'
   const answers = new Map<string, Data>()
   for (const { address } of endpoints) if (address?.type === wanted) answers.set(address.hex, address)
   return { rcode: rcodes.ok, answers: [...answers.values()], isNegative: answers.size === 0 }

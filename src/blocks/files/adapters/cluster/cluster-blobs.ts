@@ -227,8 +227,10 @@ export class ClusterBlobs implements contract.Blobs {
 
   async listUploads(prefix = '', options: CallOptions = {}): Promise<readonly contract.BlobUpload[]> {
     checkBlobKey(prefix, 'prefix', true)
-    const order = (a: string, b: string): number =>
-      a === b ? 0 : byteStringFromText(a) < byteStringFromText(b) ? -1 : 1
+    const order = (a: string, b: string): number => {
+      if (a === b) return 0
+      return byteStringFromText(a) < byteStringFromText(b) ? -1 : 1
+    }
     return (await this.#all(blobKeys.open(''), options))
       .sort((a, b) => a.createRevision - b.createRevision)
       .map((kv) => ({ id: kv.key.slice(blobKeys.open('').length), ...(jsonOf(kv) as OpenRecord) }))
