@@ -9,7 +9,7 @@ import type { Addition } from './job-addition.ts'
 import { isReplaceable } from './job-end.ts'
 import type { QueueLink } from './queue-link.ts'
 
-/** Without this prefix, processes of release 0.7 would add their own jobs under `jobs/` too. JSON parsers skip it. */
+/** Without this prefix, older processes would add their own jobs under `jobs/` too. JSON parsers skip it. */
 const recordMark = ' '
 
 /** Returns the writes that add a job. They fail if the id is taken, as far as the role can see. */

@@ -133,7 +133,7 @@ export class JobSource {
       await sweepSchedulers(data, settings?.repeatStrategy)
     })
     const converting = member.chore(() => sweepOldLayout(data))
-    // Processes of release 0.7 may still store their schedulers as native repeats.
+    // Older processes may still store their schedulers as native repeats.
     void converting.follow(data.link.keys.range('repeats'))
     const nativeUpkeep = startUpkeep(data.link, member, () => ({}))
     let dueMs = -Infinity

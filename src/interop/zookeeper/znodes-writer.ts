@@ -70,7 +70,7 @@ export class TreeWriter {
             return { outcomes: numbered(outcomes, txn, reply), nowMs, revision: reply.revision }
         } catch (error) {
           if (!isAlthingError(error) || error.outcome !== 'none' || error.retryable) throw error
-          // A leader of release 0.7 refuses a wide transaction until it has seen every member.
+          // An older leader refuses a wide transaction until it has seen every member.
           if (isWide && error.code === 'incompatible-peer') isWide = false
           else if (outcomes.length === 1) throw error
           continue

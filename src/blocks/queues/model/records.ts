@@ -42,7 +42,7 @@ export interface Head {
   /** The `count` finished jobs up to `place` all reserve their ids until `untilMs`, so a trim begins after them. */
   readonly spared: { [State in EndedState]?: { place: string; count: number; untilMs: number } | undefined }
   eventParts: number
-  /** See `IdleWorkers`. Release 0.7 makes no offers unless this `tick` equals the head's. */
+  /** See `IdleWorkers`. An older process makes no offers unless this `tick` equals the head's. */
   idle?: { count: number; tick: number; newest: string; offered: string }
   clock?: StoredClock | undefined
   /** Committed writes that did not fit; `null` deletes. Reads see them, and the next commit only applies them. */
