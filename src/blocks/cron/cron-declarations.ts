@@ -47,9 +47,7 @@ function oldestFirst(declarations: readonly Declaration[]): Declaration[] {
   return [...declarations].sort((a, b) => a.sinceMs - b.sinceMs || (a.program < b.program ? -1 : 1))
 }
 
-/**
- * Fills in each definition as its process would store it. Definitions then differ only where stated values conflict.
- */
+/** Fills in each definition as its process would store it, so that they differ only where stated values conflict. */
 function withOthersOptions(declarations: readonly Declaration[]): readonly Declaration[] {
   const byName = grouped(
     oldestFirst(declarations).flatMap(({ definitions }) => definitions),

@@ -303,9 +303,7 @@ export class CronParticipant {
     return state.running.filter((run) => view.kvs?.has(runKey(name, run)) === false).slice(0, maxInterrupts)
   }
 
-  /**
-   * All instances see a due change at once. They try it in the order of their ranks, so that writes rarely conflict.
-   */
+  /** All instances see a due change at once. They try it in rank order, so that writes rarely conflict. */
   #untilTurnMs(modRevision: number, change: CronChange): number {
     const { clock, world } = this.#options
     const nowMs = world.clock.monotonicMs()
@@ -347,10 +345,7 @@ export class CronParticipant {
     return this.#times.times
   }
 
-  /**
-   * Whether to stop after this error. Before the schedule is stored, any permanent error stops it; later, only
-   * `closed`.
-   */
+  /** Whether to stop: after any permanent error until the schedule is stored, and from then on only after `closed`. */
   #stopsAfter(error: unknown): boolean {
     if (this.#stopping.signal.aborted) return true
     const isFinal = isAlthingError(error, 'closed') || (!this.#isInstalled && !isRetryable(error))

@@ -63,9 +63,7 @@ export interface PerformOptions {
   readonly run: (run: CronRun) => unknown
 }
 
-/**
- * Runs the handler, and returns how the run ended. A handler that ignores its signal is given up after `stopGraceMs`.
- */
+/** Runs the handler, and returns how the run ended. If it ignores its signal, it is given up after `stopGraceMs`. */
 export async function perform(options: PerformOptions): Promise<CronEnd> {
   const { world, name, active, hold, timeoutMs, closing } = options
   const stopping = new AbortController()

@@ -31,9 +31,7 @@ export interface RunnerOptions extends LeaseParts {
 /** Writes the state in which a run starts, together with these operations, in one transaction. */
 export type WriteWith = (more: readonly Operation[]) => Promise<TxnReply>
 
-/**
- * Executes one schedule's runs on one instance. It claims each under a lease, calls the handler and records the end.
- */
+/** Executes a schedule's runs on one instance: claims each under a lease, calls the handler and records the end. */
 export class CronRunner {
   readonly #options: RunnerOptions
   readonly #closing = new AbortController()
@@ -138,10 +136,7 @@ export class CronRunner {
     return wait
   }
 
-  /**
-   * A serverless call that runs out of time interrupts the run. That uses an attempt only if the run had the whole
-   * call.
-   */
+  /** A serverless call's deadline interrupts the run. That uses an attempt only if the run had the whole call. */
   async #perform(options: Omit<PerformOptions, 'closing'>): Promise<CronEnd> {
     const { shifts, clock } = options.world
     if (shifts === undefined) return await perform({ ...options, closing: this.#closing.signal })

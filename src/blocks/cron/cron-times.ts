@@ -60,10 +60,7 @@ export function cronTimes(schedule: string, timeZone: string): CronTimes {
   }
 }
 
-/**
- * The next occurrence in a time zone. Local times are milliseconds as if they were UTC; those up to `localMs` are
- * past.
- */
+/** The next occurrence in a time zone after `localMs`. Local times are milliseconds as if they were UTC. */
 function nextIn(zone: ZoneOffsets, calendar: Cron, isFixed: boolean, afterMs: number): number {
   let fromMs = afterMs
   let offsetMs = zone.at(fromMs)

@@ -82,10 +82,7 @@ export interface ScheduleOptions {
   readonly maxHistory?: number
   /** Cancels the registration with `aborted` while it waits for the store. */
   readonly signal?: AbortSignal
-  /**
-   * The function to run. Its JSON result or error message is recorded in the history, truncated to 1,000
-   * characters.
-   */
+  /** The function to run. The history records its JSON result or error message, truncated to 1,000 characters. */
   readonly run: (run: CronRun) => unknown
 }
 
@@ -121,10 +118,7 @@ export interface CronRun extends KeyRight {
 export interface CronSchedule extends AsyncDisposable {
   /** The schedule's name. */
   readonly name: string
-  /**
-   * Returns the time of the next occurrence in Unix milliseconds, or `undefined` if the schedule is paused or
-   * removed.
-   */
+  /** Returns the next occurrence's time in Unix milliseconds, or `undefined` if the schedule is paused or removed. */
   nextMs(): number | undefined
   /**
    * Stops starting runs on this instance, and waits for its current ones, so do not await it inside a run.

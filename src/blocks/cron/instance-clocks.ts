@@ -22,10 +22,7 @@ interface ClockEntry extends Omit<ProcessRecord, 'program'> {
 
 interface Sample {
   readonly modRevision: number
-  /**
-   * The other instance's wall time when our monotonic clock was 0. It lags by the time that the report took to
-   * arrive.
-   */
+  /** The other instance's wall time when our monotonic clock was 0. It lags by the report's travel time. */
   readonly baseMs: number
   readonly seenMs: number
   /** True if a read found the report, instead of the watch. Its age is then unknown. */
@@ -119,10 +116,7 @@ export class AgreedClock {
     return times[(times.length - 1) >> 1] as number
   }
 
-  /**
-   * This instance's position in the order in which instances try an occurrence, from 0. Each occurrence has its own
-   * order.
-   */
+  /** This instance's position, from 0, in the order in which instances try an occurrence. Each has its own order. */
   rankFor(occurrence: string): number {
     const own = spread(this.#ownKey + occurrence)
     let before = 0

@@ -1,7 +1,5 @@
 const dayMs = 86_400_000
-/**
- * Shorter than the time between any two clock changes of one zone since 1970. The closest, in Gaza, are a week apart.
- */
+/** Shorter than any gap between two clock changes of one zone since 1970. The closest, in Gaza, are a week apart. */
 const probeMs = 6 * dayMs
 
 /** How far the clocks of a time zone are ahead of UTC, by the rules that this Node.js knows. */

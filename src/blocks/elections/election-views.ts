@@ -22,10 +22,7 @@ export class ElectionViews {
     this.#dependencies = dependencies
   }
 
-  /**
-   * Calls the listener with the latest view, and at each change, until the signal fires. Rejects as `followRange`
-   * does.
-   */
+  /** Calls the listener with the latest view and each change, until the signal fires. Rejects like `followRange`. */
   async follow(keys: ElectionKeys, signal: AbortSignal, listener: Listener): Promise<void> {
     if (signal.aborted) return
     const followed = this.#followed.get(keys.range.key) ?? this.#start(keys)

@@ -69,9 +69,7 @@ export function explainId(id: bigint | string, layout: SnowflakeLayout = default
   }
 }
 
-/**
- * Like {@link explainId}, but reads the namespace's layout, and the worker ID's holder at that time, from the store.
- */
+/** Like {@link explainId}, but reads the namespace's layout and the worker ID's holder at the time from the store. */
 export async function explainIdIn(
   store: Store,
   namespace: string,

@@ -24,10 +24,7 @@ export class FixedWorker implements TenureSource {
     this.#directory = directory
   }
 
-  /**
-   * Rejects with `conflict` if another process has the directory, or `unavailable` if the clock is far behind the
-   * mark.
-   */
+  /** Throws `conflict` if another process has the directory, or `unavailable` if the clock is far behind the mark. */
   async claim({ now, after, beforeRenewal, reserveMs, lateMs }: TenureRequest): Promise<Tenure> {
     const directory = this.#directory
     if (directory === undefined) {

@@ -182,9 +182,7 @@ export class SegmentIds {
     }
   }
 
-  /**
-   * Reserves a block. One whose transaction got no answer is never used, since another process may have reserved it.
-   */
+  /** Reserves a block. If the transaction gets no answer, the block is skipped: another process may have it. */
   async #claim(options: CallOptions): Promise<Segment> {
     const count = BigInt(this.#buffer.step)
     for (let tries = 0; tries < maxTries; tries++) {

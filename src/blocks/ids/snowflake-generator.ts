@@ -35,10 +35,7 @@ export interface GeneratorParts {
 const maxCredit = 31
 
 const retryBackoff = { minMs: 50, maxMs: 5_000 }
-/**
- * A busy wait checks the monotonic clock after this many readings of the wall clock. In a simulation, both stand
- * still.
- */
+/** A busy wait checks the monotonic clock after this many wall clock readings. In a simulation, both stand still. */
 const readingsPerCheck = 1_000
 
 /** The Snowflake generator. It keeps a worker ID and reserved timestamps (a `Tenure`) for {@link SnowflakeSequence}. */

@@ -1,9 +1,7 @@
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { IdWindow } from '../../protocols/snowflake/sequence.ts'
 
-/**
- * Ownership of one Snowflake worker ID, for timestamps that no other owner gets. Times count from the layout's epoch.
- */
+/** Ownership of a Snowflake worker ID, for timestamps that no other owner gets. Times count from the layout's epoch. */
 export interface Tenure {
   readonly worker: number
   readonly token: number

@@ -29,10 +29,7 @@ export interface WaitQueue {
   keyOf(id: string): ByteString
   /** Throws if the caller may not join the queue at all. It goes by the earliest party in the view. */
   admit?(view: QueueView): void
-  /**
-   * The caller's position. Returns `undefined` if the view is too small to tell, and throws if the turn can never
-   * come.
-   */
+  /** The caller's position, or `undefined` if the view is too small to tell. Throws if the turn can never come. */
   standing(view: QueueView, own: Fence): Standing | undefined
 }
 

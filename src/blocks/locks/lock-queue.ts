@@ -244,9 +244,7 @@ export class LockQueue {
     await place.look(place.queue.hasManyHolders ? await this.#reads.together(place.queue) : undefined)
   }
 
-  /**
-   * Resolves with what ended the wait: the awaited event, a resync without keys, or `nothing` that can be relied on.
-   */
+  /** Resolves with what ended the wait: the awaited event, a resync without keys, or `nothing` reliable. */
   async #waitUntilOver(
     awaited: Awaited,
     fromRevision: number,
@@ -294,9 +292,7 @@ export class LockQueue {
     return false
   }
 
-  /**
-   * Removes the caller's keys. If that succeeds, the error gets the outcome `none`, since the call has left nothing.
-   */
+  /** Removes the caller's keys. If that succeeds, the call has left nothing, so the error gets the outcome `none`. */
   async #leave(lease: KeptLease, error: unknown): Promise<unknown> {
     try {
       await lease.release({ timeoutMs: cleanupTimeoutMs })

@@ -26,10 +26,7 @@ export interface AcquireOptions extends TurnOptions {
 export interface Lock extends SingleHold {
   /** Whether the lock is exclusive (`write`) or shared (`read`). */
   readonly mode: LockMode
-  /**
-   * Changes the TTL, and restarts it from now. Rejects with `lost` or `stale-token` if this process is no
-   * longer a holder.
-   */
+  /** Changes the TTL and restarts it. Rejects with `lost` or `stale-token` if this process is no longer a holder. */
   extend(ttl: Duration): Promise<void>
 }
 

@@ -14,10 +14,7 @@ const extraKeys = 2
 const maxPage = 1_000
 const hasTurn: Standing = { waitsFor: undefined, turnsAhead: 0, compare: [] }
 
-/**
- * The reads of the transaction that joins a wait queue. They come before its write, so they show only earlier
- * parties.
- */
+/** The reads of the transaction that joins a wait queue. They precede its write, so they show only earlier parties. */
 export function entryReads(queue: WaitQueue): readonly Operation[] {
   return [
     ...queue.ahead.map((span) => lastOf(queue, span, queue.nearest)),

@@ -28,10 +28,7 @@ export class ChangeFeed<T> {
     }
   }
 
-  /**
-   * Returns the items pushed from now on. The stream ends with the feed, when `signal` fires, or when the reader
-   * stops.
-   */
+  /** Streams the items pushed from now on, until the feed ends, `signal` fires or the reader stops. */
   read(signal?: AbortSignal): AsyncIterableIterator<T> {
     const onDrained = (): void => this.#replaceMissedItems(reader)
     const onEnded = (): void => void this.#readers.delete(reader)

@@ -210,9 +210,7 @@ export class AtomicValue<T> {
 
 const maxUpdates = 100
 
-/**
- * Drops the whitespace with which our JSON codec marks a `Date`, so that a date equals the same date stored as text.
- */
+/** Drops the whitespace with which our JSON codec marks a `Date`, so that it equals the same date stored as text. */
 function withoutDateMarks(json: Uint8Array): Uint8Array {
   return bytesFromText(textFromBytes(json).replaceAll('" \t', '"'))
 }

@@ -33,10 +33,7 @@ export type BarriersOptions = ServiceOptions
 
 /** Options for waiting at a barrier. */
 export interface BarrierOptions extends WaitOptions {
-  /**
-   * The number of parties, including this one, from 1 to 100. If parties disagree, the call throws
-   * `conflict`.
-   */
+  /** The number of parties, including this one, from 1 to 100. If parties disagree, the call throws `conflict`. */
   readonly parties: number
   /** How long a crashed party still counts as waiting. Default: 10 s. */
   readonly ttl?: Duration

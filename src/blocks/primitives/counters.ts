@@ -157,9 +157,7 @@ export class Counters extends Service {
     this.#queues.delete(key)
   }
 
-  /**
-   * Writes a batch at once. Each caller gets its own running sum, and only additions that would overflow are refused.
-   */
+  /** Writes a batch at once. Each caller gets its own running sum, and only overflowing additions are refused. */
   async #writeBatch(key: string, queue: AdditionQueue, batch: readonly Addition[]): Promise<void> {
     const change = (found: KeyValue | undefined) => {
       let value = valueOf(found)

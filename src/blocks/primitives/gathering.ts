@@ -167,10 +167,7 @@ export class Gathering {
     return [...(this.#kvs?.values() ?? [])]
   }
 
-  /**
-   * Tries to open the barrier. Returns `true` if the store answered: whichever party won, the watch will show a
-   * change.
-   */
+  /** Tries to open the barrier. Returns `true` if the store answered: whoever won, the watch will show a change. */
   async #open(complete: readonly KeyValue[]): Promise<boolean> {
     const { store, parties } = this.#options
     try {

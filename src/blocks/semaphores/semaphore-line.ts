@@ -171,10 +171,7 @@ function frontLength(limit: number): number {
   return Math.min(limit, maxFront)
 }
 
-/**
- * Counts the permits that these parties release, so that a waiter reads only once enough are free or the limit
- * changes.
- */
+/** Counts the permits that these parties release, so a waiter reads only once enough are free or the limit changes. */
 function untilFreed(parties: readonly SemaphoreParty[], missing: number): Awaited['isOver'] {
   const left = new Map(parties.map(({ kv, entry }) => [kv.key, entry.permits]))
   return (event) => {

@@ -21,10 +21,7 @@ export interface Permit extends SingleHold {
   readonly permits: number
   /** The semaphore's limit when these permits were granted. */
   readonly limit: number
-  /**
-   * Changes the TTL, and restarts it from now. Rejects with `lost` or `stale-token` if this process is no
-   * longer a holder.
-   */
+  /** Changes the TTL and restarts it. Rejects with `lost` or `stale-token` if this process is no longer a holder. */
   extend(ttl: Duration): Promise<void>
 }
 

@@ -25,8 +25,10 @@ const pathsAtOnce = 50
  */
 export async function* moveTree(move: Move): AsyncGenerator<Rewrite> {
   const page: NodeWithNotes[] = []
-  for await (const found of pathsIn(move))
-    if (page.push(found) === pathsAtOnce) yield* rewritesOf(page.splice(0), move)
+  for await (const node of pathsIn(move)) {
+    page.push(node)
+    if (page.length === pathsAtOnce) yield* rewritesOf(page.splice(0), move)
+  }
   yield* rewritesOf(page, move)
 }
 

@@ -60,9 +60,7 @@ export async function readPaths(
   return { reads, revision: revision ?? 0 }
 }
 
-/**
- * Commits all steps in one transaction, or none. Throws the first step's refusal, or `too-large` if they do not fit.
- */
+/** Commits all steps in one transaction, or none. Throws the first refusal, or `too-large` if they do not fit. */
 export function commitSteps(
   dependencies: TreeDependencies,
   steps: readonly CommittedStep[],

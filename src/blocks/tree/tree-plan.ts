@@ -21,9 +21,7 @@ export interface RestoredNode extends NewNode {
   readonly mtime: number
   readonly version: number
   readonly aversion: number
-  /**
-   * The number of its next sequential child: `(cversion + numChildren) / 2` of a ZooKeeper stat. It never decreases.
-   */
+  /** The number of its next sequential child, which never decreases. In ZooKeeper: `(cversion + numChildren) / 2`. */
   readonly births: number
 }
 

@@ -140,13 +140,15 @@ function writeNode({ then }: TreeTransaction, draft: Draft, node: TreeNode): voi
   if (writesData) then.push({ op: 'put', key: nodeKey(path), value: encodeNode(node), lease })
   if (isNew && stored !== undefined) then.push({ op: 'delete', key: noteKey(path, 'set') })
   else if (!isNew && sets > 0) note('set', set)
-  if (!isNew && sets <= 1 && node.aversion === stored?.aversion && lease === stored.lease) return
+  const hasSameFacts = !isNew && sets <= 1 && node.aversion === stored?.aversion && lease === stored.lease
+  if (hasSameFacts) return
   const keyVersion = (read.node?.version ?? 0) + (writesData ? 1 : 0)
-  const keptCzxid = path === '/' || node.czxid === read.node?.createRevision ? undefined : node.czxid
+  const keyTellsCzxid = stored === undefined || path === '/' || node.czxid === read.node?.createRevision
+  const keptCzxid = keyTellsCzxid ? undefined : node.czxid
   note('facts', {
     ...factsOf(path, node, keyVersion),
     mzxid: writesData || node.mzxid === (read.node?.modRevision ?? 0) ? undefined : node.mzxid,
-    czxid: draft.isDeleted ? 'here' : stored === undefined ? undefined : keptCzxid,
+    czxid: draft.isDeleted ? 'here' : keptCzxid,
   })
 }
 

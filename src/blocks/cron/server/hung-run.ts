@@ -1,9 +1,7 @@
 import { commandLine, type StuckWork, stuckAfterMs } from '../../../core/block/stuck-work.ts'
 import type { CronOverview, CronRecord } from '../cron-types.ts'
 
-/**
- * Finds a hung run for `doctor`. Runs report no progress, so a long one counts only if it delays a later occurrence.
- */
+/** Finds a hung run for `doctor`. Runs report no progress, so a long one counts only if it delays an occurrence. */
 export function hungRun(
   { name, definition, running, waiting }: CronOverview,
   records: readonly CronRecord[],

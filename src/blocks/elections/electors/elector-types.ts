@@ -77,10 +77,7 @@ export interface ElectorLeader {
 export interface ElectedTerm extends AsyncDisposable {
   readonly node: string
   readonly term: number
-  /**
-   * Whether this node still leads, subject to {@link ElectorGuarantees.oneLeaderAtATime}. It is evaluated on
-   * each access.
-   */
+  /** Whether this node still leads, subject to {@link ElectorGuarantees.oneLeaderAtATime}. Evaluated on access. */
   readonly isLeader: boolean
   /** Fires with a `lost` error when this node loses the leadership. It does not fire on `resign`. */
   readonly lost: AbortSignal

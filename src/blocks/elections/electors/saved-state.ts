@@ -2,9 +2,7 @@ import { AlthingError, ifError } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { replaceFile } from '../../../core/contracts/replace-file.ts'
 
-/**
- * The durable state of an election machine: one file that is replaced atomically, in a folder that one process locks.
- */
+/** An election machine's durable state: one file that is replaced atomically, in a folder that one process locks. */
 export class SavedState {
   readonly #world: World
   readonly #folder: string
@@ -23,9 +21,7 @@ export class SavedState {
     return await disk.read(`${this.#folder}/state`).catch(ifError('not-found'))
   }
 
-  /**
-   * Resolves once the state is durable. After `disk-failed` the file's content is unknown, so the elector must stop.
-   */
+  /** Resolves once the state is durable. After `disk-failed` the content is unknown, so the elector must stop. */
   async save(state: Uint8Array): Promise<void> {
     try {
       await replaceFile(this.#world.disk, `${this.#folder}/state`, state)

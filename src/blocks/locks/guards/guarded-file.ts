@@ -27,10 +27,7 @@ export class GuardedFile {
   /** Serializes the writes of this object. */
   #writing: Promise<unknown> = Promise.resolve()
 
-  /**
-   * Uses `folder`, relative to the world's data folder. It is created on the first write, and must hold
-   * nothing else.
-   */
+  /** Uses `folder`, relative to the world's data folder. The first write creates it. It must hold nothing else. */
   constructor(world: Pick<World, 'disk' | 'random'>, folder: string) {
     if (typeof folder !== 'string' || folder.length === 0 || folder.split('/').includes('..')) {
       throw invalidArgument('folder', folder, 'the path of a folder below the data folder')

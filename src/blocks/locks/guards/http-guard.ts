@@ -23,10 +23,7 @@ export interface FenceMemory {
   admit(resource: string, stamp: FenceStamp): boolean | Promise<boolean>
 }
 
-/**
- * Keeps fencing tokens in memory. A restart forgets them, so use it only for a resource that lives and dies
- * with this process.
- */
+/** Keeps fencing tokens in memory. A restart forgets them, so use it only for a resource that dies with the process. */
 export class ProcessFenceMemory implements FenceMemory {
   readonly #states = new Map<string, FenceState>()
   readonly #maxResources: number
