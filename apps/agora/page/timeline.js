@@ -8,7 +8,7 @@ export const postsMax = 100
 export const shortList = 10
 
 /** So many posts may wait for their turn. Older ones are skipped, so that the list stays live. */
-export const turnsMax = 3
+export const maxTurns = 3
 
 /** The newest posts, and those of them that the reader sees. The rest waits for its turn, or until they ask for it. */
 export class Timeline {
@@ -39,7 +39,7 @@ export class Timeline {
 
   /** Shows one more post. People's posts go first, and are never skipped. */
   step() {
-    const due = this.waiting.filter(({ author }, i) => i < turnsMax || isPerson(author))
+    const due = this.waiting.filter(({ author }, i) => i < maxTurns || isPerson(author))
     const next = due.findLast(({ author }) => isPerson(author)) ?? due.at(-1)
     if (next === undefined) return
     this.waiting = due.filter((post) => post !== next)

@@ -112,7 +112,7 @@ export class WorkerServer {
     this.#services = [...(options.services ?? services), options.answers ?? []]
       .flat()
       .map((start) => start(context))
-    const handler = this.#deskOf()
+    const handler = this.#requestHandler()
     const isDraining = () => this.#isDraining
     const api = createHttpApi({
       ...core,
@@ -229,7 +229,7 @@ export class WorkerServer {
     }
   }
 
-  #deskOf(): RequestHandler {
+  #requestHandler(): RequestHandler {
     const { althing, logError, agentRequestsPerSecond = limits.agentRequestsPerSecond } = this.#options
     const rules = { calls: 10 * agentRequestsPerSecond, every: '10s' } as const
     return new RequestHandler({
