@@ -155,9 +155,11 @@ const alias = Object.fromEntries(
 const chunkFile = ({ name }) => `chunks/${name.replaceAll(/\W/g, '-')}-[hash].cjs`
 const client = 'src/blocks/sessions/client/index'
 const entries = ['src', 'apps'].flatMap(filesBelow).filter((file) => isEntry(file) && file !== `${client}.ts`)
+/** Deployments name the command by its path in `dist`, which therefore does not follow the sources. */
+const entryName = (file) => file.replace('programs/command/main', 'cli/main').replace(/\.ts$/, '')
 const graph = await rolldown({
   cwd: inTree(),
-  input: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), inTree(file)])),
+  input: Object.fromEntries(entries.map((file) => [entryName(file), inTree(file)])),
   platform: 'node',
   resolve: { alias },
   external: staysOutside,
@@ -251,7 +253,7 @@ for (const file of filesBelow('dist/chunks')) if (!written.has(file)) rmSync(inT
 for (const [fileName, { text }] of sourceMaps) writeFileSync(inTree('dist', `${fileName}.map`), text)
 writeFileSync(inTree('dist/chunks/licenses.txt'), licencesOf(output.flatMap(({ moduleIds }) => moduleIds)))
 
-// Deployments and scripts name these files by their paths, which therefore do not follow the sources.
+// Scripts that run against a checkout load `althing/world` by this path.
 writeFileSync(inTree('dist/src/world/index.js'), "export * from '../blocks/exports/world/index.js'\n")
-await bundleCommand(output.find(({ name }) => name === 'src/programs/command/main').fileName)
+await bundleCommand(output.find(({ name }) => name === 'src/cli/main').fileName)
 writeFileSync(inTree('dist/src/cli/main.js'), programText('./main.cjs'))
