@@ -38,7 +38,7 @@ const cellOf = (name: string, head: string) =>
 /** Stores ended runs of `order` without running them. They belong to 1,000 customers, and one in seven has failed. */
 async function storeEndedRuns({ raw: store, world }: Althing, count: number): Promise<void> {
   await using service = new TransactionService({ store, world })
-  const { runs } = service[engine].parts
+  const { runs, search } = service[engine].parts
   const form = { kind: 'saga', queue: queueOf('order') } as const
   const perCommit = 5
   const storeFrom = async (first: number): Promise<void> => {
@@ -63,7 +63,7 @@ async function storeEndedRuns({ raw: store, world }: Althing, count: number): Pr
   const firsts = Array.from({ length: count / perCommit }, (_, i) => i * perCommit)
   await eachAtOnce(firsts.splice(0, 2_000 / perCommit), storeFrom, 100)
   // Workers index a store once it is no longer small. This one grows faster than they look.
-  await (runs.search as KeySearch).sweep(world.clock.wallMs(), new AbortController().signal)
+  await (search as KeySearch).sweep(world.clock.wallMs(), new AbortController().signal)
   await eachAtOnce(firsts, storeFrom, 100)
 }
 

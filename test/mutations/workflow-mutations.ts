@@ -224,7 +224,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-rollback-stays-parked',
     file: 'blocks/workflows/model/lifecycle.ts',
-    find: 'isFinal: false, parked: undefined',
+    find: 'isFinal: false,\n      parked: undefined',
     replace: 'isFinal: false',
     source: 'a parked workflow can be cancelled',
     test: 'blocks/workflows/lifecycle.test.ts',
@@ -360,7 +360,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-stale-run-resumes',
     file: 'blocks/workflows/adapters/keys/key-run-store.ts',
-    find: 'Buffer.compare(own.kv.value, kv.value) !== 0',
+    find: 'Buffer.compare(paged.kv.value, kv.value) !== 0',
     replace: 'false',
     source: 'another worker may have moved the run',
     test: 'blocks/workflows/long-runs.test.ts',

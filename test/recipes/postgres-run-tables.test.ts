@@ -22,7 +22,7 @@ else {
     test('the stores of these tests have the tables', () =>
       withBed(async (app) => {
         const { level } = new LeveledRunStore(app, new QueuedJobs(app))
-        expect([(await level.look()) !== undefined, level.hasKeys]).toEqual([true, false])
+        expect([(await level.refresh()) !== undefined, level.hasKeys]).toEqual([true, false])
         await level.close()
       }))
     describeRunStore('runs in tables', (app) => {

@@ -67,7 +67,7 @@ export class LongLifeBed {
 
   /** The ids of the failed runs that `doctor` and the alerts see. */
   async lastFailed(): Promise<string[]> {
-    const found = await this.#service?.[engine].parts.runs.search.lastFailed({})
+    const found = await this.#service?.[engine].parts.search.lastFailed({})
     return found?.map(({ path }) => placeOf(path).id) ?? []
   }
 

@@ -120,10 +120,7 @@ export class IdempotentCall {
 
   async #work(work: OnceWork<unknown>, lease: KeptLease, token: number): Promise<Entry> {
     const { store, world } = this.#parts
-    const entry = {
-      request: this.#request,
-      ...answerOf(await work({ signal: lease.lost })),
-    }
+    const entry = { request: this.#request, ...answerOf(await work({ signal: lease.lost })) }
     const key = runningPrefix + this.#id
     const answerKey = answersPrefix + this.#id
     const then = storedAnswers.put(this.#id, entry, world.clock.wallMs() + this.#keepMs)

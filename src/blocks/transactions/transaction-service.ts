@@ -48,10 +48,7 @@ export const transactionRequirements: Requirements = {
 }
 
 export interface CoordinatorOptions extends Pick<WorkflowOptions, 'concurrency' | 'replace'> {
-  /**
-   * Whether this process runs transactions. If false, it only starts them for other processes to run. Default
-   * true.
-   */
+  /** Whether this process runs transactions. If false, it only starts them for other processes to run. Default true. */
   readonly drives?: boolean
   /** The commit protocol. Transactions in flight keep the one they started with. Default `'2pc'`. */
   readonly protocol?: CommitProtocol
@@ -120,11 +117,7 @@ export class TransactionService extends WorkflowService {
     const stop = this[engine].drive(
       { name },
       (workflow, input) => new Commit(workflow, participants, input, timeoutMs).run(),
-      {
-        concurrency,
-        replace,
-        parkAfter: Number.MAX_SAFE_INTEGER,
-      },
+      { concurrency, replace, parkAfter: Number.MAX_SAFE_INTEGER },
     )
     return new Workflow(this[engine].parts, name, form, [stop])
   }
@@ -158,10 +151,7 @@ export class TransactionService extends WorkflowService {
     })
   }
 
-  /**
-   * Creates a participant in PostgreSQL, MySQL or SQLite. It tracks its transactions in the table
-   * `althing_branches`.
-   */
+  /** Creates a participant in PostgreSQL, MySQL or SQLite. It tracks transactions in the table `althing_branches`. */
   async sqlParticipant<Connection, Payload>(
     database: SqlDatabase<Connection>,
     work: BranchWork<Connection, Payload>,
@@ -228,10 +218,7 @@ export class TransactionService extends WorkflowService {
     return new Outbox(await table.qualified(), startRelay, owners)
   }
 
-  /**
-   * Opens an inbox, which deduplicates incoming messages in your SQL database. The default table is
-   * `althing_inbox`.
-   */
+  /** Opens an inbox, which deduplicates incoming messages in your SQL database, by default in `althing_inbox`. */
   async inbox<Connection>(
     database: SqlDatabase<Connection>,
     options: InboxOptions = {},

@@ -3,9 +3,7 @@ import { recordIn } from '../../core/block/key-operations.ts'
 import { movedRun } from './adapters/keys/move-run.ts'
 import { formatLevelKey } from '../../core/contracts/format-level.ts'
 
-/**
- * Describes the block's keys for backups and migrations. Commit protocols, idempotency keys and outboxes share them.
- */
+/** Describes the block's keys for backups and migrations. Commit protocols, idempotency keys and outboxes use them. */
 export const workflowInventory: BlockData = {
   toFree: 'run their services, or althing workflows cancel or terminate NAME ID; ended ones go after keepFor',
   keys: [

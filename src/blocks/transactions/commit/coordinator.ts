@@ -54,9 +54,7 @@ export function checkPayloads(participants: Participants, payloads: unknown): vo
     )
 }
 
-/**
- * One execution of a transaction, which a replay repeats. It follows the protocol that the transaction started with.
- */
+/** One execution of a transaction, which a replay repeats. It keeps the protocol that the transaction began with. */
 export class Commit {
   readonly #saga: RunContext
   readonly #participants: Participants
@@ -103,9 +101,7 @@ export class Commit {
       throw votes.find((vote) => vote.status === 'rejected')?.reason
   }
 
-  /**
-   * Parties that hold locks are prepared one by one, in a fixed order, since no database sees a deadlock across them.
-   */
+  /** Parties that hold locks are prepared one by one in a fixed order, as no database sees a deadlock across them. */
   #prepareAll(): Promise<string>[] {
     const orderOf = (party: string): string | undefined => this.#participants[party]?.lockOrder
     const prepare = (party: string): Promise<string> => this.#prepare(party, 1).then(() => party)

@@ -114,10 +114,7 @@ export async function replyOf(
         'warn',
         'a participant failed to handle a request of a distributed transaction; responding to the coordinator with status 503',
         error,
-        {
-          call: parsed?.call,
-          branch: parsed?.branch.id,
-        },
+        { call: parsed?.call, branch: parsed?.branch.id },
       )
     return { status, body: { error: errorText(error) } }
   }

@@ -29,26 +29,17 @@ export interface Participant<Payload = unknown> {
    * `preparedParticipant` sets it to identify its database. Default: prepare in parallel.
    */
   readonly lockOrder?: string | undefined
-  /**
-   * Prepares the change ("try" in TCC). Once it resolves, `commit` must be able to succeed, even after a
-   * crash.
-   */
+  /** Prepares the change ("try" in TCC). Once it resolves, `commit` must be able to succeed, even after a crash. */
   prepare(branch: Branch, payload: Payload): Promise<void>
   /** Commits the prepared change ("confirm" in TCC). */
   commit(branch: Branch): Promise<void>
   /** Discards the prepared change ("cancel" in TCC). */
   abort(branch: Branch): Promise<void>
-  /**
-   * Undoes the participant's change, whether it was only prepared or already committed. Only the `saga`
-   * protocol needs it.
-   */
+  /** Undoes the participant's change, whether prepared or already committed. Only the `saga` protocol needs it. */
   compensate?(branch: Branch): Promise<void>
   /** Records that all participants have voted yes. Only `3pc` needs it. */
   precommit?(branch: Branch): Promise<void>
-  /**
-   * Returns the state of this participant's part of a transaction, such as prepared or committed. Only `3pc`
-   * needs it.
-   */
+  /** Returns the state of this participant's part of a transaction, such as prepared. Only `3pc` needs it. */
   state?(branch: Branch): Promise<BranchState>
   /**
    * Lists up to 1,000 transactions that this participant has yet to commit or abort. Only

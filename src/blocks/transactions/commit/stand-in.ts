@@ -70,10 +70,7 @@ async function terminate(
           'warn',
           'a participant did not answer during three-phase commit recovery',
           end.reason,
-          {
-            party: names[at],
-            branch: ownBranch.id,
-          },
+          { party: names[at], branch: ownBranch.id },
         )
     return answers
   }
@@ -84,11 +81,7 @@ async function terminate(
   world.logger.log(
     'warn',
     'the coordinator of a three-phase commit is silent; the participants decide without it',
-    {
-      branch: ownBranch.id,
-      decision,
-      alive,
-    },
+    { branch: ownBranch.id, decision, alive },
   )
   if (decision === 'commit') await ask(alive, (each, branch) => each.precommit?.(branch))
   await ask(alive, (each, branch) => each[decision](branch))

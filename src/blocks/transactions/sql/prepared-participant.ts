@@ -9,9 +9,7 @@ import { withNesting } from '../../workflows/sql/nested-transactions.ts'
 import { branchColumns, sqlLedger } from './sql-ledger.ts'
 import type { SqlTable } from '../../workflows/sql/sql-table.ts'
 
-/**
- * Without it, prepares that wait for locked rows could take every connection, and leave none for the holder's commit.
- */
+/** Without it, prepares that wait for locked rows could take every connection, leaving none for the holder's commit. */
 const lockTimeout = "set local lock_timeout = '2s'"
 const undefinedObject = '42704'
 const lockNotAvailable = '55P03'

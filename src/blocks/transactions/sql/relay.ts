@@ -180,10 +180,7 @@ export class Relay<Connection> {
     }
   }
 
-  /**
-   * Reads the next rows of the lanes that are neither busy nor postponed. Each busy lane counts as one row of the
-   * batch.
-   */
+  /** Reads the next rows of lanes that are neither busy nor postponed. Each busy lane counts as a row of the batch. */
   async #dueRows(busy: readonly string[], limit = maxBatch - busy.length): Promise<readonly OutboxRow[]> {
     if (limit <= 0) return []
     const { isOwn } = this.#owners

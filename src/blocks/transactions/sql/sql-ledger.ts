@@ -14,10 +14,7 @@ interface Row {
   readonly entry: string | null
 }
 
-/**
- * The ledger of a participant on a SQL database. Each branch has a row, which changes in the participant's
- * transaction.
- */
+/** A participant's ledger in a SQL database. Each branch has a row, which changes in the participant's transaction. */
 export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Connection> {
   const select = 'select entry from TABLE where id = ?'
   const locking = table.database.dialect === 'sqlite' ? select : `${select} for update`

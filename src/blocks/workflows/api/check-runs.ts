@@ -2,46 +2,49 @@ import { errorText } from '../../../core/base/error-text.ts'
 import type { DryReplay } from '../../../core/block/dry-start.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
-import type { RunParts } from '../commits/run-parts.ts'
+import type { HandleParts } from './workflow.ts'
 import { hasEnded, placeOf } from '../model/run-record.ts'
 import type { RunHead } from '../storage/run-store.ts'
 import { anyTime } from '../storage/run-search.ts'
 
-/** The runs of one workflow that share a reason. */
+/** One problem or warning, and the runs of one workflow that have it. */
 export interface Finding {
   readonly name: string
   readonly reason: string
   count: number
-  /** Up to 100. */
+  /** The ids of up to 100 of those runs. */
   readonly ids: string[]
 }
 
 const pageSize = 500
-/** Whole histories in memory at once. */
+/** How many whole histories are in memory at once. */
 const runsAtOnce = 32
 const maxIds = 100
 const findingsMax = 1_000
 const replayMs = { base: 30_000, perStep: 10 }
 const undefinedReason = 'no workflow of this name is defined'
 
-/** Replays the open workflows of a store, a page at a time. It only reads. */
+/** The work of `althing workflows check`: replays a store's open runs against new code. It only reads. */
 export class RunCheck {
   checked = 0
-  /** The runs that have a problem. */
+  /** The number of runs that have a problem. */
   failed = 0
   readonly problems = new Map<string, Finding>()
   readonly warnings = new Map<string, Finding>()
-  readonly #parts: Pick<RunParts, 'runs' | 'world'>
+  readonly #parts: Pick<HandleParts, 'runs' | 'search' | 'world'>
   readonly #definitions: ReadonlyMap<string, DryReplay>
 
-  constructor(parts: Pick<RunParts, 'runs' | 'world'>, definitions: ReadonlyMap<string, DryReplay>) {
+  constructor(
+    parts: Pick<HandleParts, 'runs' | 'search' | 'world'>,
+    definitions: ReadonlyMap<string, DryReplay>,
+  ) {
     this.#parts = parts
     this.#definitions = definitions
   }
 
-  /** Of one name, or of all. Throws `timeout` if a function never comes to rest. */
+  /** Checks the runs of one name, or of all. Throws `timeout` if a replay never ends. */
   async check(name?: string): Promise<void> {
-    const { search } = this.#parts.runs
+    const { search } = this.#parts
     const query = { name, state: 'open', started: anyTime, limit: pageSize } as const
     let cursor: string | undefined
     do {
@@ -60,8 +63,8 @@ export class RunCheck {
       : { problem: undefinedReason }
     this.checked += 1
     if (problem !== undefined) this.failed += 1
-    if (problem !== undefined) note(this.problems, name, id, problem)
-    else if (warning !== undefined) note(this.warnings, name, id, warning, detail)
+    if (problem !== undefined) addFinding(this.problems, name, id, problem)
+    else if (warning !== undefined) addFinding(this.warnings, name, id, warning, detail)
   }
 
   async #replay(head: RunHead, replay: DryReplay): ReturnType<DryReplay> {
@@ -89,7 +92,7 @@ export class RunCheck {
   }
 }
 
-function note(
+function addFinding(
   findings: Map<string, Finding>,
   name: string,
   id: string,

@@ -1,74 +1,78 @@
-// A run keeps the name under which it began. So the handle of a renamed workflow passes a call on if the id has a run
-// under a former name, and none under its own.
+import type { Ending, EndingHook } from '../../../core/block/owned-work.ts'
+import type { WriteOptions } from '../../../core/contracts/store.ts'
 import { pathOf } from '../model/run-record.ts'
-import type { HandleParts, Workflow } from './workflow.ts'
+import { type HandleParts, type RepeatedStartOptions, Workflow } from './workflow.ts'
 
-/** The methods that take no id, or concern every name. */
-type Others =
-  | 'name'
-  | 'run'
-  | 'repeat'
-  | 'stopRepeating'
-  | 'repeats'
-  | 'onEnd'
-  | 'close'
-  | 'workPort'
-  | 'workflowForm'
-  | symbol
 type Method = (...given: unknown[]) => unknown
 
-/** How each method gets its id. */
-const idPlaces: Record<Exclude<keyof Workflow, Others>, 'first' | 'option'> = {
-  start: 'option',
-  result: 'first',
-  status: 'first',
-  history: 'first',
-  state: 'first',
-  signal: 'first',
-  sendSignal: 'first',
-  signalWithStart: 'first',
-  update: 'first',
-  cancel: 'first',
-  retry: 'first',
-  skip: 'first',
-  resume: 'first',
-  restart: 'first',
-  terminate: 'first',
-  erase: 'first',
-}
+/**
+ * The handle of a workflow that has the option `formerly`. A run keeps the name under which it began. So a call goes
+ * to the handle of a former name if the id has a run under that name, and none under the current one.
+ */
+export class RenamedWorkflow<Input, Result> extends Workflow<Input, Result> {
+  override start = this.#routed('start', (_, options) => Reflect.get(Object(options), 'id'))
+  override result = this.#routed('result')
+  override status = this.#routed('status')
+  override history = this.#routed('history')
+  override state = this.#routed('state')
+  override signal = this.#routed('signal')
+  override sendSignal = this.#routed('sendSignal')
+  override signalWithStart = this.#routed('signalWithStart')
+  override update = this.#routed('update')
+  override cancel = this.#routed('cancel')
+  override retry = this.#routed('retry')
+  override skip = this.#routed('skip')
+  override resume = this.#routed('resume')
+  override restart = this.#routed('restart')
+  override terminate = this.#routed('terminate')
+  override erase = this.#routed('erase')
+  readonly #parts: HandleParts
+  readonly #former: readonly Workflow<Input, Result>[]
 
-/** Changes `handle`, and returns it. */
-export function withFormerNames<Input, Result>(
-  parts: HandleParts,
-  handle: Workflow<Input, Result>,
-  former: readonly Workflow<Input, Result>[],
-): Workflow<Input, Result> {
-  if (former.length === 0) return handle
-  const all = [handle, ...former]
-  const own = Object.getPrototypeOf(handle) as Workflow<Input, Result>
-  const ownerOf = async (id: unknown): Promise<Workflow<Input, Result>> => {
-    parts.assertOpen()
-    if (typeof id !== 'string') return handle
-    const heads = await Promise.all(all.map(({ name }) => parts.runs.head(pathOf(name, id))))
-    return all.find((_, i) => heads[i] !== undefined) ?? handle
+  constructor(
+    [parts, ...rest]: ConstructorParameters<typeof Workflow>,
+    former: readonly Workflow<Input, Result>[],
+  ) {
+    super(parts, ...rest)
+    this.#parts = parts
+    this.#former = former
   }
-  for (const [method, place] of Object.entries(idPlaces))
-    Reflect.set(handle, method, async (...given: unknown[]) => {
-      const id = place === 'first' ? given[0] : Reflect.get(Object(given[1]), 'id')
-      return await (Reflect.get(own, method) as Method).apply(await ownerOf(id), given)
-    })
-  // A schedule that stayed under a former name would start each occurrence a second time.
-  handle.repeat = async (id, input, options) => {
-    await own.repeat.call(handle, id, input, options)
-    await Promise.all(former.map((each) => each.stopRepeating(id)))
+
+  override async repeat(id: string, input: Input, options: RepeatedStartOptions): Promise<void> {
+    await super.repeat(id, input, options)
+    // A schedule that stayed under a former name would start each occurrence a second time.
+    await Promise.all(this.#former.map((each) => each.stopRepeating(id)))
   }
-  handle.stopRepeating = async (id, options) =>
-    (await Promise.all(all.map((each) => own.stopRepeating.call(each, id, options)))).includes(true)
-  handle.onEnd = (name, handler) => {
-    const hooks = all.map((each) => own.onEnd.call(each, name, handler))
+
+  override async stopRepeating(id: string, options?: WriteOptions): Promise<boolean> {
+    const own = super.stopRepeating(id, options)
+    return (
+      await Promise.all([own, ...this.#former.map((each) => each.stopRepeating(id, options))])
+    ).includes(true)
+  }
+
+  override onEnd(name: string, handler: (ending: Ending<Result>) => unknown): EndingHook {
+    const hooks = [super.onEnd(name, handler), ...this.#former.map((each) => each.onEnd(name, handler))]
     const close = async (): Promise<void> => void (await Promise.all(hooks.map((hook) => hook.close())))
     return { close, [Symbol.asyncDispose]: close }
   }
-  handle.close = async () => void (await Promise.all(all.map((each) => own.close.call(each))))
-  return handle
+
+  override async close(): Promise<void> {
+    await Promise.all([super.close(), ...this.#former.map((each) => each.close())])
+  }
+
+  /** A method that calls `Workflow`'s own, on the handle whose name has the run. */
+  #routed<Name extends keyof Workflow>(name: Name, idIn: Method = (id) => id): Workflow<Input, Result>[Name] {
+    const routed: Method = async (...given) =>
+      await (Workflow.prototype[name] as Method).apply(await this.#ownerOf(idIn(...given)), given)
+    return routed as Workflow<Input, Result>[Name]
+  }
+
+  async #ownerOf(id: unknown): Promise<Workflow<Input, Result>> {
+    this.#parts.assertOpen()
+    if (typeof id !== 'string') return this
+    const all = [this, ...this.#former]
+    const heads = await Promise.all(all.map(({ name }) => this.#parts.runs.head(pathOf(name, id))))
+    return all.find((_, i) => heads[i] !== undefined) ?? this
+  }
 }

@@ -1,4 +1,4 @@
-// The steps of the context that `workflows.open` passes to its function. Their types show what storing a result loses.
+// The types of `step` and `transaction` in a workflow's function. Their results show what storing a value loses.
 import type { Stored } from '../../../core/base/stored.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 import type { StoreChanges } from '../storage/store-changes.ts'

@@ -1,7 +1,6 @@
 import { knownVersion, type ProcessRecord } from '../../../core/base/version.ts'
 import type { CallOptions, Store } from '../../../core/contracts/store.ts'
 import { isOfWorkflow, QueueKeys, queuesPrefix } from '../../queues/queue-keys.ts'
-import type { RunParts } from '../commits/run-parts.ts'
 import { queueOf } from '../model/run-record.ts'
 import { turnQueueOf } from '../storage/run-jobs.ts'
 import { anyTime, countedStates, type RunCounts } from '../storage/run-search.ts'
@@ -13,15 +12,15 @@ import { recordIn } from '../../../core/block/key-operations.ts'
 
 export interface WorkflowWorker {
   readonly program: string
-  /** Absent if the process is too old to say. */
+  /** The process's version of Althing. Absent if it is too old to report one. */
   readonly version?: string | undefined
 }
 
 /** A name that has runs or workers. */
 export interface DefinitionSummary extends RunCounts {
-  /** That of one of its runs. Absent without a run. */
+  /** The kind of one of this name's runs. Absent if it has none. */
   readonly kind?: WorkflowStatus['kind'] | undefined
-  /** Each process once. */
+  /** The processes that work on this name. */
   readonly workers: readonly WorkflowWorker[]
 }
 
@@ -32,7 +31,7 @@ const noRuns = {
   capped: [],
 } as unknown as Omit<RunCounts, 'name'>
 
-/** By name. It costs a few reads for each name, however many runs there are. */
+/** Lists the workflows that have runs or workers, by name. Each costs a few reads, however many runs it has. */
 export async function listDefinitions(parts: HandleParts, call: CallOptions): Promise<DefinitionSummary[]> {
   const [stored, queueEnds] = await Promise.all([
     storedDefinitions(parts, call),
@@ -42,28 +41,28 @@ export async function listDefinitions(parts: HandleParts, call: CallOptions): Pr
   const queuesByName = new Map(stored.map(({ name }) => [name, [] as string[]]))
   for (const queue of queues.filter((each) => !each.endsWith(turnQueueOf('')))) {
     const name = nameOfQueue(queue, stored)
-    // The queue of a completion hook.
+    // Other queues under this prefix belong to completion hooks.
     if (!isOfWorkflow(queue) && !stored.some((each) => queueOf(each.name) === queue)) continue
     queuesByName.set(name, [...(queuesByName.get(name) ?? []), queue])
   }
-  const definitions = [...queuesByName].map(async ([name, own]) => {
+  const definitions = [...queuesByName].map(async ([name, ownQueues]) => {
     const runs = stored.find((each) => each.name === name)
-    const workers = await workersOf(parts.store, own, call)
+    const workers = await workersOf(parts.store, ownQueues, call)
     return runs === undefined && workers.length === 0 ? [] : [{ name, ...noRuns, ...runs, workers }]
   })
   return (await Promise.all(definitions)).flat().sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-async function storedDefinitions({ runs }: RunParts, call: CallOptions): Promise<Stored[]> {
+async function storedDefinitions({ search }: HandleParts, call: CallOptions): Promise<Stored[]> {
   const any = { started: anyTime, matches: () => true, limit: 1 }
   const withKind = async (counts: RunCounts): Promise<Stored> => {
-    const [run] = (await runs.search.page({ ...any, name: counts.name }, call)).runs
+    const [run] = (await search.page({ ...any, name: counts.name }, call)).runs
     return { ...counts, kind: run && statusOf(run.path, run.record).kind }
   }
-  return await Promise.all((await runs.search.counts(call)).map(withKind))
+  return await Promise.all((await search.counts(call)).map(withKind))
 }
 
-/** Only its runs tell a choreography's step from a workflow with a slash in its name. */
+/** The workflow that a queue belongs to. Only its runs distinguish a choreography's step from a name with a slash. */
 function nameOfQueue(queue: string, stored: readonly Stored[]): string {
   const owner =
     stored.find(({ name }) => queue === queueOf(name)) ??

@@ -31,7 +31,7 @@ export interface WorkflowServiceOptions extends QueueServiceOptions {
   readonly eraseStream?: EraseStream | undefined
 }
 
-/** The life cycle of the service. */
+/** The service that owns the engine. It closes everything in `held` when it closes. */
 interface Owner {
   readonly held: Map<object, () => unknown>
   assertOpen(this: void): void
@@ -42,7 +42,7 @@ type Swept = Pick<Expiry, 'sweep'>
 
 const sweepMs = 10_000
 
-/** Puts one service's engine together: the store of runs, their queues, the workers, and the background work. */
+/** Wires up the workflow engine of one service: the store of runs, their queues, the workers and the expiry sweeps. */
 export class WorkflowEngine {
   readonly queues: QueuedJobs
   readonly driver: RunDriver
@@ -59,11 +59,12 @@ export class WorkflowEngine {
     this.queues = new QueuedJobs(options)
     const jobs = testJobs ?? this.queues
     const hasLevels = 'additionsOf' in jobs && store.control?.runFormat !== undefined
-    const leveled = hasLevels ? new LeveledRunStore(options, jobs as KeyedJobs & TableJobs) : undefined
-    const stored = leveled ?? new KeyRunStore(options, jobs)
-    const runs = tellingOfWakes(world, stored)
-    const ownTasks = leveled && !testJobs ? new HeldTasks(world, leveled.level, this.queues) : undefined
-    this.level = leveled?.level
+    const leveledStore = hasLevels ? new LeveledRunStore(options, jobs as KeyedJobs & TableJobs) : undefined
+    const adapter = leveledStore ?? new KeyRunStore(options, jobs)
+    const runs = tellingOfWakes(world, adapter)
+    const ownTasks =
+      leveledStore && !testJobs ? new HeldTasks(world, leveledStore.level, this.queues) : undefined
+    this.level = leveledStore?.level
     const driver = new RunDriver({
       world,
       runs,
@@ -76,7 +77,7 @@ export class WorkflowEngine {
       heldLock: (key, call) => readLock(store, key, call),
     })
     this.driver = driver
-    this.#sweeps = [stored, stored.search].map((each) => ({
+    this.#sweeps = [adapter, adapter.search].map((each) => ({
       sweep: (_, nowMs, signal) => each.sweep(nowMs, signal),
     }))
     owner.held.set(driver, () =>
@@ -87,6 +88,7 @@ export class WorkflowEngine {
     this.parts = {
       ...driver.parts,
       store,
+      search: adapter.search,
       eraseStream: options.eraseStream,
       openQueue: this.queues.openNotices,
       assertOpen: owner.assertOpen,
@@ -106,7 +108,7 @@ export class WorkflowEngine {
     }
   }
 
-  /** Starts a worker, and returns what stops it. */
+  /** Starts a worker, and returns a function that stops it. */
   drive(
     place: RunPlace,
     body: WorkflowDefinition['body'],
@@ -115,13 +117,14 @@ export class WorkflowEngine {
   ): () => Promise<void> {
     this.#owner.assertOpen()
     checkedName('name', place.name)
-    // `open` has checked those of a user's workflow, which may include schemas.
+    // `open` has already checked the options of a user's workflow, which may include schemas.
     if (!isChecked) assertKnownOptions(options, workflowOptionNames)
     const stop = this.driver.drive(place, { body, isChecked }, options)
     for (const swept of this.#sweeps) this.keepSwept(swept)
     return stop
   }
 
+  /** Deletes this kind of expired data in the background, from now on. */
   keepSwept(expiry: Swept): void {
     if (this.#swept.has(expiry)) return
     this.#swept.add(expiry)

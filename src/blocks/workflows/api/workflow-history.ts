@@ -15,7 +15,7 @@ import { valueIn } from '../model/values.ts'
 import { type WorkflowStatus, statusOf, type StepStatus } from '../model/workflow-status.ts'
 import { fromFlatRun } from '../model/flat-run.ts'
 
-/** The mark of a date, a buffer or a collection. */
+/** Matches the tab by which stored JSON marks a date, a buffer or a collection. */
 const typeMark = /(?:Z|Buffer)" ?\t|\[\t/
 
 /** One step, wait or child in a workflow's history. */
@@ -25,10 +25,7 @@ export interface StepHistory extends StepStatus {
   readonly atMs: number
   /** The end time, in Unix milliseconds. */
   readonly endMs?: number
-  /**
-   * How the step ended; `lost` means that it lost a race. Unlike `state`, this does not change on
-   * compensation.
-   */
+  /** How the step ended; `lost` means that it lost a race. Unlike `state`, this does not change on compensation. */
   readonly outcome?: 'done' | 'failed' | 'lost'
   /** The step's position in completion order. */
   readonly order?: number
@@ -127,7 +124,7 @@ function datedValues({ input, steps }: RunRecord): Pick<WorkflowHistory['replay'
 /** A history that was saved as JSON. A replay needs no `runState`. */
 export type SavedHistory = Omit<WorkflowHistory, 'runState'> & Partial<Pick<WorkflowHistory, 'runState'>>
 
-/** A running workflow with these steps. Throws `invalid-argument`. */
+/** Rebuilds a running workflow from a saved history, for a replay. Throws `invalid-argument`. */
 export function recordOf(history: SavedHistory): RunRecord {
   if (!Array.isArray(history?.steps) || typeof history.replay?.seed !== 'string')
     throw invalidArgument('history', typeof history, "the result of a workflow's history(id)")
@@ -164,10 +161,11 @@ export function recordOf(history: SavedHistory): RunRecord {
 
 function stepHistory(step: StepRecord, status: StepStatus): StepHistory {
   const { kind, atMs, endMs, order, state, undo, child } = step
+  const endState = state === 'open' ? undefined : state
   return {
     ...status,
     ...{ kind, atMs, endMs, order },
-    outcome: step.isLost === true ? 'lost' : state === 'open' ? undefined : state,
+    outcome: step.isLost === true ? 'lost' : endState,
     result: valueIn(step.result),
     tries: step.tries?.map((each, i, all) => (i === all.length - 1 ? { endMs, ...each } : each)),
     failure: step.error,

@@ -7,8 +7,7 @@ import { checkOneOf } from '../../../core/contracts/log-arguments.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { parkedReason } from '../model/lifecycle.ts'
-import type { RunParts } from '../commits/run-parts.ts'
+import type { HandleParts } from './workflow.ts'
 import { pathOf, type RunRecord } from '../model/run-record.ts'
 import { isInState, type SearchState, searchStates } from '../model/run-states.ts'
 import { checkedTags } from '../model/run-tags.ts'
@@ -20,6 +19,7 @@ import {
   workflowStates,
   type WorkflowStatus,
 } from '../model/workflow-status.ts'
+import { parkedReason } from '../model/parked-work.ts'
 
 /** Filters for `workflows.search`. */
 export interface WorkflowQuery extends CallOptions {
@@ -51,7 +51,7 @@ export interface WorkflowQuery extends CallOptions {
 
 export const queryStates = [...new Set([...workflowStates, ...searchStates])]
 
-/** These states have no index of their own. */
+/** These states have no index of their own, so a search reads that of a wider state. */
 const indexedAs: Readonly<Record<string, SearchState>> = {
   queued: 'running',
   cancelled: 'aborted',
@@ -60,9 +60,7 @@ const indexedAs: Readonly<Record<string, SearchState>> = {
 
 /** One page of search results. */
 export interface WorkflowPage {
-  /**
-   * The matches, in the query's `order`. For long histories, `steps` has only the newest and the running steps.
-   */
+  /** The matches, in the query's `order`. For long histories, `steps` has only the newest and the running steps. */
   readonly runs: readonly WorkflowStatus[]
   /** Pass this to fetch the next page. More results may follow even if this page is empty. */
   readonly cursor?: string
@@ -97,13 +95,13 @@ const queryNames = [
 ]
 
 export async function searchWorkflows(
-  { runs, world }: RunParts,
+  { search, world }: HandleParts,
   query: WorkflowQuery,
 ): Promise<WorkflowPage> {
   query = callOptions(query, queryNames)
   const { signal, timeoutMs } = query
   const checked = checkedQuery(query, world)
-  const { runs: found, ...next } = await runs.search.page(checked, { signal, timeoutMs })
+  const { runs: found, ...next } = await search.page(checked, { signal, timeoutMs })
   return { runs: statusesOf(found), ...next }
 }
 
@@ -125,13 +123,13 @@ function checkedQuery(query: WorkflowQuery, world: World): RunQuery {
   const toMs = olderThan === undefined ? Infinity : nowMs - durationArgument('olderThan', olderThan)
   const fromMs = newerThan === undefined ? -Infinity : nowMs - durationArgument('newerThan', newerThan)
   const endedMs = endedWithin === undefined ? -Infinity : nowMs - durationArgument('endedWithin', endedWithin)
-  const part = shortText('error', query.error, 300) ?? ''
+  const errorPart = shortText('error', query.error, 300) ?? ''
   const matches = (record: RunRecord): boolean => {
     if (key !== undefined && record.dispatch.turn?.key !== key) return false
     if (parent !== undefined && record.origin.parent?.path !== parent) return false
     if (tags?.some((tag) => record.tags?.includes(tag) !== true)) return false
     if ((record.status.endMs ?? -Infinity) < endedMs) return false
-    if (!(parkedReason(record) ?? record.status.error ?? record.status.bug?.text ?? '').includes(part))
+    if (!(parkedReason(record) ?? record.status.error ?? record.status.bug?.text ?? '').includes(errorPart))
       return false
     if (record.timing.startMs > toMs || record.timing.startMs < fromMs) return false
     return isExact ? runStateOf(record) === state : index === undefined || isInState(record, index)

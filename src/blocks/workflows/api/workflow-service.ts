@@ -28,7 +28,7 @@ import type {
   WorkflowWith,
 } from './typed-signals.ts'
 import { formerNames } from '../engine/replay.ts'
-import { withFormerNames } from './former-names.ts'
+import { RenamedWorkflow } from './former-names.ts'
 import type { StoredSteps } from './stored-steps.ts'
 import { Workflow } from './workflow.ts'
 import type { WorkflowContext } from '../engine/workflow-context.ts'
@@ -127,7 +127,7 @@ export abstract class WorkflowService extends Service {
     const { keepFor: keepMs } = workflowDefaults(options)
     const schema = options.schema === undefined ? undefined : checkedSchema('schema', options.schema)
     const signals = options.signals === undefined ? undefined : checkedSchemas('signals', options.signals)
-    const handleOf = (each: string): Workflow<Input, Result> => {
+    const argumentsFor = (each: string): ConstructorParameters<typeof Workflow> => {
       const place = { name: each, family: [name, ...formerly] }
       const stops =
         body === undefined
@@ -142,9 +142,11 @@ export abstract class WorkflowService extends Service {
         schema,
         signals,
       } as const
-      return new Workflow(this[engine].parts, each, form, stops)
+      return [this[engine].parts, each, form, stops]
     }
-    return withFormerNames(this[engine].parts, handleOf(name), formerly.map(handleOf))
+    const current = argumentsFor(name)
+    const former = formerly.map((each) => new Workflow<Input, Result>(...argumentsFor(each)))
+    return former.length === 0 ? new Workflow(...current) : new RenamedWorkflow(current, former)
   }
 
   /**
@@ -192,7 +194,7 @@ export abstract class WorkflowService extends Service {
   ): Promise<Unfinished> {
     const { limit = 100, quick = false, ...options } = callOptions(given, ['limit', 'quick', ...callNames])
     this.assertOpen()
-    const { counts, runs } = await this[engine].parts.runs.search.unfinished(limit, quick, options)
+    const { counts, runs } = await this[engine].parts.search.unfinished(limit, quick, options)
     return { counts, runs: statusesOf(runs) }
   }
 

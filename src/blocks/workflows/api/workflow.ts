@@ -61,6 +61,7 @@ import type { RunHead } from '../storage/run-store.ts'
 import type { JobStaging } from '../storage/job-staging.ts'
 import { QueueKeys } from '../../queues/queue-keys.ts'
 import { toFlatRun } from '../model/flat-run.ts'
+import type { RunSearch } from '../storage/run-search.ts'
 
 /** The schedule of `Workflow.repeat`, and the options of each run. Set either `cron` or `every`. */
 export interface RepeatedStartOptions
@@ -98,16 +99,18 @@ export interface ResumeOptions extends CallOptions, ResumeChoices {
   readonly result?: unknown
 }
 
+/** What a `Workflow` handle needs from its service. `WorkflowEngine` provides it. */
 export interface HandleParts extends UpdateParts {
-  /** For the hooks of owners, and the starts that actors have committed. Runs are only in `runs`. */
+  /** The key-value store, for `onEnd` hooks and for starts that actors have committed. Runs come only from `runs`. */
   readonly store: Store
+  readonly search: RunSearch
   readonly openQueue: OpenNotices
   readonly eraseStream: EraseStream | undefined
   assertOpen(): void
   isBusy(queue: string): boolean
-  /** False: its id is known. */
+  /** Stores a new run. Returns false if its id already has one. */
   start(path: string, record: RunRecord): Promise<boolean>
-  /** The run once it has ended; `undefined` if there is none. */
+  /** Waits for the run's end. Resolves with `undefined` if there is no such run. */
   ended(path: string, signal: AbortSignal | undefined): Promise<RunHead | undefined>
 }
 
@@ -123,9 +126,10 @@ export class Workflow<Input = unknown, Result = unknown> {
   /** The name that the workflow or coordinator was defined with. */
   readonly name: string
   readonly #parts: HandleParts
+  /** The definition's settings that callers need too: queue, schemas, defaults and output stream. */
   readonly #form: WorkflowForm
   readonly #endings: Endings
-  readonly #stops: readonly (() => Promise<void>)[]
+  readonly #workerStops: readonly (() => Promise<void>)[]
   #closed: Promise<unknown> | undefined
   #beforeErase: ((id: string) => Promise<void>) | undefined
 
@@ -133,12 +137,12 @@ export class Workflow<Input = unknown, Result = unknown> {
     parts: HandleParts,
     name: string,
     form: WorkflowForm,
-    stops: readonly (() => Promise<void>)[] = [],
+    workerStops: readonly (() => Promise<void>)[] = [],
   ) {
     this.name = checkedName('name', name)
     this.#parts = parts
     this.#form = form
-    this.#stops = stops
+    this.#workerStops = workerStops
     this.#endings = new Endings({
       store: parts.store,
       world: parts.world,
@@ -223,12 +227,14 @@ export class Workflow<Input = unknown, Result = unknown> {
     const { id = generatedId(record) } = options
     const path = this.#pathOf(id)
     if (transaction === undefined) return { id, ...(await this.#start(path, record, options)) }
+    // In the user's transaction the start is staged: it is written as a job, and a worker stores the run later.
     const staging = await this.#staging('start')
     const job = { path, id: stagedJobOf(path), priority: record.dispatch.priority }
     await staging.add(transaction, { path, record }, [job], { signal })
     return { id }
   }
 
+  /** Stores the run, or reports the one that has its id. It starts over if another call wins a replacement. */
   async #start(
     path: string,
     record: RunRecord,
@@ -282,19 +288,32 @@ export class Workflow<Input = unknown, Result = unknown> {
     const schedules = this.#schedules()
     const { cron, timeZone, every, missed, maxMissed, standalone, signal } = options
     const checked = this.#form.schema ? await checkedData(this.#form.schema, input, 'input') : input
-    const owned = ownershipIn(world, options)
+    const ownership = ownershipIn(world, options)
     // Each run derives a seed of its own.
-    const each = { ...toFlatRun(newRecord(world, this.#form, checked, options)), ...owned, seed: undefined }
-    // Idempotency keys derive from it. So an occurrence that a restore brings back keeps its keys, across deploys too.
+    const template = {
+      ...toFlatRun(newRecord(world, this.#form, checked, options)),
+      ...ownership,
+      seed: undefined,
+    }
+    // Idempotency keys derive from the nonce. Keeping it lets an occurrence that a restore brings back keep its keys.
     const stored = await repeatData<RepeatedStart>(store, new QueueKeys(this.#form.queue), id, { signal })
-    each.nonce = stored?.each.nonce ?? each.nonce
-    const schedule = { cron, timeZone, every, missed, maxMissed, standalone, signal, priority: each.priority }
-    await schedules.repeat(id, { repeats: this.name, each }, schedule)
+    template.nonce = stored?.each.nonce ?? template.nonce
+    const schedule = {
+      cron,
+      timeZone,
+      every,
+      missed,
+      maxMissed,
+      standalone,
+      signal,
+      priority: template.priority,
+    }
+    await schedules.repeat(id, { repeats: this.name, each: template }, schedule)
   }
 
   /** Removes a schedule, and returns whether it existed. Runs that it already started remain. */
   async stopRepeating(id: string, options?: WriteOptions): Promise<boolean> {
-    return await this.#schedules().stopRepeating(id, this.#checked(options, []))
+    return await this.#schedules().stopRepeating(id, this.#checkedOptions(options, []))
   }
 
   /** Lists the schedules created with {@link repeat}. */
@@ -374,10 +393,10 @@ export class Workflow<Input = unknown, Result = unknown> {
    * ```
    */
   async signal(id: string, name: string, value?: unknown, options: SignalOptions = {}): Promise<boolean> {
-    options = this.#checked(options, ['key', 'transaction'])
-    // The snapshot of the transaction may be older than the workflow.
+    options = this.#checkedOptions(options, ['key', 'transaction'])
+    // The snapshot of the user's transaction may be older than the run, so a miss there needs a fresh read.
     const readLatest = () => this.#read(id, callOf(options))
-    const checked = this.#form.signals ? await this.#payload(name, value) : value
+    const checked = this.#form.signals ? await this.#checkedPayload(name, value) : value
     const signal = this.#signalOf(name, value, checked, options.key)
     return (await this.#send(id, signal, options, readLatest)) === 'accepted'
   }
@@ -398,8 +417,8 @@ export class Workflow<Input = unknown, Result = unknown> {
     value?: unknown,
     options: SignalOptions = {},
   ): Promise<SignalOutcome> {
-    options = this.#checked(options, ['key', 'transaction'])
-    const checked = this.#form.signals ? await this.#payload(name, value) : value
+    options = this.#checkedOptions(options, ['key', 'transaction'])
+    const checked = this.#form.signals ? await this.#checkedPayload(name, value) : value
     return await this.#send(id, this.#signalOf(name, value, checked, options.key), options)
   }
 
@@ -412,12 +431,12 @@ export class Workflow<Input = unknown, Result = unknown> {
     const path = this.#pathOf(id)
     const { transaction } = options
     if (transaction === undefined)
-      return (await this.#finding(id, options, () =>
+      return (await this.#afterPendingStart(id, options, () =>
         sendSignal(this.#parts, path, signal, callOf(options)),
       )) as SignalOutcome
     const parts = { ...this.#parts, staging: await this.#staging('be signalled') }
     const staged = { path, signal: { ...signal, key: signal.key ?? parts.jobs.newId() } }
-    return await this.#finding(id, options, () =>
+    return await this.#afterPendingStart(id, options, () =>
       stageSignal(parts, transaction, staged, callOf(options), readLatest),
     )
   }
@@ -439,12 +458,12 @@ export class Workflow<Input = unknown, Result = unknown> {
         readonly runKey?: string
       } = {},
   ): Promise<{ readonly id: string; readonly isNew: boolean }> {
-    options = this.#checked(options, ['input', 'key', 'runKey', 'tags', 'timeout', 'keepFor'])
+    options = this.#checkedOptions(options, ['input', 'key', 'runKey', 'tags', 'timeout', 'keepFor'])
     if (options.runKey !== undefined) checkedName('runKey', options.runKey)
     const input = this.#form.schema
       ? await checkedData(this.#form.schema, options.input, 'input')
       : options.input
-    const checked = this.#form.signals ? await this.#payload(name, value) : value
+    const checked = this.#form.signals ? await this.#checkedPayload(name, value) : value
     const start = newRecord(this.#parts.world, this.#form, input, { ...options, key: options.runKey })
     const signal = { ...this.#signalOf(name, value, checked, options.key), start }
     const outcome = await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))
@@ -470,10 +489,10 @@ export class Workflow<Input = unknown, Result = unknown> {
     value?: unknown,
     options: Omit<SignalOptions, 'transaction'> = {},
   ): Promise<Reply> {
-    options = this.#checked(options, ['key'])
-    const checked = this.#form.signals?.has(name) ? await this.#payload(name, value) : value
+    options = this.#checkedOptions(options, ['key'])
+    const checked = this.#form.signals?.has(name) ? await this.#checkedPayload(name, value) : value
     const update = this.#signalOf(name, value, checked, options.key)
-    return (await this.#finding(id, options, () =>
+    return (await this.#afterPendingStart(id, options, () =>
       sendUpdate(this.#parts, this.#pathOf(id), update, callOf(options)),
     )) as Reply
   }
@@ -489,9 +508,11 @@ export class Workflow<Input = unknown, Result = unknown> {
    * ```
    */
   async cancel(id: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<boolean> {
-    options = this.#checked(options, ['force'])
+    options = this.#checkedOptions(options, ['force'])
     return await this.#withRun(id, options, (path) =>
-      this.#stopping(id, options, () => cancel(this.#parts, path, options.force === true, callOf(options))),
+      this.#stopWithPendingStart(id, options, () =>
+        cancel(this.#parts, path, options.force === true, callOf(options)),
+      ),
     )
   }
 
@@ -500,8 +521,8 @@ export class Workflow<Input = unknown, Result = unknown> {
    * there is nothing to retry.
    */
   async retry(id: string, options?: CallOptions): Promise<boolean> {
-    options = this.#checked(options, [])
-    return await this.#rerunning(id, options, (path) => retry(this.#parts, path, options))
+    options = this.#checkedOptions(options, [])
+    return await this.#rerun(id, options, (path) => retry(this.#parts, path, options))
   }
 
   /**
@@ -526,13 +547,13 @@ export class Workflow<Input = unknown, Result = unknown> {
       readonly dryRun?: boolean
     } = {},
   ): Promise<boolean | SkipPlan> {
-    options = this.#checked(options, ['step', 'result', 'dryRun'])
+    options = this.#checkedOptions(options, ['step', 'result', 'dryRun'])
     if (isDryRun(options))
       return await this.#withRun(id, options, (path) =>
         planSkip(this.#parts, path, options.step, callOf(options)),
       )
-    const what = { name: options.step, result: this.#resultText(options.result) }
-    return await this.#withRun(id, options, (path) => skip(this.#parts, path, what, callOf(options)))
+    const request = { name: options.step, result: this.#resultText(options.result) }
+    return await this.#withRun(id, options, (path) => skip(this.#parts, path, request, callOf(options)))
   }
 
   /**
@@ -547,13 +568,13 @@ export class Workflow<Input = unknown, Result = unknown> {
    * ```
    */
   async resume(id: string, options: ResumeOptions = {}): Promise<RerunPlan> {
-    options = this.#checked(options, ['dryRun', 'repeat', 'keep', 'skip', 'result'])
+    options = this.#checkedOptions(options, ['dryRun', 'repeat', 'keep', 'skip', 'result'])
     const { skip: name, result } = options
     if (name === undefined && result !== undefined)
       throw invalidArgument('skip', name, 'the step that has this result')
     const skip = name === undefined ? undefined : { name, result: this.#resultText(result) }
     const request = { isDry: isDryRun(options), choices: checkedChoices(options), skip }
-    return await this.#rerunning(id, options, (path) => resume(this.#parts, path, request, callOf(options)))
+    return await this.#rerun(id, options, (path) => resume(this.#parts, path, request, callOf(options)))
   }
 
   /** Returns the steps that a restart would repeat and keep, and changes nothing. */
@@ -571,12 +592,12 @@ export class Workflow<Input = unknown, Result = unknown> {
     id: string,
     options: CallOptions & { readonly step?: string; readonly dryRun?: boolean } = {},
   ): Promise<RerunPlan | void> {
-    options = this.#checked(options, ['step', 'dryRun'])
-    const what = { from: options.step, isDry: isDryRun(options) }
-    const plan = await this.#rerunning(id, options, (path) =>
-      restart(this.#parts, path, what, callOf(options)),
+    options = this.#checkedOptions(options, ['step', 'dryRun'])
+    const request = { from: options.step, isDry: isDryRun(options) }
+    const plan = await this.#rerun(id, options, (path) =>
+      restart(this.#parts, path, request, callOf(options)),
     )
-    return what.isDry ? plan : undefined
+    return request.isDry ? plan : undefined
   }
 
   /**
@@ -584,10 +605,10 @@ export class Workflow<Input = unknown, Result = unknown> {
    * if it has already ended.
    */
   async terminate(id: string, options: CallOptions & { readonly reason?: string } = {}): Promise<boolean> {
-    options = this.#checked(options, ['reason'])
+    options = this.#checkedOptions(options, ['reason'])
     const reason = shortText('reason', options.reason, 300) ?? 'an operator ended it'
     const hasStopped = await this.#withRun(id, options, (path) =>
-      this.#stopping(id, options, () => terminate(this.#parts, path, reason, callOf(options))),
+      this.#stopWithPendingStart(id, options, () => terminate(this.#parts, path, reason, callOf(options))),
     )
     await endOutput(this.#parts, this.#form.output, pathOf(this.name, id))
     return hasStopped
@@ -613,8 +634,8 @@ export class Workflow<Input = unknown, Result = unknown> {
     await takeStagedStart(this.#parts, this.#form.queue, path, call)
     const output: (RunOutput & Partial<FollowsRun>) | undefined = this.#form.output?.(id)
     const erasure = { runs, world, tables, eraseStream, doneStreams: new Set([output?.name]) }
-    const isErased = await this.#stopping(id, call, () => erase(erasure, path, call))
-    // Its last step may not have opened the stream yet, and only a stream that exists refuses that write.
+    const isErased = await this.#stopWithPendingStart(id, call, () => erase(erasure, path, call))
+    // The run's last step may not have opened its stream yet, and only an ended stream refuses that step's write.
     if (isErased) await output?.end()
     await output?.erase()
     return isErased
@@ -640,7 +661,7 @@ export class Workflow<Input = unknown, Result = unknown> {
    * on other workers, and the handle's other calls still work. Does nothing if the definition was replaced.
    */
   async close(): Promise<void> {
-    await (this.#closed ??= Promise.all(this.#stops.map((stop) => stop())))
+    await (this.#closed ??= Promise.all(this.#workerStops.map((stop) => stop())))
   }
 
   /** Calls `close()` at the end of an `await using` block. */
@@ -648,15 +669,20 @@ export class Workflow<Input = unknown, Result = unknown> {
     return this.close()
   }
 
-  #checked<Options extends object | undefined>(options: Options, own: readonly string[]): Options {
-    return callOptions(options, [...own, ...callOptionNames])
+  #checkedOptions<Options extends object | undefined>(
+    options: Options,
+    extraNames: readonly string[],
+  ): Options {
+    return callOptions(options, [...extraNames, ...callOptionNames])
   }
 
-  #finding<T>(id: string, call: CallOptions, find: () => Promise<T>): Promise<T> {
+  /** Calls `find`, and waits if an actor has committed the start of this id but not delivered it yet. */
+  #afterPendingStart<T>(id: string, call: CallOptions, find: () => Promise<T>): Promise<T> {
     return awaitingPendingStarts(this.#parts, { kind: 'workflow', name: this.name, id }, call, find)
   }
 
-  #stopping<Outcome extends boolean | undefined>(
+  /** Calls `stop`, and also reaches a start of this id that an actor has committed but not delivered yet. */
+  #stopWithPendingStart<Outcome extends boolean | undefined>(
     id: string,
     call: CallOptions,
     stop: () => Promise<Outcome>,
@@ -669,8 +695,8 @@ export class Workflow<Input = unknown, Result = unknown> {
     )
   }
 
-  /** A client that follows the output after such a call must not get the earlier end. */
-  async #rerunning<T>(
+  /** Runs a retry, resume or restart, and reopens the run's output, so that readers do not get its earlier end. */
+  async #rerun<T>(
     id: string,
     options: (CallOptions & { readonly dryRun?: boolean }) | undefined,
     call: (path: string) => Promise<T | undefined>,
@@ -699,7 +725,10 @@ export class Workflow<Input = unknown, Result = unknown> {
     return (await this.#withRun(id, options, (path) => this.#parts.runs.read(path, options))).record
   }
 
-  /** Also reaches a workflow that a SQL transaction has started, and that no worker has seen yet. `undefined` means not found. */
+  /**
+   * Calls `call` with the run's path, and throws `not-found` if it returns `undefined`. First it stores any run that
+   * a SQL transaction has started and that no worker has seen yet.
+   */
   async #withRun<T>(
     id: string,
     options: CallOptions | undefined,
@@ -708,7 +737,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     const path = this.#pathOf(id)
     const find = async (): Promise<T> => (await call(path)) ?? (await Promise.reject(unknownRun(path)))
     try {
-      return await this.#finding(id, options ?? {}, find)
+      return await this.#afterPendingStart(id, options ?? {}, find)
     } catch (error) {
       if (!isAlthingError(error, 'not-found')) throw error
       if (!(await takeStagedStart(this.#parts, this.#form.queue, path, options))) throw error
@@ -725,19 +754,19 @@ export class Workflow<Input = unknown, Result = unknown> {
     return pathOf(this.name, id)
   }
 
-  /** Only for a handle with `signals`, so that the others send in the turn of their call. */
-  #payload(name: string, value: unknown): Promise<unknown> {
+  /** Checks a signal's payload. Callers skip it for a handle without `signals`, which saves an await. */
+  #checkedPayload(name: string, value: unknown): Promise<unknown> {
     const schema = this.#form.signals?.get(name)
     if (schema !== undefined) return checkedData(schema, value, 'value')
     throw invalidArgument('signal', name, `one of ${[...(this.#form.signals?.keys() ?? [])].join(', ')}`)
   }
 
-  #signalOf(name: string, given: unknown, value: unknown, key: string | undefined): Signal {
+  #signalOf(name: string, unchecked: unknown, value: unknown, key: string | undefined): Signal {
     return {
       queue: this.#form.queue,
       name: checkedName('signal', name),
       value: inputText('value', checkLoss('value', value), maxValueBytes),
-      ...senderMarks(this.#form.signals?.get(name), given, value),
+      ...senderMarks(this.#form.signals?.get(name), unchecked, value),
       key: key === undefined ? undefined : checkedKey('key', key),
     }
   }

@@ -9,7 +9,7 @@ export async function hasOpenParent({ runs }: RunParts, { origin: { parent } }: 
   return parent !== undefined && (await runs.open(parent.path)) !== undefined
 }
 
-/** The part of a child's last commit that tells its parent. It is refused if the parent has ended. */
+/** The part of a child's last commit that sends its end to its parent. It is refused if the parent has ended. */
 export function toParent({ jobs }: RunParts, record: RunRecord, { status }: RunEnd): RunCommit {
   const { parent } = record.origin
   if (parent === undefined) return {}
@@ -19,12 +19,12 @@ export function toParent({ jobs }: RunParts, record: RunRecord, { status }: RunE
   return {
     expect: [{ is: 'open', path }],
     changes: [{ do: 'send', path, id, signal }],
-    // The job of an earlier ending may still be there.
+    // A rerun needs a new job id, since the job of its earlier end may still exist.
     wake: {
       queue: queueOf(placeOf(path).name),
       path,
       id: wasRerun(record) ? jobs.newId() : jobOfSignal(id),
-      // A child has its parent's.
+      // A child has its parent's priority.
       priority: record.dispatch.priority,
     },
   }
@@ -34,7 +34,7 @@ export function endText({ state, error }: RunStatus): string {
   return `was ${state === 'terminated' ? 'terminated' : 'rolled back'}: ${error}`
 }
 
-/** One commit with the conditions and changes of all, and the last job among them. */
+/** Merges commits. The result has all their conditions and changes, but only the last one's `wake`. */
 export function joined(...commits: readonly RunCommit[]): RunCommit {
   return {
     ...commits.reduce((all, each) => ({ ...all, ...each }), {}),

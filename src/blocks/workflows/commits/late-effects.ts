@@ -1,10 +1,10 @@
-// Effects that become known only after their run has ended. They join its unresolved ones, and expire with it.
+// Adds unresolved effects to a run that has already ended. They expire with the run.
 import { hasEnded, type RunRecord, stepNonceOf } from '../model/run-record.ts'
 import { alarmingOf, warnOfUnresolved } from '../model/unresolved.ts'
 import { type EndedFields, ifUnchanged, type RunHead } from '../storage/run-store.ts'
 import type { RunParts } from './run-parts.ts'
 
-/** False: the run is open, or `fieldsOf` has nothing to add. */
+/** Returns false if the run is open or unknown, or if `fieldsOf` has nothing to add. */
 export async function amendEnded(
   { runs }: RunParts,
   path: string,
@@ -18,15 +18,15 @@ export async function amendEnded(
   }
 }
 
-/** A run's first steps begin before they are stored. If it was terminated in between, only their worker knows of them. */
-export async function listUnstored(parts: RunParts, { path, record: own }: RunHead): Promise<void> {
-  const unresolved = alarmingOf(own, 'terminated')
+/** A run's first steps begin before they are stored. If it was terminated in between, their worker must list them. */
+export async function listUnstored(parts: RunParts, { path, record: inMemory }: RunHead): Promise<void> {
+  const unresolved = alarmingOf(inMemory, 'terminated')
   if (unresolved.length === 0) return
-  const fields = { effects: { unresolved }, output: { streamName: own.output.streamName } }
+  const fields = { effects: { unresolved }, output: { streamName: inMemory.output.streamName } }
   const lacksThem = (stored: RunRecord): boolean =>
     stored.status.state === 'terminated' &&
     stored.steps.length === 0 &&
-    stepNonceOf(stored) === stepNonceOf(own)
+    stepNonceOf(stored) === stepNonceOf(inMemory)
   const isListed = await amendEnded(parts, path, (stored) =>
     lacksThem(stored) && stored.effects.unresolved === undefined ? fields : undefined,
   )

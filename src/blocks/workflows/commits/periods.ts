@@ -13,7 +13,7 @@ import type { RunChange, RunCommit, RunHead, RunStore } from '../storage/run-sto
 import { successorOf } from './run-start.ts'
 import { type FlatRun, fromFlatRun, toFlatRun } from '../model/flat-run.ts'
 
-/** At most 288 KiB once it is encoded. */
+/** The length of one part of a stored period. That is at most 288 KiB once it is encoded. */
 const partChars = 96 * 1024
 const readsAtOnce = 32
 
@@ -33,8 +33,8 @@ export function nextPeriodOf(world: World, record: RunRecord, input: string): Ru
 }
 
 /**
- * Stores all but the first part of an ended run, and returns the change that makes it readable. A full store keeps
- * no long history, so that the run can go on.
+ * Keeps an ended run readable: stores all but its first part, and returns the change that stores the first. If the
+ * store is full it keeps nothing, so that the next run can still start.
  */
 export async function keepPeriod(
   runs: RunStore,
@@ -81,7 +81,7 @@ export async function startAfter(
   }
 }
 
-/** `undefined`: it is not kept. */
+/** Reads an earlier run of an id by its number. Returns `undefined` if that run is not kept. */
 export async function readPeriod(runs: RunStore, path: string, run: number): Promise<RunRecord | undefined> {
   const first = (await runs.reply(idOf(path, run, 0)))?.value
   if (first === undefined) return undefined
@@ -94,7 +94,7 @@ export async function readPeriod(runs: RunStore, path: string, run: number): Pro
   return fromFlatRun(JSON.parse(text) as FlatRun)
 }
 
-/** The numbers of the kept runs. Those of an earlier life of the id may lie beyond `current`. */
+/** Yields the numbers of an id's kept runs. Some may exceed `current`, if the id expired once and began again at 1. */
 export async function* keptPeriods(runs: RunStore, path: string, current: number): AsyncGenerator<number> {
   for (let from = 1, hasMore = true; hasMore; from += readsAtOnce) {
     const numbers = Array.from({ length: readsAtOnce }, (_, i) => from + i)
@@ -106,7 +106,7 @@ export async function* keptPeriods(runs: RunStore, path: string, current: number
   }
 }
 
-/** Last part first, so that a repeat finds the rest. */
+/** Deletes the last part first, so that a repeat after a crash finds the rest. */
 export async function erasePeriod(
   runs: RunStore,
   path: string,

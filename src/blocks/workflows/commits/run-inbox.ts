@@ -3,29 +3,29 @@ import type { Lifecycle } from '../model/lifecycle.ts'
 import type { RunRecord } from '../model/run-record.ts'
 import type { RunParts } from './run-parts.ts'
 
-/** Begins the signal name of an update. */
+/** An update is stored as a signal whose name has this prefix. */
 export const updatePrefix = '\u0001'
 
-/** Leaves room in the next commit. */
+/** The most signals that one commit deletes, so that it has room for its other changes. */
 const maxTaken = 32
 
-/** The task that has the run. */
+/** What the inbox needs from the `Journal` of the task that advances the run. */
 interface Journal {
   readonly record: RunRecord
   readonly lifecycle: Lifecycle
   throughOutage<Result>(call: () => Promise<Result>): Promise<Result>
 }
 
-/** The signals of one run, oldest first, as they were last read. A signal leaves the store with the commit of the step that took it. */
+/** A task's copy of a run's unread signals, oldest first. The commit of the step that took a signal deletes it. */
 export class RunInbox {
-  /** For the next commit. */
+  /** The deletions and replies that the next commit must carry. */
   readonly taken: RunChange[] = []
-  /** The signals that this task was the first to read. Their jobs have nothing left to announce. */
+  /** The ids of the signals that this task was the first to read. Their wake-up jobs are no longer needed. */
   readonly arrived: string[] = []
   readonly #parts: RunParts
   readonly #path: string
   readonly #journal: Journal | undefined
-  /** A read that began before their deletion still has them. */
+  /** The ids of taken signals. A read that began before their deletion still returns them. */
   readonly #takenIds = new Set<string>()
   readonly #signals = new Map<string, StoredSignal>()
   #reader: InboxReader | undefined
@@ -45,17 +45,17 @@ export class RunInbox {
     return this.#signals.size
   }
 
-  /** No more can be taken before the next commit. */
+  /** True if no more signals can be taken before the next commit. */
   get isFull(): boolean {
     return this.taken.length >= maxTaken
   }
 
-  /** Without updates and the ends of children. */
+  /** The unread signals, without updates and the ends of children. */
   get unread(): InboxEntry[] {
     return [...this].filter(([, { signal }]) => signal?.startsWith(updatePrefix) === false)
   }
 
-  /** One at a time. */
+  /** Reads the signals that have arrived. Calls must not overlap. */
   async read(): Promise<void> {
     const isKnown = (id: string): boolean => this.#takenIds.has(id) || this.#signals.has(id)
     const read = (): Promise<InboxEntry[]> => this.reader.read(this.size, isKnown)
@@ -73,7 +73,7 @@ export class RunInbox {
     yield* this.#signals
   }
 
-  /** Replies with the next commit, to an update that has made the function throw. */
+  /** Adds to the next commit the reply to an update that has made the function throw. */
   reply(id: string, reply: UpdateReply, keepMs: number): void {
     this.taken.push({ do: 'reply', id, reply, untilMs: this.#parts.world.clock.wallMs() + keepMs })
   }

@@ -6,20 +6,20 @@ import type { RunStore } from '../storage/run-store.ts'
 import type { StoreChanges } from '../storage/store-changes.ts'
 import type { HeldLock } from '../storage/run-locks.ts'
 
-/** What all runs of a service share. */
+/** The dependencies that all runs of one workflow service share. */
 export interface RunParts {
   readonly world: World
   readonly runs: RunStore
   readonly jobs: RunJobs
   /** Absent if the store needs a job for every task. */
   readonly ownTasks?: OwnTasks | undefined
-  /** For work that is stuck. Absent in a replay that only checks. */
+  /** Where stuck work is reported. Absent in a replay that only checks a history. */
   readonly reporter?: Reporter
-  /** The store ends with this process, so no other could take a run over. */
+  /** True if the store ends with this process, so that no other process could take a run over. */
   readonly isInMemory: boolean
   /** The number of this process's callers that wait for each run, by path. */
   readonly awaited: Map<string, number>
-  /** For `RunCommit.passenger`. */
+  /** Begins a user's store transaction, which commits with a step as its `RunCommit.passenger`. */
   newStoreChanges(this: void): StoreChanges
   heldLock(this: void, key: string, options?: CallOptions): Promise<HeldLock | undefined>
 }

@@ -19,19 +19,20 @@ import { storedInput } from '../model/stored-input.ts'
 import { payloadBytesMax } from '../model/values.ts'
 import { joined } from './ending.ts'
 
+/** What a starter knows about a workflow: enough to build the record of a new run. */
 export interface WorkflowForm {
   readonly kind: RunRecord['kind']
-  /** Where it starts. */
+  /** The queue of the run's first job. */
   readonly queue: string
   /** The handle's own `keepFor`. */
   readonly keepMs?: number | undefined
-  /** The handle has the function, so its `keepFor` is the definition's. Absent where the function is Althing's own. */
+  /** True if the handle has the function, and so the definition's `keepFor`. Absent for Althing's own functions. */
   readonly isDefinition?: boolean | undefined
   readonly output?: ((id: string) => RunOutput) | undefined
   /** The caller of `newRecord` applies it, since a schema may be asynchronous. */
   readonly schema?: StandardSchema | undefined
   readonly signals?: ReadonlyMap<string, StandardSchema> | undefined
-  /** Throws `invalid-argument`. */
+  /** Checks an input. Throws `invalid-argument`. */
   check?(input: unknown): void
 }
 
@@ -40,7 +41,7 @@ export function formOf(handle: unknown): WorkflowForm | undefined {
   return (handle as { readonly workflowForm?: WorkflowForm } | undefined)?.workflowForm
 }
 
-/** Throws `invalid-argument` or `too-large`. */
+/** Builds the record of a new run. Throws `invalid-argument` or `too-large`. */
 export function newRecord(
   world: World,
   form: WorkflowForm,
@@ -55,7 +56,9 @@ export function newRecord(
   const { notBeforeMs = atMs } = startTimeOf(options, atMs)
   const text = inputText('input', checkLoss('input', input), payloadBytesMax)
   const stored = form.schema && storedInput(form.schema, text)
+  // A handle without the definition does not know the schema, so the worker must apply that to the input.
   const isRaw = form.schema === undefined && form.isDefinition === false
+  // The nonce appears in idempotency keys. It is a digest, so it does not reveal the secret that seeds random values.
   const secret = randomId(world, 16)
   const nonce = digestOf(secret).slice(0, secret.length)
   const isUnchecked = (stored?.refusal ?? stored?.isUnjudged) !== undefined
@@ -82,7 +85,7 @@ export function newRecord(
   return notBeforeMs > atMs ? delayedUntil(world, record, notBeforeMs) : record
 }
 
-/** What lets a worker apply a later definition. */
+/** Unless the starter has chosen `keepFor`, these fields let workers apply that of their definition. */
 function openRetention(
   { keepMs, isDefinition }: WorkflowForm,
   { keepFor }: Pick<StartOptions, 'keepFor'>,
@@ -118,14 +121,14 @@ export function startingAt(record: RunRecord, startMs: number): RunRecord {
 
 const timeDigits = 12
 
-/** Ids in time order share their index pages. Random ones touch a page each, which PostgreSQL logs whole after each checkpoint. */
+/** Generated ids sort by time, and so share index pages. PostgreSQL logs each touched page whole after a checkpoint. */
 export function generatedId(record: RunRecord): string {
   const { nonce } = record.identity
   if (!isWorkflow(record)) return nonce
   return Math.floor(record.timing.startMs).toString(16).padStart(timeDigits, '0') + nonce.slice(timeDigits)
 }
 
-/** The fields of a run that waits for its turn. Throws `invalid-argument`. */
+/** The `dispatch` fields of a run that waits for its key's turn. Throws `invalid-argument`. */
 export function newTurn(world: World, key: string | undefined): RunUpdate['dispatch'] {
   if (key === undefined) return undefined
   return { job: queuedJob, turn: { key: checkedName('key', key), job: `turn-${randomId(world, 16)}` } }
@@ -169,7 +172,7 @@ export function successorOf(world: World, record: RunRecord): RunRecord {
 
 const receiptMs = 86_400_000
 
-/** Stores the record with its first jobs, unless its id is known. */
+/** The commit that stores a new run with its first jobs. It is refused if the id already has a run. */
 export function startOf({ world, jobs }: RunParts, path: string, record: RunRecord): RunCommit {
   const start: RunCommit = {
     expect: [

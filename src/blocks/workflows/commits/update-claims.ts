@@ -1,4 +1,4 @@
-// A run takes an update, or its caller withdraws it. Each first writes a receipt that excludes the other's
+// Either a run takes an update, or its caller withdraws it. Each first writes a receipt that excludes the other's
 // (docs/decisions/0223-a-failed-update-has-no-effect.md).
 import { digestOf } from '../../../core/block/digest.ts'
 import type { InboxEntry, RunChange, RunCommit, RunHead } from '../storage/run-store.ts'
@@ -6,7 +6,7 @@ import type { InboxEntry, RunChange, RunCommit, RunHead } from '../storage/run-s
 const claimedId = (id: string): string => digestOf([id, 'claimed'])
 const withdrawnId = (id: string): string => digestOf([id, 'withdrawn'])
 
-/** A caller that lives withdraws its update itself, so this only allows for different clocks. */
+/** How long past its caller's deadline a worker may take an update. This only allows for clocks that differ. */
 export const updateGraceMs = 10_000
 /** Receipts outlast the reply, and the time in which a worker may take the update. */
 const spareMs = 60_000
@@ -22,7 +22,7 @@ function keptUntilMs({ run, entry }: QueuedUpdate, nowMs: number): number {
   return Math.max(nowMs + run.record.retention.keepMs, entry[1].untilMs ?? 0)
 }
 
-/** Idempotent. */
+/** The commit by which a worker claims an update, unless it was withdrawn. Idempotent. */
 export function claimOf(update: QueuedUpdate, nowMs: number): RunCommit {
   return {
     expect: [{ is: 'no-receipt', id: withdrawnId(update.id) }],
@@ -30,7 +30,7 @@ export function claimOf(update: QueuedUpdate, nowMs: number): RunCommit {
   }
 }
 
-/** Idempotent. */
+/** The commit by which a caller withdraws its update, unless a worker has claimed it. Idempotent. */
 export function withdrawalOf(update: QueuedUpdate, nowMs: number): RunCommit {
   const { run, entry, id } = update
   const untilMs = keptUntilMs(update, nowMs)
@@ -44,7 +44,7 @@ export function withdrawalOf(update: QueuedUpdate, nowMs: number): RunCommit {
   }
 }
 
-/** Leads repeats of a withdrawn update to the id `next`. */
+/** The changes that send repeats of a withdrawn update on to the id `next`. */
 export function redirect(id: string, next: string, untilMs: number): RunChange[] {
   return [
     { do: 'receipt', id, untilMs: untilMs + spareMs },

@@ -2,7 +2,7 @@ import { currentOperation } from '../../../core/contracts/tracing.ts'
 import { countWork } from '../../../core/contracts/work-meter.ts'
 import { placeOf, type RunRecord } from '../model/run-record.ts'
 
-/** Lets the workflow's id find the current span. */
+/** Adds the run's name and id to the current span, so that a search by id finds it. */
 export function traceWorkflow(path: string): void {
   const operation = currentOperation()
   if (operation === undefined) return
@@ -10,7 +10,7 @@ export function traceWorkflow(path: string): void {
   operation.set({ 'althing.workflow.name': name, 'althing.workflow.id': id })
 }
 
-/** Tells the span of a task what the workflow waits for until its next task. */
+/** Records in a task's span what the run waits for until its next task. */
 export function traceSuspension({ steps }: RunRecord): void {
   const operation = currentOperation()
   const step = operation && steps.findLast(({ state }) => state === 'open')

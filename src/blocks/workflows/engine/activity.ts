@@ -60,17 +60,22 @@ export class Activity {
     const mayStart = (): boolean => this.isCompensation || task.mayContinue()
     while (isOpen()) {
       if (work.dueMs !== undefined && work.dueMs > world.clock.wallMs()) await this.#backOff(work.dueMs)
+      // The step has lost a race during its backoff.
       if (!isOpen()) return
       if (!mayStart() || task.yieldIfNeeded()) await scheduler.halt()
       const withdrawAttempt = lifecycle.startAttempt(step, work, this.options.isAtomic)
+      // An atomic step has no effect until it commits, so its start matters only for counting crashes.
+      const mustStoreStart = !this.options.isAtomic || journal.isRedelivered
       if (this.#mayDeferStoringStart()) scheduler.saveSoon()
-      else if (!this.options.isAtomic || journal.isRedelivered) await scheduler.save()
+      else if (mustStoreStart) await scheduler.save()
       if (isOpen() && !scheduler.isFunctionIdle) await scheduler.untilFunctionIdle()
       // Meanwhile the step may have lost a race, or the run may have stopped. A run that a bug has suspended
       // continues later, so its step runs: the start is stored, and the step must keep its compensation.
-      if (!isOpen() || (!mayStart() && lifecycle.phase !== 'suspended')) {
+      const isCalledOff = !isOpen() || (!mayStart() && lifecycle.phase !== 'suspended')
+      if (isCalledOff) {
         withdrawAttempt()
-        return isOpen() ? await scheduler.halt() : undefined
+        if (isOpen()) await scheduler.halt()
+        return
       }
       // If the job was lost, another worker may have repeated this step, and gone on to newer ones.
       if (journal.job.isHeld?.() === false) {
@@ -104,6 +109,7 @@ export class Activity {
     return isRunAsStarted && this.step.undo === undefined && this.options.isRepeatable === true
   }
 
+  /** Runs one attempt, and records its success or failure. If the step has lost a race meanwhile, neither counts. */
   async #attempt(): Promise<void> {
     const { journal, scheduler } = this.#deps
     const { run, isAtomic, isRepeatable, fenceOff } = this.options
@@ -121,7 +127,7 @@ export class Activity {
       scheduler.throwIfTaskOver()
       if (this.work.state !== 'open') return
       if (this.#mayFindNothing && this.#isNotFoundError(error)) this.#succeedWithNothingToUndo()
-      else await this.#fail(error, fenceOff && 'unchecked')
+      else await this.#fail(error, fenceOff === undefined ? undefined : 'unchecked')
     } finally {
       journal.lifecycle.endAttempt(this.step, this.work, isRepeatable)
     }
@@ -148,7 +154,8 @@ export class Activity {
       const writes = { passenger: data, changes: this.options.changes?.() }
       const saved = await scheduler.track(journal.saveWith(writes, complete))
       if (saved instanceof Error) throw reject(limitError(saved))
-      if (saved || (!this.isCompensation && record.status.state !== 'running')) return
+      const isDroppedByRollback = !this.isCompensation && record.status.state !== 'running'
+      if (saved || isDroppedByRollback) return
       await pause(world, backoffMs(world.random, conflictBackoff, conflicts), scheduler.taskOver.signal)
       scheduler.throwIfTaskOver()
     }
@@ -156,10 +163,13 @@ export class Activity {
     throw limitError(refusal('overloaded', message))
   }
 
+  /** Throws if this work's attempts are interrupted again and again, since it may be what kills the process. */
   #assertNoCrashLoop(): void {
     const { journal, definition } = this.#deps
     const { parkAfter } = definition.options
-    const interruptions = (this.work.unended ?? 1) - 1
+    // `unended` includes the attempt that has just started.
+    const { unended = 1 } = this.work
+    const interruptions = unended - 1
     // A shutdown interrupts attempts too, but only a crash also counts as an attempt of the job.
     const crashes = Math.min(interruptions, journal.job.attempt - 1)
     if (isCommit(journal.record)) {
@@ -200,6 +210,7 @@ export class Activity {
     this.#succeed(undefined)
   }
 
+  /** Records a failed attempt, and does what the table in `after-failure.ts` decides. */
   async #fail(error: unknown, lateCommit: FailureFacts['lateCommit']): Promise<void> {
     const { journal, definition, scheduler, failures } = this.#deps
     const { step, work, options } = this
@@ -209,6 +220,7 @@ export class Activity {
     if (facts.hint.hold !== undefined) warnOnce('ALTHING_UNKNOWN_OPTION', 'step hold', holdIsIgnored)
     journal.lifecycle.failAttempt(step, work, failure, decision)
     if (decision.action === 'check-commit' && options.fenceOff !== undefined) {
+      // `fenceOff` returns the result of an attempt that has committed after all, or makes sure that none can.
       const committed = await this.#invoke(options.fenceOff).catch(() => 'unknown' as const)
       scheduler.throwIfTaskOver()
       if (typeof committed === 'object') return this.#succeed(committed.result)

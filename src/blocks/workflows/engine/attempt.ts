@@ -133,14 +133,16 @@ export class Attempt {
   /** Returns a function that resumes the timeouts. Call that once. */
   pauseTimeouts(): () => void {
     const { clock } = this.#world
-    if (this.#pauses++ === 0) {
+    this.#pauses += 1
+    if (this.#pauses === 1) {
       const { leftMs, sinceMs } = this.#timeout
       this.#timeout = { leftMs: Math.max(0, leftMs - (clock.monotonicMs() - sinceMs)), sinceMs }
       for (const name of ['answer', 'heartbeat'] as const) this.#restartTimeout(name, Infinity)
       this.#endStuckWatch?.()
     }
     return () => {
-      if (--this.#pauses > 0) return
+      this.#pauses -= 1
+      if (this.#pauses > 0) return
       this.#timeout = { ...this.#timeout, sinceMs: clock.monotonicMs() }
       this.#restartTimeout('answer', this.#limits.timeoutMs, this.#timeout.leftMs)
       this.touch()

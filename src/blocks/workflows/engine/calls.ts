@@ -89,15 +89,18 @@ export class Calls {
   endRaces(state: CallState, hasWon: boolean): void {
     const { call, step } = state
     state.areRacesOver = true
+    if (hasWon) return
     const isOpen = step?.state === 'open'
-    // A call that the replay still holds back is cancelled when it begins.
-    if (step === undefined || hasWon || (isOpen && call === undefined)) return
+    // The replay has not let this call begin yet. `#begin` cancels it later.
+    const isHeldBack = step === undefined || (isOpen && call === undefined)
+    if (isHeldBack) return
     this.#deps.journal.lifecycle.loseRace(step)
     if (!isOpen) return
     call?.stop?.()
     call?.finish()
   }
 
+  /** Finds the call's step in the history. An ended step gives its outcome, and any other begins after the replay. */
   #make(givenName: string, plan: CallPlan, original?: CallState): CallState {
     const { journal, scheduler, replay, draws, pass, outcomes, awaited } = this.#deps
     const origin = pass.originOfCall(givenName)
@@ -105,8 +108,8 @@ export class Calls {
     const stepName = replay.reach(givenName)
     const drawn = draws.takeRecent()
     const recorded = journal.history.get(stepName)
-    const isOpen = recorded === undefined || recorded.state === 'open'
-    const outcome = awaited.newOutcome(isOpen && plan.kind === 'wait')
+    const needsWork = recorded === undefined || recorded.state === 'open'
+    const outcome = awaited.newOutcome(needsWork && plan.kind === 'wait')
     const state: CallState = { givenName, stepName, plan, outcome, step: recorded }
     this.#states.set(outcome.promise, state)
     if (recorded !== undefined && !replay.fits(recorded, plan.kind, drawn)) {
@@ -117,11 +120,12 @@ export class Calls {
     if (recorded !== undefined) this.#applyPlan(plan, recorded)
     // A resume has reopened this step. Later outcomes wait for it, so the function takes the same course as before.
     if (recorded?.state === 'open' && recorded.order !== undefined) scheduler.reserve(recorded.order)
-    if (isOpen) replay.hold(stepName, () => this.#begin(state, { drawn, ...origin }, original?.step?.atMs))
-    else outcomes.deliver(state, recorded, false)
+    if (needsWork) replay.hold(stepName, () => this.#begin(state, { drawn, ...origin }, original?.step?.atMs))
+    else outcomes.deliver(state, recorded, 'replayed')
     return state
   }
 
+  /** Adds the call's step to the history if it is new, and starts its work. A run that must stop halts here. */
   #begin(state: CallState, traits: StepTraits, startMs: number | undefined): void {
     const { journal, scheduler, task, outcomes, awaited } = this.#deps
     const { stepName, plan, outcome, step: recorded } = state
@@ -137,7 +141,7 @@ export class Calls {
       recorded ?? journal.lifecycle.schedule(stepName, plan.kind, { ...plan.traits, ...traits }, startMs)
     let isFinished = false
     const finish = (): void => {
-      if (!isFinished) outcomes.deliver(state, step, true)
+      if (!isFinished) outcomes.deliver(state, step, 'new')
       isFinished = true
       awaited.closeStep(outcome)
     }

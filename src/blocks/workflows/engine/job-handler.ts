@@ -56,6 +56,7 @@ export class JobHandler {
     }
   }
 
+  /** Reads the run, and runs a task unless there is a reason not to. If the run changes meanwhile, it starts over. */
   async #handleStored(job: RunJob): Promise<void> {
     const { parts, queue, definition, shares, cache, left } = this.#deps
     const path = job.data
@@ -63,9 +64,14 @@ export class JobHandler {
     const start = await parts.runs.beginTask(path, signalId)
     const { head } = start
     // The run has ended. A `signalWithStart` that it has left unread starts the next one.
-    if (head === undefined) return start.hasInbox ? await startNextRun(parts, path) : void cache.take(path)
+    if (head === undefined) {
+      if (start.hasInbox) await startNextRun(parts, path)
+      else cache.take(path)
+      return
+    }
     const { record } = head
     const isCancelled = start.cancel !== undefined
+    // Only a newer version of Althing can run this record.
     const neededVersion = record.quirks?.neededVersion
     if (neededVersion !== undefined) return await left.leave(path, neededVersion)
     if (isDelayed(record) && !isCancelled) {
@@ -106,7 +112,9 @@ export class JobHandler {
     const { record } = journal
     // A parked run still times out. If the job is early, the task sets the timer again.
     const mayTimeOut = record.timing.deadlineMs !== undefined && mayBeCancelled(record)
-    if (record.dispatch.queue !== queue || (record.status.parked !== undefined && !mayTimeOut)) return
+    const staysParked = record.status.parked !== undefined && !mayTimeOut
+    const hasMovedOn = record.dispatch.queue !== queue
+    if (hasMovedOn || staysParked) return
     await this.#runTask(skipsReplay ? cached : new WorkflowRun(journal, definition), async () => {
       if (await parts.jobs.offers?.mayOfferToAll(queue, job)) throw new Misfit()
     })

@@ -139,7 +139,7 @@ export class Journal {
       )
       if (outcome === 'written') return true
       revert()
-      return outcome instanceof Error && outcome
+      return outcome instanceof Error ? outcome : false
     })
   }
 
@@ -181,7 +181,8 @@ export class Journal {
         if (state === 'aborted')
           for (const [id, entry] of inbox.unread) unread.set(id || ` ${entry.signal}`, [id, entry])
         const hasNextRun = await settleUnreadSignals(this, () => this.#saveNow())
-        if (state === 'completed' && record.status.state !== 'running') return
+        const isOvertakenByCancel = state === 'completed' && record.status.state !== 'running'
+        if (isOvertakenByCancel) return
         // To save a read, the usual first try assumes that the parent is still open.
         const tellsParent = !mustRead || (await this.throughOutage(() => hasOpenParent(parts, record)))
         const end = this.lifecycle.end({ state, result })
@@ -202,6 +203,7 @@ export class Journal {
           ),
         )
         if (outcome === 'cancelled') return await this.#saveNow()
+        // A signal has arrived, or the parent has ended.
         if (outcome === 'refused') continue
         this.ended = endedRecord(record, end)
         countWorkflow(path, this.ended)

@@ -19,8 +19,7 @@ export function shareKeyOf({ dispatch, origin }: RunRecord, takesTurns = false):
 }
 
 export class KeyShares {
-  /** The number of the worker's tasks in progress. */
-  running = 0
+  #running = 0
   readonly #parts: RunParts
   readonly concurrency: number
   /** How many of the running tasks wait for a resilience budget, and so occupy no slot. */
@@ -34,8 +33,21 @@ export class KeyShares {
     this.concurrency = concurrency
   }
 
+  /** The number of the worker's tasks in progress. */
+  get running(): number {
+    return this.#running
+  }
+
+  taskBegan(): void {
+    this.#running += 1
+  }
+
+  taskEnded(): void {
+    this.#running -= 1
+  }
+
   get isFull(): boolean {
-    return this.running - this.#waiting() >= this.concurrency
+    return this.#running - this.#waiting() >= this.concurrency
   }
 
   /** Counts the task for its key. Resolves with true if a later job has taken its place, which happens at most once. */
@@ -50,7 +62,7 @@ export class KeyShares {
     const tasks = (this.#recentTasksByKey.get(key) ?? 0) + 1
     this.#recentTasksByKey.set(key, tasks)
     // A key is postponed only if it could fill the worker alone, and more than half of the slots are in use.
-    if (tasks <= this.concurrency || 2 * (this.running - this.#waiting()) <= this.concurrency) return false
+    if (tasks <= this.concurrency || 2 * (this.#running - this.#waiting()) <= this.concurrency) return false
     const priority = Math.max(-maxPriority, runPriority - Math.ceil(Math.log2(tasks / this.concurrency)))
     return await runs.commit({ wake: { queue, path: job.data, id: postponedPrefix + job.id, priority } })
   }

@@ -50,12 +50,12 @@ export class Outcomes {
     this.lastMessage = undefined
   }
 
-  /** Settles the call's promise, in a turn of the event loop of its own. `isNew` is false for a replayed outcome. */
-  deliver(call: CallState, step: StepRecord, isNew: boolean): void {
+  /** Settles the call's promise, in a turn of the event loop of its own. */
+  deliver(call: CallState, step: StepRecord, source: 'new' | 'replayed'): void {
     this.#deps.scheduler.deliver(step.order, () => {
       // The function has ended meanwhile, and its step was reopened for the next replay.
       if (step.state === 'open') return
-      this.#record(step, isNew)
+      this.#record(step, source === 'new')
       if (step.state === 'failed') return this.#reject(call, step)
       call.outcome.resolve(call.plan.present?.(valueIn(step.result)) ?? valueIn(step.result))
     })

@@ -56,7 +56,8 @@ export class Replay {
     this.#run = run
     this.#onHold = onHold
     this.#missing = new Set(isChecked ? steps.slice(checkedFrom) : [])
-    this.#expected = new Set(steps.slice(...(expectedRange(run.record) ?? [0, 0])))
+    const expected = expectedRange(run.record)
+    this.#expected = new Set(expected === undefined ? [] : steps.slice(...expected))
     this.#newest = steps.at(-1)
   }
 
@@ -91,7 +92,7 @@ export class Replay {
   /** True if the function asks for a step that is new, or later than one that it has not reached. */
   get hasSkippedStep(): boolean {
     const [missing] = this.#missing
-    return this.#held.some(({ name }) => this.#indexOf(name) > (missing?.index ?? Infinity))
+    return missing !== undefined && this.#held.some(({ name }) => this.#indexOf(name) > missing.index)
   }
 
   get isHolding(): boolean {
@@ -119,13 +120,15 @@ export class Replay {
   }
 
   #nextUse(name: string): { readonly stepName: string; readonly uses: number } {
-    let uses = this.#nameUses.get(checkedName('step', name)) ?? 0
-    let stepName: string
-    do stepName = ++uses === 1 ? name : `${name}#${uses}`
-    while (this.#reached.has(stepName))
-    return { stepName, uses }
+    const earlierUses = this.#nameUses.get(checkedName('step', name)) ?? 0
+    // The function itself may have given a name such as `name#2`.
+    for (let uses = earlierUses + 1; ; uses++) {
+      const stepName = uses === 1 ? name : `${name}#${uses}`
+      if (!this.#reached.has(stepName)) return { stepName, uses }
+    }
   }
 
+  /** A step that the history lacks comes after all that it has. */
   #indexOf(stepName: string): number {
     return this.#run.history.get(stepName)?.index ?? Infinity
   }
@@ -138,7 +141,8 @@ export class Replay {
       this.#reusedCleanup ??= step.name
       return false
     }
-    if (this.#expected.delete(step) && this.#expected.size === 0) this.#releaseHeld()
+    const wasExpected = this.#expected.delete(step)
+    if (wasExpected && this.#expected.size === 0) this.#releaseHeld()
     if (!this.#missing.has(step)) return true
     const difference =
       step.kind === kind
@@ -156,7 +160,10 @@ export class Replay {
     for (const call of ['random', 'uuid'] as const) {
       if (!drawn?.[call] || !step.drawn?.[call] || drawn[call] === step.drawn[call]) continue
       // If the run has only waited since, no drawn value has left it, so the new values are as good as the old.
-      if (this.#hasOnlyWaitedSince(step)) return void this.#run.lifecycle.noteStep(step, { drawn })
+      if (this.#hasOnlyWaitedSince(step)) {
+        this.#run.lifecycle.noteStep(step, { drawn })
+        return undefined
+      }
       return `workflow.${call}() would give other values, since the code calls it more or less often before "${step.name}"`
     }
     return undefined
@@ -165,7 +172,8 @@ export class Replay {
   #hasOnlyWaitedSince({ index, atMs }: StepRecord): boolean {
     const { steps, output, status } = this.#run.record
     const isWait = ({ kind }: StepRecord): boolean => kind === 'sleep' || kind === 'wait'
-    const endedBefore = (step: StepRecord): boolean => step.index < index && (step.endMs ?? Infinity) <= atMs
+    const endedBefore = (step: StepRecord): boolean =>
+      step.index < index && step.endMs !== undefined && step.endMs <= atMs
     const hasShownNothing = status.state === 'running' && output.state === undefined
     return hasShownNothing && steps.every((step) => isWait(step) || endedBefore(step))
   }
@@ -210,7 +218,8 @@ export class Replay {
   get mismatch(): string | undefined {
     if (this.#reusedCleanup !== undefined)
       return `step "${this.#reusedCleanup}" ran after the failure and was kept, but the code asks for it again. Skip to use its old result, or terminate the run and resume it with that step under repeat`
-    const [missing = this.#unreachableStep] = this.#missing
+    const [firstMissing] = this.#missing
+    const missing = firstMissing ?? this.#unreachableStep
     if (missing === undefined) return undefined
     if (missing.within !== undefined && this.#difference === undefined)
       return `${nestedCall(missing.name, missing.within)}, and restart this run from the outer step`
@@ -247,12 +256,14 @@ export class Replay {
     this.#patchCalls.set(name, earlierCalls + 1)
     const recorded = patches.find(([recordedName]) => recordedName === name)
     if (recorded !== undefined) {
-      const [, , falseCalls = 0] = recorded
+      // In a loop, the rounds that ran before the change got false, and must get it again.
+      const [_name, _steps, falseCalls = 0] = recorded
       return earlierCalls >= falseCalls
     }
     const hasPassed = this.#isBeforeNewest || record.status.state !== 'running'
     if (hasPassed && !this.unpatched.has(name)) this.unpatched.set(name, this.#reached.size)
-    if (hasPassed || (earlierCalls > 0 && record.quirks?.keepsGuards === true)) return false
+    const repeatsFirstAnswer = earlierCalls > 0 && record.quirks?.keepsGuards === true
+    if (hasPassed || repeatsFirstAnswer) return false
     if (patches.length === maxPatches)
       throw refusal(
         'too-large',

@@ -109,11 +109,11 @@ export class RunDriver {
           'the job belongs to another workflow whose name maps to the same queue, so this worker cannot run it',
         )
       job.slots = lent
-      shares.running += 1
+      shares.taskBegan()
       try {
         await handler.handle(job)
       } finally {
-        shares.running -= 1
+        shares.taskEnded()
         lent.admit()
       }
     }
@@ -141,7 +141,10 @@ export class RunDriver {
     await stopped
   }
 
-  /** Stores a new run. Resolves with false if its id is taken. */
+  /**
+   * Stores a new run. Resolves with false if its id is taken. If this process has a worker for the run, it keeps the
+   * record as a fresh run, so that the first task need not read it.
+   */
   async start(path: string, record: RunRecord): Promise<boolean> {
     const { runs } = this.parts
     const { fresh } = this.#runs

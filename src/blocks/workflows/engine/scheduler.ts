@@ -91,13 +91,18 @@ export class Scheduler {
       if (awaited.needsProbe) await awaited.probe()
       this.throwIfTaskOver()
       this.isFunctionsTurn = false
-      if (this.#giveOutcome() || this.#announceIdle() || (!isDone() && this.#endOneWait(polled))) continue
+      // Each turn does at most one of these, in this order.
+      if (this.#giveOutcome()) continue
+      if (this.#announceIdle()) continue
+      if (!isDone() && this.#endOneWait(polled)) continue
       const hasToWait = this.#waitingBranches > 0 || replay.isHolding
       if (this.#inFlight === 0 && (isDone() || hasToWait)) {
+        // Nothing more can happen in this task, unless the function awaits something that we cannot see.
         const waitMs = isDone() ? 0 : this.#lingerMs(polled)
         if (waitMs > 0 && (await this.#isNotifiedWithin(waitMs))) continue
         return this.#saveTimer?.cancel()
       }
+      // Work is in flight. Store the progress so far, and sleep until something happens.
       this.#wakeUp = createDeferred()
       if (journal.lifecycle.hasNews) void this.save()
       const mayEndWait = !isDone() && this.#waitingBranches > 0
@@ -136,7 +141,8 @@ export class Scheduler {
 
   /** True while outcomes of earlier tasks are queued. */
   get isReplaying(): boolean {
-    return this.#hasOutcome && (this.#outcomes.peek()?.rank ?? Infinity) < Infinity
+    const hasRecordedOrder = Number.isFinite(this.#outcomes.peek()?.rank)
+    return this.#hasOutcome && hasRecordedOrder
   }
 
   get isFunctionIdle(): boolean {
@@ -152,7 +158,8 @@ export class Scheduler {
     const { journal } = this.#deps
     journal.lifecycle.hasNews = false
     this.#saveTimer?.cancel()
-    return (this.latestSave = this.track(journal.save()))
+    this.latestSave = this.track(journal.save())
+    return this.latestSave
   }
 
   /** Saves unless something else does so first, so that operators see a step that takes a while. */

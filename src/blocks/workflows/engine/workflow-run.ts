@@ -21,6 +21,9 @@ const minStickyLength = 200
 const maxLoggedFields = 20
 /** A task may last through many steps, each of which may see a crash. */
 const maxTaskCrashes = 5 * maxCrashes
+/** As the time of the next task: at once, or only when an event such as a signal wakes the run. */
+const atOnce = 0
+const onEvent = Infinity
 /** Between the replays of a run that a bug has suspended. */
 const bugBackoff = { minMs: 1_000, maxMs: 60_000 }
 
@@ -60,26 +63,29 @@ export class WorkflowRun {
     const { outputName } = this.definition
     if (outputName) lifecycle.note({ output: { hasStream: true, streamName: outputName(journal.path) } })
     if (this.#parkIfCrashing()) return await journal.endTask(deadlineOf(record))
-    const endTask = scheduler.beginTask(journal.job.signal)
+    const stopScheduler = scheduler.beginTask(journal.job.signal)
     try {
+      // First the function gets as far as it can.
       await this.#function.advance()
       await this.#handleMismatch()
-      if (errors.hasMisfit || this.#function.stepWithoutCompensation !== undefined) await onMisfit?.()
+      const isMisfit = errors.hasMisfit || this.#function.stepWithoutCompensation !== undefined
+      if (isMisfit) await onMisfit?.()
       errors.logMisfit()
       if (!this.#hasReplayed) this.#logStateChange()
       this.#hasReplayed = true
       if (pass.watchers.size > 0) await pass.rest()
       if (this.#function.hasEnded && record.steps.some(hasLateSignal)) await this.#listUnnoticedSignals()
 
+      // Then one write ends the task. A task yields to let another one continue, as during a shutdown.
       const { result, nextInput } = this.#function
-      if (task.hasYielded && record.status.parked === undefined) return await journal.endTask(0)
+      if (task.hasYielded && record.status.parked === undefined) return await journal.endTask(atOnce)
       if (result !== undefined && task.mayContinue()) return await journal.endRun('completed', result)
       if (nextInput !== undefined && task.mayContinue()) return await journal.continueAsNew(nextInput)
       if (record.status.state === 'compensating' && (await this.#rollBack()))
         return await journal.endRun('aborted')
       await this.#scheduleNextTask()
     } finally {
-      endTask()
+      stopScheduler()
       if (attempts.size > 0) await this.#waitForAttempts()
     }
   }
@@ -147,6 +153,7 @@ export class WorkflowRun {
     return isDone
   }
 
+  /** Saves the run, which has to wait, with a job for the time at which it can continue or times out. */
   #scheduleNextTask(): Promise<void> {
     const { journal, task, failures } = this.#components
     const { record, world, parts } = journal
@@ -166,8 +173,8 @@ export class WorkflowRun {
     const { scheduler, task } = this.#components
     const { lifecycle, world } = this.journal
     const { phase } = lifecycle
-    if (phase === 'parked' || phase === 'rollback-parked') return Infinity
-    if (task.nextQueue !== undefined || task.hasYielded) return 0
+    if (phase === 'parked' || phase === 'rollback-parked') return onEvent
+    if (task.nextQueue !== undefined || task.hasYielded) return atOnce
     if (phase !== 'suspended') return scheduler.dueMs
     return world.clock.wallMs() + backoffMs(world.random, bugBackoff, lifecycle.earlierBug?.passes ?? 0)
   }

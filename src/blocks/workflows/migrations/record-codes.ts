@@ -1,20 +1,14 @@
-// In the keys, a run has no codes, only certain texts. Every release reads them so, including 0.7.
-// This is the one module that knows the texts: it turns them into codes, and back.
+// The engine decides by codes, such as `reason` and `parkedAt`. But every release, including 0.7, stores a run in the
+// keys with only texts, such as `error`. This is the one module that turns those texts into codes, and back.
 import { nameOfSegment } from '../../../core/block/names.ts'
-import { parkedCandidates } from '../model/lifecycle.ts'
 import type { FlatRun } from '../model/flat-run.ts'
 import type { StepRecord } from '../model/run-record.ts'
-import type { CancelReason, RollbackReason } from '../model/run-status.ts'
-
-export const reasonTexts = {
-  cancelled: 'it was cancelled',
-  'parent-cancelled': 'its parent cancelled it',
-  'timed-out': 'its time was up',
-} as const satisfies Partial<Record<RollbackReason, string>>
+import { type CancelReason, reasonTexts, type RollbackReason } from '../model/run-status.ts'
+import { parkedCandidates } from '../model/parked-work.ts'
 
 const parentTerminatedText = 'its parent was terminated'
 
-/** Stands in `parked`. A run without this text counts as due. */
+/** A delayed run is stored as parked with this text, so that older releases leave it alone. Without it, it is due. */
 const delayedText = 'it is delayed, and a worker of Althing 0.6 or later starts it when it is due'
 
 const reasons = new Map(
@@ -35,7 +29,7 @@ export function withCodes<Run extends FlatRun>(record: Run): Run {
   const { state, error, cause, parked, bug, locks, steps } = record
   if (state === 'terminated')
     record.reason = error === parentTerminatedText ? 'parent-terminated' : 'terminated'
-  // An error of the user's has a `cause`, whatever its message.
+  // A user's error has a `cause`, so it is a failure even if its message equals one of our texts.
   else if (state === 'compensating' || state === 'aborted')
     record.reason = (cause === undefined && reasons.get(error ?? '')) || 'failed'
   if (error !== undefined)

@@ -4,7 +4,7 @@
 import { isWorkflow, type RunQuirks } from '../model/run-record.ts'
 import type { FlatRun } from '../model/flat-run.ts'
 
-/** A run as it is stored. */
+/** A stored run, with the marks of the release that began it. */
 export interface MarkedRun extends FlatRun {
   /** Set by 0.2 and later, if the run follows 0.1. */
   readonly rules?: '0.1' | undefined
@@ -48,7 +48,7 @@ const quirksBySetting = new Map<string, Omit<RunQuirks, 'marks'>>([
   ['0.6', upTo06],
 ])
 
-/** Gives a stored run, or its head, today's form. It leaves its argument as it is. */
+/** Returns a copy of a stored run in which quirks replace the marks. The run may lack its older steps. */
 export function upgradeRun<Run extends FlatRun>(stored: Run & MarkedRun): Run {
   const { rules: storedRules, release, defaults, setting, ...fields } = stored
   const record = fields as Run
@@ -70,7 +70,7 @@ export function upgradeRun<Run extends FlatRun>(stored: Run & MarkedRun): Run {
   return record
 }
 
-/** Adds, in place, what only the steps tell. Call it again once an upgraded head has all its steps. */
+/** Adds, in place, what only the steps reveal. Call it again once an upgraded run has all its steps. */
 export function upgradeFromSteps(record: FlatRun): void {
   const { quirks, steps, input, state } = record
   if (quirks?.valueDialect !== upTo04.valueDialect) return

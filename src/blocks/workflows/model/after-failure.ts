@@ -174,7 +174,8 @@ function limitsOf({ run, step, work, isCompensation, options, hint, nowMs }: Fai
   const { waitMs, retryForMs = Infinity } = options
   const ageMs = nowMs - step.atMs
   const isOutOfTime = ageMs + (hint.delayMs ?? hint.minDelayMs ?? 0) >= retryForMs
-  const isLastAttempt = isOutOfTime || ageMs >= (waitMs ?? Infinity)
+  const isWaitOver = waitMs !== undefined && ageMs >= waitMs
+  const isLastAttempt = isOutOfTime || isWaitOver
   const isOpenEnded = options.isOpenEnded === true && !isLastAttempt
   const isOrdinaryStep = run.isWorkflow && !run.isFinal && !isCompensation
   const isLongPoll = waitMs !== undefined && work.isOverdue === true

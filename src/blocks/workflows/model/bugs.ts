@@ -4,24 +4,24 @@ import { reject, retryHintOf } from '../../../core/retries/retry-errors.ts'
 import { jsonText } from './json-text.ts'
 import { payloadBytesMax } from './values.ts'
 
-/** Where a saga's function is when it throws. */
+/** The situation in which a workflow's function has thrown. */
 export interface ThrowSite {
-  /** An earlier task got further with the same results. */
+  /** True if an earlier task got further with the same results. */
   readonly isReplaying: boolean
-  /** The error passes a verdict on, such as the failure of a step. */
+  /** True if the error passes on a verdict: a deliberate, final outcome such as the failure of a step. */
   readonly followsVerdict: boolean
 }
 
-/** By name: errors of another realm count, and a user's named subclasses do not. */
-const mistakes = /^(Type|Reference|Range|Syntax|URI|Assertion|\$?Zod|Vali)Error$/
+/** Programming errors are matched by name, so that those of another realm count, and users' named subclasses do not. */
+const mistakeNames = /^(Type|Reference|Range|Syntax|URI|Assertion|\$?Zod|Vali)Error$/
 
-/** Whether an error of a saga's function parks the run. Only a verdict undoes it, since any other error may be a bug. */
+/** Whether an error of the function suspends the run. Only a verdict rolls it back, since other errors may be bugs. */
 export function isBug(error: unknown, { isReplaying, followsVerdict }: ThrowSite): boolean {
   if (retryHintOf(error).reason === 'rejected') return false
   return isReplaying || !followsVerdict || isMistake(error)
 }
 
-/** Whether an error is certainly no decision of the code. */
+/** Whether an error is certainly a programming mistake, and not a decision of the code. */
 export function isMistake(error: unknown): boolean {
   if (isLimitError(error)) return true
   // The function has awaited the loser of a race.
@@ -29,12 +29,13 @@ export function isMistake(error: unknown): boolean {
   // Althing has refused a call. Failed steps have other codes.
   if (isAlthingError(error))
     return error.outcome === 'none' && ['invalid-argument', 'too-large'].includes(error.code)
-  return mistakes.test(String((error as Partial<Error> | undefined)?.name))
+  return mistakeNames.test(String((error as Partial<Error> | undefined)?.name))
 }
 
+/** A set, because the marked errors may be the user's own objects, which we must not change. */
 const limitErrors = new WeakSet<object>()
 
-/** Marks an error as a limit or misuse of Althing. It parks the workflow where another would fail the step or the run. */
+/** Marks an error as an exceeded limit or a misuse of Althing. Such an error parks the run instead of failing it. */
 export function limitError(error: unknown): Error {
   limitErrors.add(error as Error)
   return error as Error
@@ -44,7 +45,7 @@ export function isLimitError(error: unknown): boolean {
   return limitErrors.has(error as object)
 }
 
-/** For a value of which nothing has committed yet. Another attempt could not help. */
+/** Serializes a step's value before anything has committed. A failure is final, since another attempt cannot help. */
 export function textWithin(
   field: string,
   value: unknown,

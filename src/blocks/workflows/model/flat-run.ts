@@ -1,6 +1,6 @@
 // The codec between a `RunRecord` and its stored form, which is one flat JSON object.
 // Older releases and SQL views read that form, so its names never change. `migrations/` adapts it for each store.
-// Each direction is one object literal, which is several times faster than a loop over a table of names.
+// Object literals are several times faster than a loop over a table of names.
 import type { RunRecord } from './run-record.ts'
 import type { RunStatus } from './run-status.ts'
 
@@ -15,24 +15,11 @@ type RequiredField = 'kind' | 'state' | 'nonce' | 'input' | 'atMs' | 'keepMs' | 
 export const toFlatRun: (record: RunRecord) => FlatRun = flatFields
 
 function flatFields(record: RunRecord) {
-  const { status, identity, origin, input, timing, retention, dispatch, replay } = record
-  const { repair, signals, output, effects } = record
+  const { identity, origin, input, timing, retention, dispatch, replay, repair, signals, output, effects } =
+    record
   return {
     kind: record.kind,
-    state: status.state,
-    isFinal: status.isFinal,
-    stack: status.stack,
-    reason: status.reason,
-    error: status.error,
-    cause: status.cause,
-    culprit: status.culprit,
-    endMs: status.endMs,
-    result: status.result,
-    hasUnresolved: status.hasUnresolved,
-    hasKeptSignals: status.hasKeptSignals,
-    bug: status.bug,
-    parked: status.parked?.text,
-    parkedAt: status.parked?.step,
+    ...flatStatus(record.status),
     nonce: identity.nonce,
     stepNonce: identity.stepNonce,
     keyNonce: identity.keyNonce,
@@ -86,6 +73,25 @@ function flatFields(record: RunRecord) {
   }
 }
 
+function flatStatus(status: RunStatus) {
+  return {
+    state: status.state,
+    isFinal: status.isFinal,
+    stack: status.stack,
+    reason: status.reason,
+    error: status.error,
+    cause: status.cause,
+    culprit: status.culprit,
+    endMs: status.endMs,
+    result: status.result,
+    hasUnresolved: status.hasUnresolved,
+    hasKeptSignals: status.hasKeptSignals,
+    bug: status.bug,
+    parked: status.parked?.text,
+    parkedAt: status.parked?.step,
+  }
+}
+
 /** Like `JSON.parse`, this trusts what was stored, and does not check that the status is a possible one. */
 export function fromFlatRun(flat: FlatRun): RunRecord {
   const record = groupedFields(flat)
@@ -96,24 +102,9 @@ export function fromFlatRun(flat: FlatRun): RunRecord {
 const knownFields = new Set(Object.keys(flatFields(groupedFields({} as FlatRun))))
 
 function groupedFields(flat: FlatRun): RunRecord & { readonly extra: Record<string, unknown> } {
-  const parked = flat.parked === undefined ? undefined : { text: flat.parked, step: flat.parkedAt }
   return {
     kind: flat.kind,
-    status: {
-      state: flat.state,
-      isFinal: flat.isFinal,
-      stack: flat.stack,
-      reason: flat.reason,
-      error: flat.error,
-      cause: flat.cause,
-      culprit: flat.culprit,
-      endMs: flat.endMs,
-      result: flat.result,
-      hasUnresolved: flat.hasUnresolved,
-      hasKeptSignals: flat.hasKeptSignals,
-      bug: flat.bug,
-      parked,
-    } as RunStatus,
+    status: statusIn(flat),
     identity: {
       nonce: flat.nonce,
       stepNonce: flat.stepNonce,
@@ -168,4 +159,22 @@ function groupedFields(flat: FlatRun): RunRecord & { readonly extra: Record<stri
     quirks: flat.quirks,
     extra: {},
   }
+}
+
+function statusIn(flat: FlatRun): RunStatus {
+  return {
+    state: flat.state,
+    isFinal: flat.isFinal,
+    stack: flat.stack,
+    reason: flat.reason,
+    error: flat.error,
+    cause: flat.cause,
+    culprit: flat.culprit,
+    endMs: flat.endMs,
+    result: flat.result,
+    hasUnresolved: flat.hasUnresolved,
+    hasKeptSignals: flat.hasKeptSignals,
+    bug: flat.bug,
+    parked: flat.parked === undefined ? undefined : { text: flat.parked, step: flat.parkedAt },
+  } as RunStatus
 }

@@ -3,7 +3,7 @@ import type { RunRecord, StepRecord } from './run-record.ts'
 /** The steps of one run by name, and which of them the next save must write. */
 export class History {
   readonly record: RunRecord
-  /** Of all results. */
+  /** The total size of the steps' results. */
   resultBytes = 0
   readonly #byName = new Map<string, StepRecord>()
   readonly #changed: Set<StepRecord>
@@ -27,7 +27,7 @@ export class History {
     return this.touch(step)
   }
 
-  /** Call it with each change of a step or of its compensation. */
+  /** Marks a step for the next save. Call it at each change of the step or its compensation. */
   touch(step: StepRecord): StepRecord {
     this.#changed.add(step)
     return step

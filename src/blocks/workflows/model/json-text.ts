@@ -3,19 +3,19 @@ import { textFromBytes } from '../../../core/base/bytes.ts'
 import { type ValueDialect, valueDialects } from '../../../core/contracts/values.ts'
 import { boundedJson, boundedResult } from '../../../core/messages/bounded-json.ts'
 
-/** What a user's function has returned, as it is stored. Throws `invalid-argument` or `too-large`. */
+/** Serializes what a user's function has returned. Throws `invalid-argument` or `too-large`. */
 export function jsonText(
   field: string,
   value: unknown,
   maxBytes?: number,
   dialect: ValueDialect = valueDialects.internal,
 ): string {
-  // As `{}`, a successful response would fail the usual check of `ok`.
+  // A fetch `Response` would serialize as `{}`, and so fail the usual check of `ok`.
   const kept = isResponse(value) ? { ok: value.ok, status: value.status } : value
   return textFromBytes(boundedResult(field, kept, maxBytes, dialect))
 }
 
-/** The same for an argument. */
+/** Serializes a value that the user passes in, such as an input. Throws like `jsonText`. */
 export function inputText(
   field: string,
   value: unknown,

@@ -11,7 +11,6 @@ import {
   type Attempts,
   type Child,
   expectedRange,
-  hasEnded,
   isWorkflow,
   type ResumeChoices,
   type RunEnd,
@@ -27,12 +26,14 @@ import {
   type EndedStatus,
   isOpen,
   type OpenStatus,
+  reasonTexts,
   type RollbackReason,
   type RunStatus,
   type TerminationReason,
 } from './run-status.ts'
+import { dueWork, parkedStep } from './parked-work.ts'
 
-/** A `suspended` workflow has a bug, and retries by itself. A parked one waits for an operator. */
+/** A run's state in more detail. A `suspended` run has a bug and retries by itself. A parked one awaits an operator. */
 export type Phase = RunStatus['state'] | 'suspended' | 'parked' | 'rollback-parked'
 export type Failure = Pick<StepRecord, 'error' | 'stack' | 'cause'>
 
@@ -67,63 +68,23 @@ export type StepTraits = Pick<
   'isBranch' | 'isInternal' | 'effect' | 'isSql' | 'lock' | 'token' | 'drawn' | 'within' | 'isLate'
 >
 
-const reasonTexts = {
-  cancelled: 'it was cancelled',
-  'parent-cancelled': 'its parent cancelled it',
-  'timed-out': 'its time was up',
-}
 const maxResultsBytes = 32 * 1024 * 1024
 const resultsTooLarge = `the step results of one run may total at most ${maxResultsBytes} bytes; use continueAsNew or child workflows`
 const maxTries = 5
-/** Of one repair, whose changes must fit into one commit. */
+/** The most steps that one repair reopens, since its changes must fit into one commit. */
 const maxReopened = 64
-const tryErrorChars = 100
+const maxTryErrorChars = 100
 export const noAttempts = (): Attempts => ({ state: 'open', attempts: 0, failures: 0 })
 
 export function phaseOf({ status }: RunRecord): Phase {
   const { state, parked, bug } = status
   if (state === 'compensating' && parked !== undefined) return 'rollback-parked'
   if (state !== 'running') return state
-  return parked !== undefined ? 'parked' : bug !== undefined ? 'suspended' : 'running'
+  if (parked !== undefined) return 'parked'
+  return bug === undefined ? 'running' : 'suspended'
 }
 
-/** It is open, or its failure has ended the function past the point of no return. */
-export function parkedStep(record: RunRecord): StepRecord | undefined {
-  const { state, parked } = record.status
-  if (parked === undefined) return overdueStep(record)
-  return parkedCandidates(state, record.steps).find(({ name }) => name === parked.step)
-}
-
-/** The steps at which a run in this state can be parked. */
-export function parkedCandidates(state: RunStatus['state'], steps: readonly StepRecord[]): StepRecord[] {
-  return steps.filter((step) => (dueWork({ status: { state }, steps }, step)?.state ?? 'done') !== 'done')
-}
-
-/** Why an operator should look at the run. Only `status.parked` also stops the run. */
-export function parkedReason(record: RunRecord): string | undefined {
-  const { state, parked, bug } = record.status
-  const reason = parked?.text ?? (state === 'running' ? bug?.text : undefined)
-  const step = reason === undefined ? overdueStep(record) : undefined
-  return step === undefined ? reason : `${step.name}: ${dueWork(record, step)?.error}`
-}
-
-function overdueStep(record: RunRecord): StepRecord | undefined {
-  const isOverdue = (work?: Attempts): boolean => work?.isOverdue === true && work.state === 'open'
-  if (hasEnded(record)) return undefined
-  return record.steps.find(
-    (step) => (isOverdue(step) || isOverdue(step.undo)) && isOverdue(dueWork(record, step)),
-  )
-}
-
-/** The step, or its compensation if that is what the workflow needs now. */
-function dueWork(
-  { status, steps }: { readonly status: Pick<RunStatus, 'state'>; readonly steps: readonly StepRecord[] },
-  step: StepRecord,
-): Attempts | undefined {
-  const isUndoing = step.isUnused && steps.some((each) => each.isInternal === true && each.state === 'open')
-  return status.state !== 'running' ? step.undo : (isUndoing && step.undo) || step
-}
-
+/** Gives an open step and its compensation their attempts back, and makes them due now. */
 export function resetFailures(step: StepRecord): void {
   for (const work of [step, step.undo])
     if (work?.state === 'open' && work.failures > 0)
@@ -136,11 +97,11 @@ export function resetFailures(step: StepRecord): void {
       })
 }
 
-/** A parameter `work` is either the step or its `undo`. */
+/** Changes one run's record. A parameter `work` is either the step itself or its compensation, `step.undo`. */
 export class Lifecycle {
-  /** An outcome is not stored yet. Usually it shares the write of the next start. */
+  /** True while an outcome is not stored yet. Usually it is saved together with the next step's start. */
   hasNews = false
-  /** What had suspended the workflow before this replay. */
+  /** The bug that had suspended the run before this replay. */
   earlierBug: Bug | undefined
   readonly #history: History
   readonly #record: RunRecord
@@ -160,10 +121,11 @@ export class Lifecycle {
     return this.#world.clock.wallMs()
   }
 
-  /** A worker whose definition has this `keepFor` calls the function from its start. */
+  /** A worker begins to call the function from its start. `keepMs` is the `keepFor` of that worker's definition. */
   replay(keepMs?: number): void {
     const record = this.#record
     const { steps } = record
+    // Quirks keep the behaviour of the older release that stored the steps, so a run without steps needs none.
     if (steps.length === 0) record.quirks = undefined
     if (record.replay.checkedFrom === undefined || record.quirks?.matchesStepsByName)
       record.replay = { ...record.replay, checkedFrom: steps.length }
@@ -172,10 +134,12 @@ export class Lifecycle {
     if (this.earlierBug !== undefined) this.#setTrouble({ bug: undefined })
   }
 
+  /** Sets fields that do not affect the run's state. */
   note(update: Notes): void {
     Object.assign(this.#record, updatedGroups(this.#record, update))
   }
 
+  /** The function has called `setState`. */
   publish(state: string | undefined): void {
     if (state === this.#record.output.state) return
     this.hasNews = true
@@ -194,7 +158,7 @@ export class Lifecycle {
   rollBack(reason: 'failed', error: string, detail?: RollbackDetail): void
   rollBack(
     reason: RollbackReason,
-    error = reasonTexts[reason as keyof typeof reasonTexts],
+    error: string = reasonTexts[reason as keyof typeof reasonTexts],
     detail?: RollbackDetail,
   ): void {
     const record = this.#record
@@ -223,7 +187,7 @@ export class Lifecycle {
     this.#setTrouble({ bug: { text, passes: (this.earlierBug?.passes ?? 0) + 1, ...detail } })
   }
 
-  /** The function of a running workflow has thrown, and not because of a bug. `culprit` names a step whose failure it passed on. */
+  /** The function has thrown, and not because of a bug. `culprit` names the step whose failure it passed on, if any. */
   failFunction({ error = '', stack, cause }: Failure, culprit?: string): void {
     const { isFinal, parked } = this.#record.status
     if (isFinal !== true) return this.rollBack('failed', error, { stack, cause, culprit })
@@ -239,7 +203,7 @@ export class Lifecycle {
     if (isOpen(status)) this.#record.status = { ...status, ...fields }
   }
 
-  /** The function has not caught this failure. True: the step is retried, and the function must be replayed. */
+  /** The function did not catch this step's failure. Returns true if the step is retried, which needs a new replay. */
   retryUncaught(culprit: string): boolean {
     const failed = this.#lastFailures(culprit).filter(({ retryAtMs }) => retryAtMs !== undefined)
     if (this.phase !== 'running' || !failed.some(({ name }) => name === culprit)) return false
@@ -250,18 +214,19 @@ export class Lifecycle {
     return true
   }
 
-  /** The failed steps after which no step has begun, from the culprit's outcome on. */
+  /** The failed steps that the function did not get past, from the culprit's failure on. */
   #lastFailures(culprit = ''): StepRecord[] {
     const { steps } = this.#record
     if (!isWorkflow(this.#record)) return []
     const first = this.#history.get(culprit)?.order ?? 0
-    return steps.filter(
-      ({ kind, state, isLost, order = Infinity, failedAt = Infinity }) =>
-        kind === 'step' && state === 'failed' && !isLost && order >= first && failedAt >= steps.length,
-    )
+    return steps.filter(({ kind, state, isLost, order, failedAt }) => {
+      const endedBeforeCulprit = order !== undefined && order < first
+      const hasLaterSteps = failedAt !== undefined && failedAt < steps.length
+      return kind === 'step' && state === 'failed' && !isLost && !endedBeforeCulprit && !hasLaterSteps
+    })
   }
 
-  /** What the end of the run changes. The record stays open, since a cancellation may overtake that commit. */
+  /** Returns what the run's end changes. The record stays open, since a cancellation may overtake that commit. */
   end(ending: Ending): RunEnd {
     const status = this.#endedStatus(ending)
     return { status, keepMs: keepMsAfter(this.#record, status) }
@@ -284,21 +249,22 @@ export class Lifecycle {
     throw new Error(`a run that is ${status.state} cannot end as ${ending.state}`)
   }
 
+  /** Adds a step that the function calls for the first time. */
   schedule(name: string, kind: StepRecord['kind'], traits: StepTraits, atMs = this.#nowMs): StepRecord {
     const queue = this.#record.kind === 'choreography' ? this.#record.dispatch.queue : undefined
     const index = this.#record.steps.length
-    // A first step may have run before a resume, without a stored start.
+    // After a resume, keys derive from the first nonce, since a first step may have run without a stored start.
     const nonce = this.#record.repair.resumed?.nonce ?? this.#record.identity.keyNonce
     const key = nonce && `${nonce}.${encodeURIComponent(name)}`
     return this.#history.add({ name, kind, index, atMs, key, ...noAttempts(), queue, ...traits })
   }
 
-  /** The process that started the workflow may have run this step without storing its start. */
+  /** Counts one attempt, because the process that started the run may have run this step without storing that. */
   assumeAttempt(step: StepRecord): void {
     if (step.attempts === 0) this.#change(step, { attempts: 1, unended: 1, isUncertain: true })
   }
 
-  /** The code gives the step a compensation. A deploy may have added it after the step ran. */
+  /** The code has a compensation for this step. A deploy may have added it after the step ran. */
   declareCompensation(step: StepRecord): void {
     if (step.hasCompensation === true || step.child?.isJoined === true) return
     if (step.kind === 'child') this.#change(step, { hasCompensation: true })
@@ -307,7 +273,7 @@ export class Lifecycle {
     if (step.undo === undefined && isNeeded) this.#change(step, { undo: noAttempts() })
   }
 
-  /** There turns out to be nothing to undo. */
+  /** The step turns out to need no compensation. */
   waiveCompensation(step: StepRecord): void {
     const hasUndoneItself = step.child !== undefined && step.result === undefined
     this.#change(step, { undo: hasUndoneItself ? { ...noAttempts(), state: 'done' } : undefined })
@@ -319,14 +285,15 @@ export class Lifecycle {
     this.hasNews = true
   }
 
-  /** Returns what withdraws the attempt, if it must not run after all. */
+  /** Counts a new attempt. Returns a function that takes this back, in case the attempt must not run after all. */
   startAttempt(step: StepRecord, work: Attempts, isAtomic = false): () => void {
     const record = this.#record
     const { attempts, unended, isUncertain, tries } = step
-    if (work === step && tries) step.tries = [...tries, { atMs: this.#nowMs }].slice(-maxTries)
-    if (work === step) step.isUncertain = !isAtomic
-    // Compensations get their own keys, from a new nonce. One that has begun keeps its key: it may have got through.
-    else if (work.attempts === 0 && step.isBranch !== true && record.quirks?.sharesUndoKeys !== true) {
+    if (work === step) {
+      if (tries) step.tries = [...tries, { atMs: this.#nowMs }].slice(-maxTries)
+      step.isUncertain = !isAtomic
+    } else if (work.attempts === 0 && step.isBranch !== true && record.quirks?.sharesUndoKeys !== true) {
+      // Compensations get their own keys from a new nonce. One that has begun keeps its key: it may have taken effect.
       const stepNonce = stepNonceOf(record)
       record.identity = { ...record.identity, stepNonce, nonce: `undo-${stepNonce}` }
     }
@@ -348,6 +315,7 @@ export class Lifecycle {
     this.#change(step, fields, work)
   }
 
+  /** Notes that no attempt is in flight any more. `unended` counts attempts that began and reported no outcome. */
   endAttempt(step: StepRecord, work: Attempts, isRepeatable = false): void {
     if (work.unended === undefined) return
     // A success settles an interrupted attempt too, since both have one idempotency key.
@@ -362,8 +330,8 @@ export class Lifecycle {
     const { action, retryAtMs } = decision
     this.#change(step, { refusedSinceMs: decision.refusedSinceMs, error, stack }, work)
     if (action === 'check-commit') return
-    const tried = { atMs, endMs: this.#nowMs, error: error?.slice(0, tryErrorChars) }
-    if (work === step) step.tries = [...(step.tries ?? []).slice(0, -1), tried]
+    const attempt = { atMs, endMs: this.#nowMs, error: error?.slice(0, maxTryErrorChars) }
+    if (work === step) step.tries = [...(step.tries ?? []).slice(0, -1), attempt]
     work.failures += 1
     work.uncounted = decision.uncounted || undefined
     if (decision.isOverdue) work.isOverdue = true
@@ -377,13 +345,16 @@ export class Lifecycle {
     this.fail(step, { cause })
   }
 
-  /** A result beyond the limit is kept, since the step has happened. Returns what takes back a refused commit. */
+  /**
+   * Marks the work as done. Returns a function that takes this back, in case the store refuses the commit. A result
+   * that exceeds the run's size limit is kept, since the step has happened, but it parks the run.
+   */
   complete(step: StepRecord, result?: string, work: Attempts = step): () => void {
     const { unended } = work
-    const { parked } = this.#record.status
+    const { state, parked } = this.#record.status
     const bytes = Buffer.byteLength(result ?? '')
-    const parks =
-      this.#record.status.state === 'running' && parked === undefined && this.#exceedsResults(result)
+    const isOverfull = bytes > 0 && this.#history.resultBytes + bytes > maxResultsBytes
+    const parks = isOverfull && state === 'running' && parked === undefined
     if (parks) this.#setTrouble({ parked: { text: resultsTooLarge, isOverfull: true } })
     this.#history.resultBytes += bytes
     this.#change(step, { state: 'done', unended: undefined, progress: undefined, dueMs: undefined }, work)
@@ -402,7 +373,7 @@ export class Lifecycle {
     this.hasNews = true
   }
 
-  /** The step has hit a limit of Althing, or has misused it. */
+  /** The step has exceeded a limit of Althing, or misused its API. That parks a running workflow. */
   refuse(step: StepRecord, failure: Failure): void {
     if (this.#record.status.state !== 'running') return this.fail(step, failure)
     this.#change(step, failure)
@@ -416,7 +387,7 @@ export class Lifecycle {
     this.fail(step, { error: 'it lost a race' })
   }
 
-  /** Whether nothing has come of this wait's message, except that sleeps and waits have lost a race to it. */
+  /** Whether this wait's message can be taken back: its only effect was that sleeps and waits lost a race to it. */
   mayWaitAgain(wait: StepRecord): boolean {
     if (this.#record.status.state !== 'running' || wait.state !== 'done' || wait.token !== undefined)
       return false
@@ -425,7 +396,7 @@ export class Lifecycle {
     )
   }
 
-  /** Goes on as if the wait's message had never come. Timers keep their ends. */
+  /** Reopens the wait, and the losers of its race, as if its message had never come. Timers keep their due times. */
   waitAgain(wait: StepRecord): void {
     for (const step of [wait, ...this.#endedAfter(wait).filter(({ isLost }) => isLost)]) {
       this.#change(step, { state: 'open' })
@@ -434,8 +405,11 @@ export class Lifecycle {
   }
 
   #endedAfter(wait: StepRecord): StepRecord[] {
-    const first = wait.order ?? Infinity
-    return this.#record.steps.filter(({ state, order = Infinity }) => state !== 'open' && order > first)
+    const waitOrder = wait.order
+    if (waitOrder === undefined) return []
+    return this.#record.steps.filter(
+      ({ state, order }) => state !== 'open' && (order === undefined || order > waitOrder),
+    )
   }
 
   linkChild(step: StepRecord, path: string, mail: string): void {
@@ -443,12 +417,12 @@ export class Lifecycle {
     this.#change(step, { child: { path, mail, state: 'new' }, undo: noAttempts() })
   }
 
-  /** A child that has ended stays so. */
+  /** Updates the state of a step's child, unless that child has ended. */
   moveChild(step: StepRecord, to: Pick<Child, 'state' | 'rollsBack'>): void {
     if (step.child && step.child.state !== 'ended') this.#change(step, { child: { ...step.child, ...to } })
   }
 
-  /** The run that had the child's id has ended. */
+  /** The step takes the outcome of an ended run that something else had started under the child's id. */
   joinChild(step: StepRecord): void {
     const child = step.child && ({ ...step.child, state: 'ended', rollsBack: true, isJoined: true } as const)
     this.#change(step, { child, undo: undefined })
@@ -460,7 +434,7 @@ export class Lifecycle {
     this.fail(step, failure)
   }
 
-  /** An operator has all failing work tried again now. A failed child starts afresh, unless a resume passes its `choices`. */
+  /** An operator retries all failing work now. A failed child starts over, unless a resume passes its `choices`. */
   retry(choices?: ResumeChoices): void {
     const record = this.#record
     if (choices !== undefined) record.repair = { ...record.repair, choices }
@@ -476,7 +450,10 @@ export class Lifecycle {
     this.#unpark()
   }
 
-  /** An operator marks a step as done, drops a signal, or accepts a mismatch or a refused input. `interrupt`: an attempt of it may be running. */
+  /**
+   * An operator marks a step as done, or without one, skips the run's bug. Returns false if there is nothing to skip,
+   * and `interrupt` if an attempt of the step may still be running.
+   */
   skip(result: string, step = parkedStep(this.#record)): boolean | 'interrupt' {
     const work = step && dueWork(this.#record, step)
     if (step === undefined) {
@@ -489,7 +466,7 @@ export class Lifecycle {
       this.#change(step, { state: 'done', ...(work === step && { result, endMs: this.#nowMs }) }, work)
     }
     this.#unpark()
-    return work?.unended === undefined || 'interrupt'
+    return work?.unended === undefined ? true : 'interrupt'
   }
 
   /** Removes the cause of the bug that suspends the run. Returns false if only a change of the code can do that. */
@@ -517,7 +494,7 @@ export class Lifecycle {
     this.note({ dispatch: { timerMs: undefined } })
   }
 
-  /** Its failure has ended the function. Steps that came after it, as in a `finally`, need not be reached again. */
+  /** Reopens a step whose failure ended the function. Later steps, as in a `finally`, need not be reached again. */
   #reopen(step: StepRecord): void {
     const record = this.#record
     record.replay = { ...record.replay, expected: expectedRange(record) }
@@ -532,18 +509,15 @@ export class Lifecycle {
   #forgetOutcome(step: StepRecord): void {
     const record = this.#record
     this.#change(step, { state: 'open', endMs: undefined, cause: undefined })
-    // Its failure has shut its key out of the application's database.
+    // A SQL step needs a new key, since its failure has fenced off the old one in the application's database.
     if (step.isSql === true)
       step.key = `${stepNonceOf(record)}-${step.attempts}.${encodeURIComponent(step.name)}`
-    // If it has decided a race, it must come before the losers again.
-    const hasLosers = record.steps.some(
-      ({ isLost, order = -1 }) => isLost && order > (step.order ?? Infinity),
-    )
+    // A step that has decided a race keeps its position, so that a replay delivers it before the losers.
+    const stepOrder = step.order
+    const hasLosers =
+      stepOrder !== undefined &&
+      record.steps.some(({ isLost, order }) => isLost && order !== undefined && order > stepOrder)
     if (!hasLosers) step.order = undefined
-  }
-
-  #exceedsResults(result = ''): boolean {
-    return result !== '' && this.#history.resultBytes + Buffer.byteLength(result) > maxResultsBytes
   }
 
   #change(step: StepRecord, fields: Partial<StepRecord>, work: Attempts = step): void {

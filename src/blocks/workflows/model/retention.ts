@@ -1,4 +1,5 @@
-// How long an ended run is kept: as its start said, or else its definition, its parent or the default.
+// How long an ended run is kept. Its start's `keepFor` counts first, then its definition's, its parent's and the
+// default.
 import { isWorkflow, type RunRecord } from './run-record.ts'
 import type { EndedStatus } from './run-status.ts'
 

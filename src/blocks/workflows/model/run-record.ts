@@ -33,7 +33,7 @@ export interface UnresolvedEffect {
   readonly reason: (typeof unresolvedReasons)[number]
 }
 
-/** `NAME/ID`. Throws `invalid-argument`. */
+/** A run's path, `NAME/ID`, which identifies it in every store. Throws `invalid-argument`. */
 export function pathOf(name: string, id: string): string {
   return `${keySegment('name', name)}/${keySegment('id', id)}`
 }
@@ -62,17 +62,14 @@ export function queueOf(name: string, step?: string): string {
   return step === undefined ? `transactions/${name}` : `transactions/${name}/${step}`
 }
 
-/**
- * The retry state of a workflow step or of its compensation: the attempts made, the last error and when the next
- * is due.
- */
+/** The retry state of a step or of its compensation. */
 export interface Attempts {
   state: 'open' | 'done' | 'failed'
   attempts: number
   failures: number
   /** How many of the failures were thrown with `counts: false`. */
   uncounted?: number
-  /** It has failed often, and has no limit or must succeed. The run shows as parked, while this is retried slowly. */
+  /** Set after many failures of work that has no limit or must succeed. Retries slow down; the run shows as parked. */
   isOverdue?: true | undefined
   /** When a resilience policy first refused one of its calls. */
   refusedSinceMs?: number
@@ -80,7 +77,7 @@ export interface Attempts {
   draws?: DrawCounts
   /** The number of consecutive attempts that were interrupted. */
   unended?: number
-  /** How many whole calls of `work()` it has outlasted. */
+  /** How many whole calls of a serverless `work()` this work has outlasted. */
   overruns?: number | undefined
   error?: string
   stack?: string
@@ -94,7 +91,7 @@ export type DrawCounts = Readonly<Record<'random' | 'uuid', number>>
 
 export interface Child {
   readonly path: string
-  /** The id of the signal that its end sends to the parent. */
+  /** The id of the message that the child's end sends to the parent. */
   readonly mail: string
   readonly state: 'new' | 'started' | 'cancelled' | 'ended'
   /** True if the child never started, or is certain not to complete. */
@@ -136,11 +133,11 @@ export interface StepRecord extends Attempts {
   /** For a failed step: the number of steps that had begun when the function got the failure. */
   failedAt?: number | undefined
   /**
-   * Unless the function catches its failure, the step is reopened for this wall time. Its refusal may be a proxy's.
-   * Or it has reached its own limit past the point of no return, and must then succeed.
+   * For a failed step: when it is retried, unless the function catches its failure. Set if its refusal may be a
+   * proxy's, or if it has reached its own limit past the point of no return.
    */
   retryAtMs?: number | undefined
-  /** Its latest attempts, once one of them has failed. */
+  /** The step's latest attempts. Set once one of them has failed. */
   tries?: readonly StepTry[] | undefined
   /** The steps that were running when something other than the workflow's function made this call. */
   readonly within?: readonly string[] | undefined
@@ -156,12 +153,9 @@ export interface StepRecord extends Attempts {
   lateSignal?: string | undefined
   /** For a step that is not done: whether an attempt may have taken effect. */
   isUncertain?: boolean
-  /**
-   * For a child workflow: true once any deployed version of the workflow's code has given it a `compensate`
-   * function.
-   */
+  /** For a child workflow: true once any deployed version of the code has given it a `compensate` function. */
   hasCompensation?: boolean
-  /** True if its compensation proves nothing: an attempt may still be running, or both have had no clear answer. */
+  /** True if the compensation proves nothing: an attempt may still be running, or neither got a clear answer. */
   isAbandoned?: boolean
   /** True if Althing added this step, such as for the reply to an update. It runs no application code. */
   isInternal?: boolean
@@ -171,7 +165,7 @@ export interface StepRecord extends Attempts {
   readonly token?: string | undefined
   /** The error with which the step failed for good. */
   cause?: StoredError
-  /** Its own code has rejected it, which is no error to log. */
+  /** True if the step's own code has rejected it, which is not logged as an error. */
   isDeclined?: true | undefined
   /** True if the step calls a participant of a distributed transaction. */
   isBranch?: boolean
@@ -204,7 +198,7 @@ export interface RunQuirks {
   readonly allowsNesting?: true
   /** The error of an async helper that the function never awaits does not fail the run. */
   readonly ignoresUnawaitedErrors?: true
-  /** How its results and state are written. Such a dialect may turn a `Date` into text, and a `Map` into `{}`. */
+  /** How the run's results and state are written. Such a dialect may turn a `Date` into text, and a `Map` into `{}`. */
   readonly valueDialect?: ValueDialect
   /** A step may lack `isLate`, although the function called it after a timer or I/O of its own. */
   readonly hasUnmarkedLateCalls?: true

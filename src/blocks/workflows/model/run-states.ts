@@ -1,7 +1,7 @@
 import { isFailing, statusOf } from './workflow-status.ts'
-import { parkedReason } from './lifecycle.ts'
 import { type Attempts, hasEnded, type RunRecord, type StepRecord } from './run-record.ts'
 import { runStates } from './run-status.ts'
+import { parkedReason } from './parked-work.ts'
 
 /**
  * The states that you can search for. `open` matches all unfinished workflows. `parked` includes those suspended
@@ -12,7 +12,7 @@ export const searchStates = ['open', 'failing', 'parked', ...runStates, 'unresol
 
 export type SearchState = (typeof searchStates)[number]
 
-/** The states that a healthy run never has. */
+/** The states that a healthy run never has. The keys index only these. */
 export const rareStates = {
   open: ['parked', 'failing', 'compensating'],
   ended: ['aborted', 'terminated', 'unresolved'],
@@ -39,7 +39,7 @@ export function isInState(record: RunRecord, state: SearchState): boolean {
   return isRare(state) ? rareStatesOf(record).includes(state) : record.status.state === state
 }
 
-/** The step or its compensation, if an attempt of it may still change it. */
+/** The step's compensation or the step itself, if an attempt may still change it. */
 export function workInFlight(step: StepRecord): Attempts | undefined {
   if (step.undo?.state === 'open' && (step.undo.attempts > 0 || step.undo.isOverdue)) return step.undo
   return step.state === 'open' ? step : undefined

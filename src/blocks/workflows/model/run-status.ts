@@ -9,6 +9,13 @@ export type CancelReason = 'cancelled' | 'parent-cancelled'
 export type RollbackReason = CancelReason | 'timed-out' | 'failed'
 export type TerminationReason = 'terminated' | 'parent-terminated'
 
+/** The `error` of a rollback that no failure has caused. The keys store these texts in place of the `reason`. */
+export const reasonTexts = {
+  cancelled: 'it was cancelled',
+  'parent-cancelled': 'its parent cancelled it',
+  'timed-out': 'its time was up',
+} as const
+
 /** Why a run is parked, which means stopped until an operator acts. */
 export interface Parking {
   readonly text: string

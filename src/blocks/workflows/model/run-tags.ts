@@ -3,7 +3,7 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 
 export const maxTags = 10
 
-/** Without repeats, and `undefined` if there are none. Throws `invalid-argument`. */
+/** Checks a run's tags, and drops duplicates. Returns `undefined` if there are none. Throws `invalid-argument`. */
 export function checkedTags(tags: readonly string[] | undefined): readonly string[] | undefined {
   if (tags === undefined) return undefined
   if (!Array.isArray(tags) || tags.length > maxTags)

@@ -1,5 +1,6 @@
-// A run's input is what its schema returned, perhaps years ago. A schema describes only what it takes, so one that
-// converts values may refuse its own result. The starter notes that, and such a run is never judged.
+// Applies a workflow's schema to a stored input at each replay. The input is what the schema returned at the start,
+// and a schema that converts values may refuse its own result. The starter notes that, and such a run is never
+// checked.
 // A starter without the schema stores the input raw, and the worker applies the schema.
 import { errorText } from '../../../core/base/error-text.ts'
 import { acceptedData } from '../../../core/messages/types/checked-data.ts'
@@ -10,32 +11,33 @@ import type { RunUpdate } from './run-record.ts'
 import { valueIn } from './values.ts'
 
 export interface StoredInput {
-  /** For the function. */
+  /** The input to pass to the function. */
   readonly value: unknown
-  /** Why the schema refuses it. */
+  /** Set if the schema refuses the input: its reason. */
   readonly refusal?: string
-  /** The schema is asynchronous. It may do I/O, so no replay asks it. */
+  /** True if the schema is asynchronous. It may do I/O, so a replay does not call it. */
   readonly isUnjudged?: true
 }
 
-const asynchronous = new WeakSet<StandardSchema>()
+/** Remembers which of the user's schema objects have turned out to be asynchronous. */
+const asyncSchemas = new WeakSet<StandardSchema>()
 
-/** `text` is JSON. */
+/** Checks the JSON text of an input, and fills in the schema's defaults. */
 export function storedInput(schema: StandardSchema, text: string): StoredInput {
   const value = valueIn(text)
-  if (asynchronous.has(schema)) return { value, isUnjudged: true }
+  if (asyncSchemas.has(schema)) return { value, isUnjudged: true }
   try {
     const result = schema['~standard'].validate(valueIn(text))
     if (!(result instanceof Promise)) return { value: withDefaults(value, acceptedData(result, 'input')) }
     result.catch(() => {})
-    asynchronous.add(schema)
+    asyncSchemas.add(schema)
     return { value, isUnjudged: true }
   } catch (error) {
     return { value, refusal: errorText(error) }
   }
 }
 
-/** `marks` are for the run's record. An input that the schema converts stays raw, and each replay converts it. */
+/** Applies the schema to a raw input. `marks` update `record.input`. An input that the schema converts stays raw. */
 export async function rawInput(
   schema: StandardSchema,
   text: string,

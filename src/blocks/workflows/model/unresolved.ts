@@ -1,4 +1,4 @@
-// The effects that an ended workflow has neither used nor undone.
+// Finds a run's unresolved effects: steps that may have changed other systems, but were neither used nor compensated.
 import type { World } from '../../../core/contracts/world.ts'
 import {
   hasEnded,
@@ -22,7 +22,7 @@ export function mayHaveEffect({ kind, state, attempts, failures, undo, isUncerta
   )
 }
 
-/** Lists each name once. */
+/** The run's unresolved effects plus this unread signal. Each signal name is listed once. */
 export function withUnreadSignal({ effects }: RunRecord, name = ''): readonly UnresolvedEffect[] {
   const { unresolved = [] } = effects
   const signals = unresolved.filter(({ reason }) => reason === 'unread-signal')
@@ -30,16 +30,16 @@ export function withUnreadSignal({ effects }: RunRecord, name = ''): readonly Un
   return [...unresolved, { name, reason: 'unread-signal' }]
 }
 
-/** Everything to report, for a record with its whole history. */
+/** All unresolved effects, for a status. The record must have its whole history. */
 export function unresolvedOf(record: RunRecord): UnresolvedEffect[] {
   return listOf(record, hasEnded(record) ? record.steps : [], record.status.state)
 }
 
-/** The part that deserves a warning if the run ends in this state: effects that the user has declared to need undoing, and calls left in doubt. */
+/** The effects that deserve a warning if the run ends in this state: steps with a compensation, and calls in doubt. */
 export function alarmingOf(record: RunRecord, state: RunStatus['state']): UnresolvedEffect[] {
   const isDetached = (step: StepRecord): boolean =>
     step.kind === 'child' && step.state === 'open' && state === 'completed'
-  // A failed run is reported as such. A stopped one looks as intended, although its last request may have got through.
+  // A failed run draws attention anyway. A stopped one looks fine, although its last request may have got through.
   const isStopped = state === 'terminated' || record.status.reason !== 'failed'
   const last = isStopped ? lastStepIfBusy(record) : undefined
   const isInDoubt = (step: StepRecord): boolean =>
@@ -52,11 +52,11 @@ export function alarmingOf(record: RunRecord, state: RunStatus['state']): Unreso
   return listOf(record, steps, state).slice(-maxCarried)
 }
 
-/** Of a run that was not waiting. Even if this step has succeeded, nothing has used its result, for example to book it. */
+/** The last step of a run that was not waiting. Even if the step has succeeded, the run never used its result. */
 function lastStepIfBusy({ steps }: RunRecord): StepRecord | undefined {
   if (steps.some(({ kind, state }) => kind !== 'step' && state === 'open')) return undefined
   const last = steps.findLast(({ kind, attempts }) => kind !== 'step' || attempts > 0)
-  // It was waiting for a model, beside which the application's own step has finished.
+  // The run was waiting for a model's reply, and the application's own step had finished beside that.
   const awaitsModel = steps.some(({ effect, state }) => effect === 'none' && state === 'open')
   return awaitsModel && last?.effect === undefined ? undefined : last
 }
@@ -96,5 +96,6 @@ function reasonOf(step: StepRecord, state: RunStatus['state']): UnresolvedEffect
   if (undo?.state === 'done') return step.isAbandoned === true ? 'unfinished' : undefined
   if (state !== 'completed') return state === 'terminated' ? 'terminated' : 'no-compensation'
   if (step.isLost === true || step.isUnused === true) return 'lost-race'
-  return step.state === 'done' ? undefined : step.state === 'open' ? 'unfinished' : 'failed'
+  if (step.state === 'done') return undefined
+  return step.state === 'open' ? 'unfinished' : 'failed'
 }

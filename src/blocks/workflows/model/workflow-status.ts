@@ -1,4 +1,3 @@
-import { parkedReason, parkedStep } from './lifecycle.ts'
 import {
   hasEnded,
   isDelayed,
@@ -11,6 +10,7 @@ import {
 } from './run-record.ts'
 import { unresolvedOf } from './unresolved.ts'
 import type { runStates } from './run-status.ts'
+import { parkedReason, parkedStep } from './parked-work.ts'
 
 export const stepStates = [
   'running',
@@ -111,7 +111,7 @@ export interface WorkflowStatus {
   readonly actions: readonly (typeof runActions)[number][]
 }
 
-/** Inputs and results are left out: they may hold what an operator should not see. */
+/** A run's public status. It leaves out inputs and results, which may hold data that an operator should not see. */
 export function statusOf(path: string, record: RunRecord): WorkflowStatus {
   const { kind, tags, origin, timing } = record
   const { state, endMs, error, bug } = record.status
@@ -128,8 +128,8 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
       parkedStep(record) !== undefined ||
       (state === 'running' && bug?.isMismatch === true && !bug.isSkipUnsafe),
   }
-  const decision =
-    mayBeCancelled(record) || state === 'terminated' ? undefined : isForward ? 'commit' : 'abort'
+  const direction = isForward ? 'commit' : 'abort'
+  const decision = mayBeCancelled(record) || state === 'terminated' ? undefined : direction
   const unresolved = unresolvedOf(record)
   return {
     name,
@@ -179,11 +179,6 @@ function stepStatus(step: StepRecord, record: RunRecord): StepStatus {
   if (work.state === 'failed') return { name, attempts, error, state: 'failed' }
   if (work === undo && !hasEnded(record)) return { name, attempts, error, dueMs, state: 'undoing' }
   if (record.status.state !== 'running') return { name, attempts, error, state: 'dropped' }
-  return {
-    name,
-    attempts,
-    error,
-    dueMs,
-    state: step.kind !== 'step' ? 'waiting' : error === undefined ? 'running' : 'retrying',
-  }
+  if (step.kind !== 'step') return { name, attempts, error, dueMs, state: 'waiting' }
+  return { name, attempts, error, dueMs, state: error === undefined ? 'running' : 'retrying' }
 }

@@ -42,6 +42,7 @@ import { maxTags } from '../model/run-tags.ts'
 import type { QueueServiceOptions } from '../../queues/queue-service.ts'
 import type { RunStore } from '../storage/run-store.ts'
 import { runStates } from '../model/run-status.ts'
+import type { RunSearch } from '../storage/run-search.ts'
 
 export const about = 'find, inspect and repair workflows and transactions'
 
@@ -229,7 +230,7 @@ const actsAtOnce = 16
 const refusedNote =
   "Runs that the workflow's code rejected are left out. To resume them, filter by their error."
 
-/** Those who drive the workflows decide whether the engine is good enough. */
+/** The service behind the commands and routes. It requires no guarantees, since the workers have checked those. */
 export class OperatorService extends WorkflowService {
   constructor(options: QueueServiceOptions) {
     super({ recipe: 'transactions', needs: [] }, options)
@@ -238,7 +239,8 @@ export class OperatorService extends WorkflowService {
 
 const { read, change } = operationsOn(({ store, world }) => {
   const workflows = new OperatorService({ store, world, accept: guarantees })
-  return { workflows, runs: workflows[engine].parts.runs }
+  const { runs, search } = workflows[engine].parts
+  return { workflows, runs, search }
 })
 
 /** Fields beyond the path need a body, which `cancel` and `skip` do not take. So their variants have routes of their own. */
@@ -248,7 +250,7 @@ const action = <More extends Fields>(kind: Action, summary: string, more: More, 
     summary,
     input: { ...which, ...more },
     answer: status,
-    run: async ({ workflows, runs }, given, call) => {
+    run: async ({ workflows, search }, given, call) => {
       const { name, id, ...rest } = given as Details & { readonly name: string; readonly id: string }
       const workflow = workflows.open(name)
       const isTaken = await acts[kind](
@@ -256,7 +258,7 @@ const action = <More extends Fields>(kind: Action, summary: string, more: More, 
         id,
         parsed({ ...rest, ...variant?.details }),
         limitsOf(call),
-      ).catch(suggesting(runs, name, call))
+      ).catch(suggesting(search, name, call))
       const now = await workflow.status(id, limitsOf(call))
       if (isTaken) return now
       const others = now.endMs === undefined ? '; terminate ends it in any state' : ''
@@ -302,8 +304,8 @@ export const operations = {
     summary: 'find workflows of any name by their id, or by its beginning',
     input: { prefix: text(256).describe('an id, or its beginning'), limit: wholeFrom(1, 1_000).default(20) },
     answer: z.object({ found: z.array(status) }),
-    run: async ({ runs }, { prefix, limit }, call) => ({
-      found: statusesOf(await runs.search.byId(prefix, limit, limitsOf(call))),
+    run: async ({ search }, { prefix, limit }, call) => ({
+      found: statusesOf(await search.byId(prefix, limit, limitsOf(call))),
     }),
     show: ({ found }) => formatPage({ runs: found }),
   }),
@@ -448,11 +450,11 @@ export const operations = {
       result: details.result,
     },
     answer: plan,
-    run: ({ workflows, runs }, { name, id, ...given }, call) =>
+    run: ({ workflows, search }, { name, id, ...given }, call) =>
       workflows
         .open(name)
         .resume(id, { ...limitsOf(call), ...parsed(given) })
-        .catch(suggesting(runs, name, call)),
+        .catch(suggesting(search, name, call)),
     show: (answer, { dryRun }) => (dryRun ? '' : 'resume accepted\n') + formatPlan(answer),
   }),
   restart: change({
@@ -464,12 +466,12 @@ export const operations = {
       dryRun: details.dryRun,
     },
     answer: statusFields.extend(plan.partial().shape),
-    run: async ({ workflows, runs }, { name, id, ...given }, call) => {
+    run: async ({ workflows, search }, { name, id, ...given }, call) => {
       const workflow = workflows.open(name)
       const { step, dryRun } = given
       const plan = await workflow
         .restart(id, { ...limitsOf(call), step, dryRun: true })
-        .catch(suggesting(runs, name, call))
+        .catch(suggesting(search, name, call))
       if (!dryRun) await workflow.restart(id, { ...limitsOf(call), step })
       return {
         ...(await workflow.status(id, limitsOf(call))),
@@ -506,7 +508,7 @@ export const operations = {
       cursor: words.optional(),
     }),
     run: async (
-      { workflows, runs },
+      { workflows, runs, search },
       { action: kind, force, step, result, reason, dryRun, repeat, keep, ...query },
       call,
     ) => {
@@ -518,19 +520,16 @@ export const operations = {
             Reflect.get(given, field),
             `left out, unless the action is ${kinds.join(' or ')}`,
           )
-      const { runs: found, cursor } = await workflows.search({
-        ...withParent(query),
-        ...limitsOf(call),
-      })
+      const { runs: found, cursor } = await workflows.search({ ...withParent(query), ...limitsOf(call) })
       const failed: { name: string; id: string; error: string }[] = []
-      const unknown = found.length === 0 ? await unknownName(runs, query.name, call) : undefined
+      const unknown = found.length === 0 ? await unknownName(search, query.name, call) : undefined
       if (unknown !== undefined) throw unknown
       const plans: RerunPlan[] = []
       let changed = 0
       let refused = 0
       const act = async ({ name, id }: WorkflowStatus): Promise<void> => {
         try {
-          // A cancellation is somebody's decision, which only a resume by id overrides.
+          // A cancellation is a person's decision, which only a resume by id overrides.
           const run = kind === 'resume' && (await runs.head(pathOf(name, id)))
           if (run && (await wasCancelled(runs, run))) return
           if (run && query.error === undefined && (await wasRefused(runs, run))) return void refused++
@@ -578,7 +577,7 @@ function withParent<Query extends { readonly parentName?: string; readonly paren
   return { ...query, parent: { name, id } }
 }
 
-/** A failed parent resumes its children. */
+/** Leaves out the children of failed runs, since resuming a parent resumes them. */
 async function withoutChildren(runs: RunStore, found: readonly WorkflowStatus[]): Promise<WorkflowStatus[]> {
   const isLeft = await Promise.all(found.map(({ name, id }) => hasFailedParent(runs, pathOf(name, id))))
   return found.filter((_, i) => !isLeft[i])
@@ -598,20 +597,20 @@ function stepCounts(
 }
 
 async function unknownName(
-  runs: RunStore,
+  search: RunSearch,
   name: string | undefined,
   call: CallOptions,
 ): Promise<Error | undefined> {
   if (name === undefined) return undefined
-  const names = await runs.search.names(limitsOf(call))
+  const names = await search.names(limitsOf(call))
   return names.includes(name) ? undefined : noSuchName('workflow', name, names)
 }
 
 /** Adds the nearest name to a `not-found`. */
-function suggesting(runs: RunStore, name: string, call: CallOptions): (error: unknown) => Promise<never> {
+function suggesting(search: RunSearch, name: string, call: CallOptions): (error: unknown) => Promise<never> {
   return async (error) => {
     if (!isAlthingError(error, 'not-found')) throw error
-    const names = await runs.search.names(limitsOf(call))
+    const names = await search.names(limitsOf(call))
     throw names.includes(name) ? error : refusal('not-found', error.message + didYouMean(name, names))
   }
 }

@@ -9,6 +9,7 @@ import { updateIdIn } from '../model/values.ts'
 import { ifUnchanged, type RunStore } from '../storage/run-store.ts'
 import type { SqlSteps } from '../sql/sql-steps.ts'
 
+/** The dependencies and progress of one call of `Workflow.erase`. */
 interface Erasure {
   readonly runs: RunStore
   readonly world: World
@@ -21,7 +22,10 @@ interface Erasure {
 
 const sqlTimeoutMs = 30_000
 
-/** Deletes an ended workflow, after its earlier runs, children and replies, so that a repeat finds the rest. `mail` identifies a child. */
+/**
+ * Deletes an ended run. Its earlier runs, children and replies go first, so that a repeat after a crash finds the
+ * rest. With `mail`, the run is erased only if it is the child with that message id.
+ */
 export async function erase(
   erasure: Erasure,
   path: string,
@@ -48,7 +52,7 @@ export async function erase(
   }
 }
 
-/** True: it has found one. They may outlive the latest run, if that had a shorter `keepFor`. */
+/** Erases an id's earlier runs, and returns whether there were any. They may outlive a run with a shorter `keepFor`. */
 async function erasePeriods(
   erasure: Erasure,
   path: string,
@@ -78,7 +82,7 @@ async function eraseBelongings(erasure: Erasure, record: RunRecord, options: Cal
   erasure.doneStreams.add(streamName)
 }
 
-/** Only the saga's record leads to these rows, so it must outlive them. */
+/** Erases the results of SQL steps. Only the run's record leads to their rows, so it must be deleted after them. */
 async function eraseSqlResults(
   { world, tables }: Erasure,
   record: RunRecord,

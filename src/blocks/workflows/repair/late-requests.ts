@@ -6,7 +6,7 @@ import { awaitsRepair, isFailure, placeOf, type ResumeChoices } from '../model/r
 import { contentOf, ifUnchanged, type LateSignal, type RunHead, type RunStore } from '../storage/run-store.ts'
 import type { FoundRun, RunSearch } from '../storage/run-search.ts'
 
-/** False: the run has changed. A full store notes nothing, and the sender still gets its refusal. */
+/** Returns false if the run has changed. A full store keeps nothing, and the sender still gets its refusal. */
 export function noteLateSignal(
   runs: RunStore,
   run: RunHead,
@@ -18,7 +18,7 @@ export function noteLateSignal(
     .catch((error: unknown) => isStoreFull(error) || Promise.reject(error))
 }
 
-/** Their senders may have acted on the refusal, as by a refund. So the operator decides about each name. */
+/** The signals that the failed run refused. A sender may have acted on that, so the operator decides on each name. */
 export async function refusedSignals(
   runs: RunStore,
   run: RunHead,
@@ -31,7 +31,7 @@ export async function refusedSignals(
   })
 }
 
-/** Sends those that the operator has chosen. Idempotent. */
+/** Delivers the refused signals that the operator has chosen to repeat. Idempotent. */
 export async function repeatRefusedSignals(
   { runs, world }: RunParts,
   run: RunHead,
@@ -44,19 +44,19 @@ export async function repeatRefusedSignals(
   }
 }
 
-/** Before its failure, or afterwards. */
+/** Whether the run was cancelled, before or after its failure. */
 export async function wasCancelled(runs: RunStore, run: RunHead, options?: CallOptions): Promise<boolean> {
   const { reason } = run.record.status
   if (reason === 'cancelled' || reason === 'parent-cancelled') return true
   return awaitsRepair(run.record) && (await runs.wasCancelledLate(run, options))
 }
 
-/** Whether this ended run has failed, and nobody has given it up. */
+/** Whether this ended run has failed, and nobody has cancelled it since. */
 export async function needsResume(runs: RunStore, run: RunHead, options?: CallOptions): Promise<boolean> {
   return isFailure(run.record) && !(await wasCancelled(runs, run, options))
 }
 
-/** It failed by its code's decision, and not because a step ran out of attempts or a child failed. */
+/** Whether the run failed by its code's decision, and not because a step ran out of attempts or a child failed. */
 export async function wasRefused(runs: RunStore, { path, record }: RunHead): Promise<boolean> {
   if (!isFailure(record) || record.repair.hasExhaustedStep === true) return false
   const { steps, repair } = (await runs.read(path))?.record ?? record
@@ -66,7 +66,7 @@ export async function wasRefused(runs: RunStore, { path, record }: RunHead): Pro
 /** `exhausted`: a step used up its attempts. `rejected`: the code gave up by itself. */
 type FailedRuns = Record<'exhausted' | 'rejected', number>
 
-/** By name: the failed runs that nobody has cancelled, among those that expire last. */
+/** Counts, by name, the failed runs that nobody has cancelled. It considers only the runs that expire last. */
 export async function countFailed(search: RunSearch, options: CallOptions): Promise<Map<string, FailedRuns>> {
   return countsOfFailed(await search.lastFailed(options))
 }

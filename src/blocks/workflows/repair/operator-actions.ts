@@ -1,4 +1,5 @@
-// What callers and operators do to a workflow from outside. Each change is conditional on the record as it was read, so a task that runs meanwhile starts over.
+// Cancels, retries, skips and terminates runs from outside their workers. Each commit requires the run as it was
+// read. If a task wrote first, the action reads again; if the action wins, the task starts over.
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
@@ -24,10 +25,10 @@ import { ifUnchanged, type RunChange, type RunHead } from '../storage/run-store.
 import { wasCancelled } from './late-requests.ts'
 import type { CancelReason } from '../model/run-status.ts'
 
-/** Whether the action changed anything. `undefined`: there is no such workflow. */
+/** Whether the action changed anything, or `undefined` if there is no such run. */
 type Outcome = Promise<boolean | undefined>
 
-/** A workflow whose steps end faster than this can read and write is stopped for a moment. */
+/** After this many lost races, the run's task is interrupted. Its steps may end faster than we can read and write. */
 const conflictsBeforeStop = 3
 const childrenAtOnce = 32
 
@@ -37,37 +38,37 @@ export async function interruptTask({ jobs, ownTasks }: RunParts, run: RunHead):
   if (job !== undefined) await jobs.interrupt(queue, job)
 }
 
-/** `undefined`: it is not open, or not the one that was meant. */
+/** Requests a rollback if `mayCancel` allows it. Returns `undefined` if the run is not open or not the one meant. */
 async function cancelOpen(
   parts: RunParts,
   path: string,
   reason: CancelReason,
-  may: (record: RunRecord) => boolean | undefined,
+  mayCancel: (record: RunRecord) => boolean | undefined,
   options?: CallOptions,
 ): Outcome {
   for (let conflicts = 0; ; conflicts++) {
     const run = await parts.runs.head(path, options)
     if (run === undefined || hasEnded(run.record)) return undefined
     const { record } = run
-    const isAllowed = may(record)
+    const isAllowed = mayCancel(record)
     if (isAllowed !== true) return isAllowed
     if (conflicts >= conflictsBeforeStop) await interruptTask(parts, run)
     if (await commitAndWake(parts, run, { do: 'cancel', path, reason }, options)) return true
   }
 }
 
-/** `isForced`: also past the point of no return, except where that is the decision of a commit. */
+/** With `isForced`, this also cancels past the point of no return, unless that is a commit protocol's decision. */
 export async function cancel(
   parts: RunParts,
   path: string,
   isForced: boolean,
   options?: CallOptions,
 ): Outcome {
-  const may = (record: RunRecord): boolean | undefined =>
+  const mayCancel = (record: RunRecord): boolean | undefined =>
     awaitsRepair(record)
       ? undefined
       : mayBeCancelled(record) || (isForced && record.status.state === 'running' && record.kind === 'saga')
-  const isCancelled = await cancelOpen(parts, path, 'cancelled', may, options)
+  const isCancelled = await cancelOpen(parts, path, 'cancelled', mayCancel, options)
   if (isCancelled !== undefined) return isCancelled
   // A signal may have started the next run meanwhile.
   const run = await parts.runs.head(path, options)
@@ -76,18 +77,18 @@ export async function cancel(
   if (!awaitsRepair(record) || (await wasCancelled(parts.runs, run, options))) return false
   const isNoted = await parts.runs.commit(ifUnchanged(run, { do: 'note-cancel', run }), options)
   if (!isNoted) return await cancel(parts, path, isForced, options)
-  // True promises a rollback.
+  // The result `true` would promise a rollback, which a terminated run never gets.
   return record.status.state !== 'terminated'
 }
 
-/** Whether the child is certain to roll back. `undefined`: it is not open, so its end is not still to come. */
+/** Resolves with whether the child is certain to roll back, or `undefined` if it is not open and so sends no end. */
 export async function cancelChild(parts: RunParts, { path, mail }: Child): Outcome {
   let isRollingBack = false
-  const may = (record: RunRecord): boolean | undefined => {
+  const mayCancel = (record: RunRecord): boolean | undefined => {
     isRollingBack = record.status.state === 'compensating'
     return record.origin.parent?.mail === mail ? mayBeCancelled(record) : undefined
   }
-  const isCancelled = await cancelOpen(parts, path, 'parent-cancelled', may)
+  const isCancelled = await cancelOpen(parts, path, 'parent-cancelled', mayCancel)
   return isCancelled === undefined ? undefined : isCancelled || isRollingBack
 }
 
@@ -97,26 +98,26 @@ export function retry(
   options?: CallOptions,
   choices?: ResumeChoices,
 ): Outcome {
-  return change(parts, path, options, (lifecycle, { record }) => {
+  return changeRun(parts, path, options, (lifecycle, { record }) => {
     if (!statusOf(path, record).actions.includes('retry')) return false
     lifecycle.retry(choices)
     return 'retried'
   })
 }
 
-/** `result` is JSON text. Without a name it means the parked step, or else the mismatch that has suspended the workflow. */
+/** `result` is JSON text. Without a `name`, this skips the parked step, or else the bug that has suspended the run. */
 export function skip(
   parts: RunParts,
   path: string,
   { name, result }: { readonly name: string | undefined; readonly result: string },
   options?: CallOptions,
 ): Outcome {
-  return change(parts, path, options, (lifecycle, history) =>
+  return changeRun(parts, path, options, (lifecycle, history) =>
     lifecycle.skip(result, name === undefined ? undefined : stepNamed(history.record, name)),
   )
 }
 
-/** Ends it and its children at once, and undoes nothing. */
+/** Ends a run and its children at once, without compensation. With `mail`, only if it is the child with that id. */
 export async function terminate(
   parts: RunParts,
   path: string,
@@ -130,7 +131,7 @@ export async function terminate(
     if (run === undefined) return undefined
     const { record } = run
     if (mail !== undefined && record.origin.parent?.mail !== mail) return false
-    // An earlier call may have failed before it reached them.
+    // An earlier call may have failed before it reached the children.
     if (record.status.state === 'terminated') await terminateChildren(parts, record, options)
     if (hasEnded(record)) return false
     await interruptTask(parts, run)
@@ -145,8 +146,9 @@ export async function terminate(
     const unread = inbox.unread.filter(
       ([id, { signal = '' }]) => id !== '' || !record.signals.taken?.includes(signal),
     )
-    const own = ifUnchanged(run, { do: 'end', run, end, inbox: 'clear', unread })
-    if (!(await runs.commit(joined(own, tellsParent ? toParent(parts, record, end) : {}), options))) continue
+    const ending = ifUnchanged(run, { do: 'end', run, end, inbox: 'clear', unread })
+    if (!(await runs.commit(joined(ending, tellsParent ? toParent(parts, record, end) : {}), options)))
+      continue
     countWorkflow(path, endedRecord(record, end))
     warnOfUnresolved(world, path, alarmingOf(record, 'terminated'))
     const { queue, timer, timerMs } = record.dispatch
@@ -179,8 +181,8 @@ export function stepNamed({ steps }: RunRecord, name: string): StepRecord {
   throw invalidArgument('step', name, `a step that the workflow has reached${examples}`)
 }
 
-/** Stores what `decide` has changed, and wakes the workflow. */
-async function change(
+/** Stores what `decide` changes in an open run, and wakes the run. */
+async function changeRun(
   parts: RunParts,
   path: string,
   options: CallOptions | undefined,
@@ -201,10 +203,10 @@ async function change(
 function commitAndWake(
   { runs, jobs }: RunParts,
   run: RunHead,
-  change: RunChange,
+  changeRun: RunChange,
   options: CallOptions | undefined,
 ): Promise<boolean> {
   const { queue, priority } = run.record.dispatch
   const wake = { queue, path: run.path, id: jobs.newId(), priority }
-  return runs.commit({ ...ifUnchanged(run, change), wake }, options)
+  return runs.commit({ ...ifUnchanged(run, changeRun), wake }, options)
 }

@@ -26,7 +26,7 @@ export interface RerunPlan {
   readonly drops?: readonly string[]
 }
 
-/** Without steps. It has the same random values, and its whole `timeout` again. */
+/** The record that reruns this one, without steps. It has the same random values, and its whole `timeout` again. */
 export function rerunOf({ world }: RunParts, record: RunRecord): RunRecord {
   const timeoutMs = timeoutOf(record)
   const { job, turn } = record.dispatch
@@ -38,7 +38,7 @@ export function rerunOf({ world }: RunParts, record: RunRecord): RunRecord {
   })
 }
 
-/** False: the run has changed since it was read, or one of the `guards` does not hold. */
+/** Stores `successor` in the run's place. Returns false if the run has changed, or one of the `guards` fails. */
 export async function replaceRun(
   parts: RunParts,
   run: StoredRun,

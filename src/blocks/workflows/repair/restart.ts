@@ -13,9 +13,9 @@ import {
   updated,
 } from '../model/run-record.ts'
 
-const loggedDrops = 20
+const maxLoggedDrops = 20
 
-/** Forgets the steps from this one on, and runs them again under new idempotency keys. Their effects are not undone. */
+/** Forgets a run's steps from `from` on, and runs them again under new idempotency keys. It undoes no effects. */
 export async function restart(
   parts: RunParts,
   path: string,
@@ -23,10 +23,10 @@ export async function restart(
   options?: CallOptions,
 ): Promise<RerunPlan | undefined> {
   for (;;) {
-    const found = await parts.runs.read(path, options)
-    if (found === undefined) return undefined
-    const { record } = found
-    const count = keptSteps(path, record, from)
+    const run = await parts.runs.read(path, options)
+    if (run === undefined) return undefined
+    const { record } = run
+    const count = keptStepCount(path, record, from)
     const repeats = ({ index, state }: StepRecord): boolean => index >= count || state === 'open'
     const drops = record.steps
       .slice(count)
@@ -37,21 +37,21 @@ export async function restart(
       ...(drops.length > 0 && { drops }),
     }
     if (isDry) return plan
-    if (!hasEnded(record)) await interruptTask(parts, found)
-    if (!(await replaceRun(parts, found, restarted(parts, record, count), {}, options))) continue
+    if (!hasEnded(record)) await interruptTask(parts, run)
+    if (!(await replaceRun(parts, run, restarted(parts, record, count), {}, options))) continue
     if (drops.length > 0)
       parts.world.logger.log('warn', 'a restart has dropped signals or updates; send them again', {
         ...logFieldsOf(path),
         count: drops.length,
-        waits: drops.slice(0, loggedDrops).join(', '),
+        waits: drops.slice(0, maxLoggedDrops).join(', '),
       })
     await Promise.all(runningChildren(record.steps.slice(count)).map((child) => cancelChild(parts, child)))
     return plan
   }
 }
 
-/** Throws `conflict` where a step that would be kept no longer holds. */
-function keptSteps(path: string, record: RunRecord, from: string | undefined): number {
+/** How many steps the restart keeps. Throws `conflict` if the outcome of one of them no longer holds. */
+function keptStepCount(path: string, record: RunRecord, from: string | undefined): number {
   const { name, id } = placeOf(path)
   const refuse = (why: string): Error => refusal('conflict', `cannot restart ${name} ${id}: ${why}`)
   if (record.kind !== 'saga' || record.steps.some(({ isBranch }) => isBranch === true))
@@ -66,13 +66,16 @@ function keptSteps(path: string, record: RunRecord, from: string | undefined): n
     .find(({ isLost, order = Infinity }) => isLost && order > firstForgotten)
   count = loser?.index ?? count
   for (const step of record.steps.slice(0, count)) {
-    const why = whyVoid(step, record)
+    const why = whyInvalid(step, record)
     if (why !== undefined) throw refuse(`step "${step.name}" ${why}, so restart from it or an earlier one`)
   }
   return count
 }
 
-function whyVoid({ lock, undo, child, state, isUnused }: StepRecord, record: RunRecord): string | undefined {
+function whyInvalid(
+  { lock, undo, child, state, isUnused }: StepRecord,
+  record: RunRecord,
+): string | undefined {
   if (isUnused === true && undo?.state === 'done') return undefined
   if (undo !== undefined && (undo.attempts > 0 || undo.state === 'done')) return 'was compensated'
   if (state === 'open' && child !== undefined && (hasEnded(record) || record.status.state === 'compensating'))
@@ -82,7 +85,7 @@ function whyVoid({ lock, undo, child, state, isUnused }: StepRecord, record: Run
 
 function restarted(parts: RunParts, record: RunRecord, count: number): RunRecord {
   const { checkedFrom, finalAt, patches } = record.replay
-  const isFinal = record.status.isFinal === true || (finalAt ?? Infinity) < count
+  const isFinal = record.status.isFinal === true || (finalAt !== undefined && finalAt < count)
   const keep = (step: StepRecord): StepRecord => ({
     ...step,
     key: stepKeyOf(record, step),

@@ -32,7 +32,7 @@ interface Resumed {
   readonly undecided: readonly string[]
 }
 
-const shownNames = 10
+const maxShownNames = 10
 
 /** Continues a failed or parked run. Its worker resumes the failed children when the function reaches them. */
 export async function resume(
@@ -42,25 +42,25 @@ export async function resume(
   options?: CallOptions,
 ): Promise<RerunPlan | undefined> {
   for (;;) {
-    const found = await parts.runs.read(path, options)
-    if (found === undefined) return undefined
-    const { record } = found
+    const stored = await parts.runs.read(path, options)
+    if (stored === undefined) return undefined
+    const { record } = stored
     const isStuck = statusOf(path, record).actions.includes('retry')
     if (isStuck && record.status.state !== 'running')
       throw cannotResume(path, 'it is rolling back; retry or skip its compensation first')
     if (isStuck && skip) throw cannotResume(path, 'it has not ended; use skip for that step')
-    if (isStuck) new Lifecycle(new History(found), parts.world).retry(choices)
-    const run = isStuck ? { next: record, undecided: [] } : await resumed(parts, found, choices, options)
+    if (isStuck) new Lifecycle(new History(stored), parts.world).retry(choices)
+    const run = isStuck ? { next: record, undecided: [] } : await resumed(parts, stored, choices, options)
     const next = skip ? withSkipped(run.next, skip) : run.next
     const { undecided, ...plan } = await planOf(parts, { ...run, next }, options)
     if (isDry) return undecided.length === 0 ? plan : { ...plan, undecided }
     assertDecided(path, undecided)
-    if (await (isStuck ? retry(parts, path, options, choices) : replaceRun(parts, found, next, {}, options)))
+    if (await (isStuck ? retry(parts, path, options, choices) : replaceRun(parts, stored, next, {}, options)))
       return plan
   }
 }
 
-/** Throws `conflict`. */
+/** The record that resumes a failed child. Throws `conflict` if it cannot be resumed with these choices. */
 export async function resumedChild(
   parts: RunParts,
   run: StoredRun,
@@ -81,7 +81,7 @@ export function choicesWithin({ repeat, keep }: ResumeChoices = {}, step: string
 
 function assertDecided(path: string, undecided: readonly string[]): void {
   if (undecided.length === 0) return
-  const names = `"${undecided.slice(0, shownNames).join('", "')}"${undecided.length > shownNames ? ' and more' : ''}`
+  const names = `"${undecided.slice(0, maxShownNames).join('", "')}"${undecided.length > maxShownNames ? ' and more' : ''}`
   throw cannotResume(
     path,
     `the outcome of ${names} may not hold once the failed and compensated steps have run again; name each under repeat or keep, or pass '*' for the rest. A refused signal is delivered only under repeat`,
@@ -91,7 +91,7 @@ function assertDecided(path: string, undecided: readonly string[]): void {
 function withSkipped(next: RunRecord, { name, result }: NonNullable<Request['skip']>): RunRecord {
   const open = next.steps.filter(({ state }) => state === 'open')
   const step = open.find((each) => each.name === name)
-  const some = open.slice(0, shownNames).map((each) => each.name)
+  const some = open.slice(0, maxShownNames).map((each) => each.name)
   if (step === undefined)
     throw invalidArgument('skip', name, `a step that would run again: ${some.join(', ')}`)
   const child = step.child && ({ ...step.child, state: 'ended' } as const)
@@ -101,7 +101,7 @@ function withSkipped(next: RunRecord, { name, result }: NonNullable<Request['ski
   }
 }
 
-/** A choreography or commit that was rolled back keeps nothing, so its parent starts it again. */
+/** Whether a parent starts this child over. A choreography or commit that was rolled back keeps nothing to resume. */
 export function startsAfresh(child: RunRecord): boolean {
   return child.status.state === 'aborted' && (child.kind !== 'saga' || isCommit(child))
 }
@@ -133,7 +133,7 @@ async function resumed(
     choices,
   )
   if (obstacle !== undefined) throw cannotResume(path, `${obstacle}; check its effects, and use restart`)
-  const passesAgain = finalAt !== undefined && isFinal !== true
+  const mustPassFinalAgain = finalAt !== undefined && isFinal !== true
   const forgotten = record.steps.filter(({ index, isAbandoned }) => isAbandoned && !steps[index]?.isAbandoned)
   const unresolved = record.effects.unresolved?.filter(
     ({ reason }) => !hasKeptSignals || reason !== 'unread-signal',
@@ -142,12 +142,12 @@ async function resumed(
   const nonce = earlier?.nonce ?? record.identity.keyNonce ?? stepNonceOf(record)
   const next: RunRecord = {
     ...rerunOf(parts, record),
-    status: { state: 'running', isFinal: passesAgain ? undefined : isFinal },
+    status: { state: 'running', isFinal: mustPassFinalAgain ? undefined : isFinal },
     repair: { resumed: { times: (earlier?.times ?? 0) + 1, nonce }, choices },
     replay: {
-      checkedFrom: hasGaps || passesAgain ? steps.length : (checkedFrom ?? steps.length),
-      expected: hasGaps || passesAgain || record.replay.expected ? expected : undefined,
-      finalAt: passesAgain ? undefined : finalAt,
+      checkedFrom: hasGaps || mustPassFinalAgain ? steps.length : (checkedFrom ?? steps.length),
+      expected: hasGaps || mustPassFinalAgain || record.replay.expected ? expected : undefined,
+      finalAt: mustPassFinalAgain ? undefined : finalAt,
       cleanups,
       patches,
     },
@@ -161,7 +161,7 @@ async function resumed(
   return { next, undecided: [...undecided, ...new Set(refused.map(({ name }) => name))] }
 }
 
-/** Throws `conflict` if a child cannot be resumed. */
+/** Lists what a resume repeats and keeps, in the children too. Throws `conflict` if a child cannot be resumed. */
 async function planOf(
   parts: RunParts,
   { next, undecided }: Resumed,
@@ -171,11 +171,11 @@ async function planOf(
   for (const { name, state, child } of next.steps) {
     if (!undecided.includes(name)) plan[state === 'open' ? 'repeats' : 'keeps'].push(name)
     if (child?.state !== 'new') continue
-    const found = await readChild(parts, child, options)
-    if (found === undefined) continue
-    const { record } = found
+    const stored = await readChild(parts, child, options)
+    if (stored === undefined) continue
+    const { record } = stored
     if (!hasEnded(record) || record.status.state === 'completed' || startsAfresh(record)) continue
-    const run = await resumed(parts, found, choicesWithin(next.repair.choices, name), options)
+    const run = await resumed(parts, stored, choicesWithin(next.repair.choices, name), options)
     const inner = await planOf(parts, run, options)
     for (const list of ['repeats', 'keeps', 'undecided'] as const)
       plan[list].push(...inner[list].map((step) => `${name} > ${step}`))
@@ -192,7 +192,7 @@ async function readChild(
   return run?.record.origin.parent?.mail === child.mail ? run : undefined
 }
 
-/** Whether it is the child of a run that was rolled back or terminated. */
+/** Whether the run is the child of one that was rolled back or terminated. */
 export async function hasFailedParent(runs: RunStore, path: string): Promise<boolean> {
   const { parent } = (await runs.head(path))?.record.origin ?? {}
   const { state } = (parent && (await runs.head(parent.path))?.record.status) ?? {}

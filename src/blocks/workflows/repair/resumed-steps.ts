@@ -11,14 +11,14 @@ import type { StoredError } from '../../../core/retries/stored-error.ts'
 import { mayHaveEffect } from '../model/unresolved.ts'
 import { updateIdIn } from '../model/values.ts'
 
-/** `retry`: it did not finish, and goes on under its key. `redo`: its effect is gone, so it gets a new key. */
+/** What happens to a step. `retry` continues it under its key. `redo` uses a new key, since its effect is gone. */
 type Fate = 'keep' | 'retry' | 'redo'
 
 export interface ResumedSteps extends Pick<RunRecord['replay'], 'expected' | 'cleanups'> {
   readonly steps: StepRecord[]
-  /** The operator must choose for these. Until then they are kept. */
+  /** The steps for which the operator must choose between `repeat` and `keep`. Until then they are kept. */
   readonly undecided: readonly string[]
-  /** Some of the steps can be reached only after a repeated one, or not at all. */
+  /** True if some steps can be reached only after a repeated one, or not at all. */
   readonly hasGaps: boolean
   /** Why the run cannot be resumed. */
   readonly obstacle: string | undefined
@@ -38,7 +38,7 @@ export function resumedSteps(record: RunRecord, nowMs: number, choices: ResumeCh
   const { failures, suspect } = failuresToRepeat(record, keep, isRepeated)
   const firstFailure = [...failures].reduce((min, { order = min }) => Math.min(min, order), Infinity)
   const fateOf = (step: StepRecord): Fate => {
-    // A race that a failure has ended is run again.
+    // A race that a failure has ended is run again. A step without an `order` counts as the last to end.
     const isUndecided = (step.order ?? Infinity) > firstFailure
     const isLoser = step.isLost === true || (step.isUnused === true && step.state === 'done')
     if (isLoser ? !isUndecided : hasFailed(step) && !failures.has(step)) return 'keep'
@@ -66,7 +66,7 @@ export function resumedSteps(record: RunRecord, nowMs: number, choices: ResumeCh
   })
   const redone = steps.find(({ state, order }) => state === 'open' && order !== undefined)
   const hasGaps = redone !== undefined || afterFailure < Infinity || steps.some(endsRace)
-  // A failure that runs again has not changed the course for good.
+  // A failure that is retried no longer counts as having changed the function's course.
   const course = {
     ...record,
     steps: record.steps.map((step) => (failures.has(step) ? { ...step, failedAt: undefined } : step)),
@@ -82,7 +82,7 @@ export function resumedSteps(record: RunRecord, nowMs: number, choices: ResumeCh
   return { expected: [from, Math.min(end, afterFailure)], cleanups, steps, undecided, hasGaps, obstacle }
 }
 
-/** `suspect` is the failure that most likely ended the run. */
+/** Chooses the failed steps that run again. `suspect` is the one that most likely ended the run. */
 function failuresToRepeat(
   record: RunRecord,
   keep: ReadonlySet<string>,
@@ -93,7 +93,7 @@ function failuresToRepeat(
   // The function has thrown an error of its own, or only after further steps. Any caught failure may be the reason.
   const isUnclear = record.status.cause !== undefined && (culprit === undefined || wentOn(record, culprit))
   const suspect = culprit ?? (isUnclear ? failed.at(-1) : undefined)
-  // Otherwise a failure after which the function went on has decided its course, as a declined card leads to an invoice.
+  // A failure that the function caught and went past stays, as when a declined card has led to an invoice.
   const isFatal = (step: StepRecord): boolean =>
     step === suspect || (step.failedAt ?? -1) === suspect?.failedAt || !wentOn(record, step)
   const failures = new Set(
@@ -122,11 +122,7 @@ function resumedStep(step: StepRecord, fate: Fate, nowMs: number): StepRecord {
     ...noAttempts(),
   }
   if (fate === 'redo')
-    return {
-      ...fresh,
-      replaces: child?.mail,
-      draws: state === 'done' ? step.draws : undefined,
-    }
+    return { ...fresh, replaces: child?.mail, draws: state === 'done' ? step.draws : undefined }
   if (fate === 'keep' && child === undefined) return step
   const { key, attempts, tries, progress, unended, isUncertain, isAbandoned, hasCompensation, replaces } =
     step
@@ -162,7 +158,7 @@ function endsRace({ isInternal, name }: StepRecord): boolean {
   return isInternal === true && name.startsWith('compensate losers')
 }
 
-/** It was compensated, has released its lock, or is a SQL step whose key may no longer commit. */
+/** Whether the step's effect is gone: it was compensated, released its lock, or is a SQL step that was fenced off. */
 function isVoid({ kind, state, result, undo, isSql, lock }: StepRecord): boolean {
   if (undo?.state === 'done') return kind !== 'child' || result !== undefined
   return lock !== undefined || (isSql === true && state === 'failed')
@@ -183,7 +179,10 @@ function wentOn(record: RunRecord, failed: StepRecord): boolean {
   return firstAfter(record, failed) < Infinity
 }
 
-/** The index of the first step that began after the function got this failure. Without `failedAt`, only the times tell. */
+/**
+ * The index of the first step that began after the function got this failure. Older steps lack `failedAt`: times
+ * decide.
+ */
 function firstAfter({ steps }: RunRecord, { index, order, failedAt, endMs = 0 }: StepRecord): number {
   const later = order === undefined ? [] : steps.slice(failedAt ?? index + 1)
   return (

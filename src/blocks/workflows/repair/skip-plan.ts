@@ -1,10 +1,11 @@
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { History } from '../model/history.ts'
-import { Lifecycle, parkedStep } from '../model/lifecycle.ts'
+import { Lifecycle } from '../model/lifecycle.ts'
 import { hasEnded } from '../model/run-record.ts'
 import { stepNamed } from './operator-actions.ts'
 import type { RerunPlan } from './rerun.ts'
+import { parkedStep } from '../model/parked-work.ts'
 
 /** What a skip would do. */
 export interface SkipPlan extends Omit<RerunPlan, 'undecided' | 'drops'> {
@@ -21,7 +22,7 @@ export interface SkipPlan extends Omit<RerunPlan, 'undecided' | 'drops'> {
   readonly isSafe: boolean
 }
 
-/** Changes nothing. `undefined`: there is no such workflow. */
+/** Works out what a skip would do, on a copy of the run. Returns `undefined` if there is no such run. */
 export async function planSkip(
   { runs, world }: RunParts,
   path: string,

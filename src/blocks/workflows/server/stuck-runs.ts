@@ -7,10 +7,10 @@ import { holdsTurn } from '../engine/turns.ts'
 import { anyTime, type FoundRun, type RunQuery, type RunSearch } from '../storage/run-search.ts'
 import { inRounds } from '../../../core/base/in-rounds.ts'
 
-/** Of each name. */
+/** How many parked runs of each name are examined. */
 const maxParked = 10
 
-/** Finds the runs that cannot advance, from a bounded number of each name. */
+/** Finds, for `doctor`, runs that have no worker or that wait behind a parked one. It reads a few of each name. */
 export class StuckRuns {
   readonly #search: RunSearch
   readonly #scrape: Scrape
@@ -20,7 +20,7 @@ export class StuckRuns {
     this.#scrape = scrape
   }
 
-  /** `parkedNames`: those that have parked runs. */
+  /** `parkedNames` are the workflows that have parked runs. */
   async find(parkedNames: readonly string[]): Promise<StuckWork[]> {
     const names = await this.#search.names({ timeoutMs: this.#scrape.timeoutMs })
     const unserved = await inRounds(names, (name) => this.#withoutWorker(name))

@@ -27,7 +27,7 @@ import { moveAllRuns } from '../adapters/leveled/upgrade-runs.ts'
 
 type Write = Parameters<RunMover['copy']>[1]
 
-/** Runs travel as keys: out of the old store's tables, and then into the new store's, if either has them. */
+/** Moves runs in a migration between stores, if either has tables. Runs always travel as keys. */
 export class TableRunMover implements RunMover {
   readonly #options: TopicMoverOptions
   readonly #isCovered: boolean
@@ -84,7 +84,7 @@ export class TableRunMover implements RunMover {
     return true
   }
 
-  /** A run that its starter held has no job, and its starter does not come along. */
+  /** A run that its starter's lease held has no job. The lease does not move, so the run needs one. */
   #jobOf({ isHeld, run: { path, record } }: WholeRun): Operation[] {
     if (!isHeld) return []
     const { world } = this.#options
@@ -102,7 +102,7 @@ export class TableRunMover implements RunMover {
     return run && contentOf(run.record)
   }
 
-  /** Does nothing where the store keeps its runs in keys. */
+  /** Calls `use` with the store's tables. Does nothing if the store keeps its runs in keys. */
   async #using<T>(store: Store, use: (tables: RunContents) => Promise<T>): Promise<T | undefined> {
     const found = await this.#patiently(() => store.range({ key: formatLevelKey })).catch(
       ifError('permission-denied'),

@@ -44,7 +44,7 @@ async function examine(search: RunSearch, scrape: Scrape): Promise<Finding[]> {
   ]
 }
 
-/** A name has one of these for its open runs, and one for its failed runs. */
+/** The metrics of one workflow name. It has one reading for its open runs, and one for its failed runs. */
 interface Reading extends Partial<Record<'open' | 'failing' | 'parked' | 'exhausted' | 'rejected', number>> {
   readonly name: string
   readonly lastFailedMs?: number

@@ -63,9 +63,7 @@ export class SqlSteps<Connection> {
     })
   }
 
-  /**
-   * Fences off the step's earlier attempts: afterwards it has committed or never will. Returns any committed result.
-   */
+  /** Fences off the step's earlier attempts, so that it has committed or never will. Returns any committed result. */
   shutOut(key: string, settings: SqlTransactionSettings = {}): Promise<Found> {
     return this.#withRow(key, settings, (_, row) => Promise.resolve(foundIn(row)))
   }

@@ -4,9 +4,7 @@ import { sqlFailureOf, sqlLibraryOf, withoutPlugins } from '../../../core/contra
 import type { World } from '../../../core/contracts/world.ts'
 import type { SqlDatabase } from './sql-database.ts'
 
-/**
- * The comment on a table that we have placed. A pool whose `search_path` names our schema creates tables without it.
- */
+/** The comment on a table that we placed. A pool whose `search_path` names our schema creates tables without it. */
 const mark = 'Placed here by Althing'
 
 interface Found {

@@ -1,4 +1,4 @@
-// The jobs in a workflow's queue, and their data.
+// The stored form of the jobs in a workflow's queue. Most carry only a run's path; some carry a start or a signal.
 import { type FlatRun, fromFlatRun, toFlatRun } from '../model/flat-run.ts'
 import {
   jobKeyOf,
@@ -30,7 +30,7 @@ export function stagedText(staged: Staged): string {
   return JSON.stringify(record.dueMs === undefined ? { path, record } : { path, delayed: record })
 }
 
-/** A string is the path of the run to look at. */
+/** Decodes a job's data. A string is the path of the run to advance. */
 export function workIn(data: JobData): string | Staged | RepeatedStart {
   if (typeof data === 'string') return data
   if ('due' in data) return data.due

@@ -5,7 +5,7 @@ import type { QueueLink } from '../../queues/queue-link.ts'
 import { type JobData, jobOf, stagedText, workIn } from './job-data.ts'
 import { type Staged, type StagedJob, stagedJobOf, type StagedStart } from './run-jobs.ts'
 
-/** The jobs of one workflow's queue that commit with a user's SQL transaction. */
+/** Adds and finds the jobs by which a user's SQL transaction starts or signals a workflow when it commits. */
 export class JobStaging {
   readonly #link: QueueLink
 
@@ -13,7 +13,7 @@ export class JobStaging {
     this.#link = link
   }
 
-  /** Adds jobs with this data, using only the connection of the transaction. False: an id is taken. */
+  /** Adds jobs with this data, using only the transaction's connection. Returns false if one of their ids is taken. */
   async add(
     transaction: SqlTransaction,
     staged: Staged,
@@ -32,7 +32,7 @@ export class JobStaging {
     return startIn((await this.#link.get(stagedJobOf(path), options))?.body)
   }
 
-  /** The same, as the transaction sees it. */
+  /** Like `findStart`, but reads through the transaction. */
   async findStartIn(transaction: SqlTransaction, path: string): Promise<StagedStart | undefined> {
     const { jobs, queue } = this.#link
     return startIn(await jobs.sql.bodyOf(transaction, queue, stagedJobOf(path)))

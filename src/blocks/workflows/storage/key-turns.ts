@@ -1,5 +1,6 @@
-// A run with a key has a job in a second queue, whose limits and fairness decide when the run begins. That job wakes
-// the run, and stays active for as long as the run counts (docs/decisions/0144-runs-take-turns-in-a-queue.md).
+// Enforces a workflow's `perKey` limits. A keyed run has a job in a second queue, whose limits decide when the run
+// begins. That job wakes the run, and stays active while the run counts
+// (docs/decisions/0144-runs-take-turns-in-a-queue.md).
 import { errorText } from '../../../core/base/error-text.ts'
 import { interrupt } from '../../../core/block/interrupt.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
@@ -15,16 +16,16 @@ import { queuedJob, type RunRecord } from '../model/run-record.ts'
 /** Without a backoff, the job of a begun run is claimed again before any later job of its key. */
 const turnQueue = { attempts: 1_000, backoff: { first: 0, max: 0 }, results: { max: 0 } }
 const maxHandlers = 1_000_000
-const failure = 'could not follow the workflows that have a key; retrying'
+const failureMessage = 'could not follow the workflows that have a key; retrying'
 
 export class KeyTurns {
   readonly #parts: TurnParts
   readonly #limits: TurnLimits
   readonly #worker: JobWorker<string>
-  /** Runs that count for their key, but no longer towards this process's `concurrency`. */
+  /** The number of waiting runs. They count for their key, but not towards this process's `concurrency`. */
   #waiting = 0
   #lent = 0
-  /** One for each handler that only waits for its run to change. It reads the run again. */
+  /** In a serverless client: for each handler that only waits for its run to change, a function that rereads it. */
   readonly #reads = new Set<() => Promise<void>>()
   readonly #removeDuty: (() => void) | undefined
 
@@ -35,19 +36,19 @@ export class KeyTurns {
     this.#limits = limits
     const handler = (job: RunJob): Promise<void> =>
       this.#holdTurn(job).catch((error: unknown) => {
-        if (!job.signal.aborted) reportFailure(world, failure, error, { queue })
+        if (!job.signal.aborted) reportFailure(world, failureMessage, error, { queue })
         throw retryAfter(job.signal.aborted ? 0 : '1s', errorText(error), { counts: false })
       })
     this.#worker = queues
       .open<string>(turnQueueOf(queue), { ...turnQueue, perKey })
       .process(handler, { concurrency })
     this.#worker.setWaiting(() => this.#reads.size)
-    // A shift must not end before the turn of a run that has just ended is passed on.
+    // A serverless call of `work()` must not end before the turn of a run that has just ended is passed on.
     const look = () => Promise.all([...this.#reads].map((read) => read())).then(() => Infinity)
     this.#removeDuty = world.shifts?.add({ look })
   }
 
-  /** Its jobs may last for months, so they go to other workers at once. */
+  /** Interrupts the turns' jobs instead of draining them, since they may last for months. */
   close(): Promise<void> {
     this.#removeDuty?.()
     return this.#worker[interrupt]()
@@ -61,7 +62,7 @@ export class KeyTurns {
   async #holdTurn(job: RunJob): Promise<void> {
     const { runs, world } = this.#parts
     const record = await this.#until(job, () => true)
-    // It leaves the record alone, since a worker without limits may be running it.
+    // This only adds a job, and leaves the record alone, since a worker without limits may be advancing the run.
     const wake = record?.dispatch.job === queuedJob && {
       queue: record.dispatch.queue,
       path: job.data,
@@ -69,8 +70,8 @@ export class KeyTurns {
       priority: record.dispatch.priority,
     }
     if (wake) await insist(world, job.signal, () => runs.commit({ wake }))
-    const resting = record && (await this.#until(job, (run) => run.dispatch.job === undefined))
-    if (resting === undefined || this.#limits.perKey.concurrency === undefined) return
+    const waitingRun = record && (await this.#until(job, (run) => run.dispatch.job === undefined))
+    if (waitingRun === undefined || this.#limits.perKey.concurrency === undefined) return
     await this.#countWaiting(1)
     await this.#until(job, () => false).finally(() => void this.#countWaiting(-1))
   }
@@ -82,7 +83,7 @@ export class KeyTurns {
     )
   }
 
-  /** The run's record once it is as wanted, or `undefined` once the run has ended. */
+  /** Waits until the run's record is as wanted. Returns `undefined` once the run has ended or given up this turn. */
   async #until(
     { id, data, signal }: RunJob,
     isWanted: (run: RunRecord) => boolean,
@@ -104,7 +105,7 @@ export class KeyTurns {
       }
     }
     found.promise.catch(() => {})
-    // A report may be late, and still concern an earlier run of this id. So only a read decides.
+    // A notification may be late, and concern an earlier run of this id. So only a read decides.
     const stop = runs.follow(data, (record) => {
       const run = ownRun(record)
       if (run === undefined || isWanted(run)) read().catch(found.reject)

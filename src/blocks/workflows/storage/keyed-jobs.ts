@@ -7,7 +7,7 @@ export interface Write {
   readonly then: readonly Operation[]
 }
 
-/** A queue whose jobs commit together with keys of the store. */
+/** The queues of a store that keeps runs in keys. Their jobs commit together with those keys. */
 export interface KeyedJobs extends RunJobs {
   /** Commits the write atomically with a wake-up job. Returns false if a condition fails. */
   write(write: Write, wake: Wake, options?: WriteOptions): Promise<boolean>

@@ -1,26 +1,27 @@
-// What a run's commit tells those outside the engine: its owner, and its live output. These are jobs in queues' inboxes.
+// The writes by which a run's commit notifies its owner (an actor or an `onEnd` hook) and its live output. Each adds
+// a job.
 import type { Operation } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { markWrites, noticeWrites, shortcutWrites, type Work } from '../../queues/endings.ts'
 import { encodeRecord } from '../../queues/job-record.ts'
 import { QueueKeys } from '../../queues/queue-keys.ts'
-import { parkedReason } from '../model/lifecycle.ts'
 import { placeOf, queueOf, runOutcome, type RunRecord, wasRerun } from '../model/run-record.ts'
 import type { Write } from './keyed-jobs.ts'
 import { jobKeyOf, type RunJobs } from './run-jobs.ts'
 import type { EndRun } from './run-store.ts'
+import { parkedReason } from '../model/parked-work.ts'
 
 function workOf(path: string, { origin: { owner, startedBy } }: RunRecord): Work {
   const { name, id } = placeOf(path)
   return { kind: 'workflow', name, queue: queueOf(name), id, owner, startedBy }
 }
 
-/** For the commit that opens the run, or opens it again. */
+/** Marks the run as open for its owner. Add it to the commit that starts or reruns the run. */
 export function ownerMark(path: string, record: RunRecord): Operation[] {
   return record.origin.owner === undefined ? [] : markWrites(workOf(path, record))
 }
 
-/** For the commit that ends the run. A shortcut could overtake an earlier notice, so it is only for a run that has sent none. */
+/** Tells the owner of the run's end. Only a run without earlier notices may use a shortcut, which could pass them. */
 export function ownerNotice(
   { world, jobs }: { readonly world: World; readonly jobs: RunJobs },
   { run, end, mayShortcut }: EndRun,
@@ -38,7 +39,7 @@ export function parkedNotice(world: World, path: string, record: RunRecord): Ope
   return noticeWrites(world, workOf(path, record), { state: 'parked', error: parkedReason(record) })
 }
 
-/** No task terminates a run, so that commit asks for one, which ends the run's stream. */
+/** A termination happens outside any task, so its commit adds a job that ends the run's stream. */
 export function outputWake(world: World, jobs: RunJobs, path: string, ended: RunRecord): Operation[] {
   if (ended.output.hasStream !== true || ended.status.state !== 'terminated') return []
   const value = encodeRecord({ atMs: world.clock.wallMs(), key: jobKeyOf(path) }, JSON.stringify(path))

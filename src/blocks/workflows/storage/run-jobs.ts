@@ -1,4 +1,5 @@
-// A job only says "look at this run". The queue gives out one job of a run at a time, and again if its process dies.
+// The contract between the workflow engine and its queues. A job only says "advance this run". A queue hands out one
+// job of a run at a time, and again if its process dies.
 import type { CoStatement } from '../../queues/stored-statements.ts'
 import type { LentSlots } from '../../../core/admission/work-wait.ts'
 import { digestOf } from '../../../core/block/digest.ts'
@@ -19,7 +20,7 @@ export interface TurnLimits {
 
 export const turnQueueOf = (queue: string): string => `${queue}/@turns`
 
-/** What gives out the turns of keyed runs works with. */
+/** The dependencies of `KeyTurns`, which gives keyed runs their turns. */
 export interface TurnParts {
   readonly world: World
   readonly runs: RunStore
@@ -28,35 +29,35 @@ export interface TurnParts {
 /** A job that tells a worker to advance a workflow. Only one job per workflow is active at a time. */
 export interface RunJob {
   readonly id: string
-  /** The path of the saga's record. */
+  /** The run's path. */
   readonly data: string
   readonly attempt: number
   readonly fence: Fence
   readonly signal: AbortSignal
-  /** Reads the clock, since a process that was frozen may go on before `signal` fires. */
+  /** Whether the job is still this worker's. It reads the clock: a frozen process may resume before `signal` fires. */
   isHeld?: () => boolean
   /**
    * Set if running the workflow failed before anything was stored. The job's next delivery must then have a
    * higher `attempt`, so that the failure is counted.
    */
   mustCount?: boolean
-  /** Those of the worker that runs it. */
+  /** The concurrency slots of the worker that runs the job. */
   slots?: LentSlots
 }
 
-/** The data of a job that starts a workflow. */
+/** The data of a job by which a SQL transaction starts a run. */
 export interface StagedStart {
   readonly path: string
   readonly record: RunRecord
 }
 
-/** The data of the jobs that deliver a signal. */
+/** The data of the jobs by which a SQL transaction sends a signal. */
 export interface StagedSignal {
   readonly path: string
   readonly signal: Readonly<Record<'queue' | 'name' | 'value' | 'key', string>>
   /** The start time of the workflow that the sender saw. Absent if its start was still a job. */
   readonly startMs?: number | undefined
-  /** That job's record. */
+  /** Identifies the run that such a job starts. */
   readonly start?: Pick<FlatRun, 'nonce' | 'atMs'> | undefined
   /** The workflow had failed, so the job only notes the signal for a resume. */
   readonly isRefused?: true
@@ -81,7 +82,7 @@ export type DataHandler = (data: Staged | RepeatedStart, jobId: string) => Promi
 /** Jobs with the same `path` run one at a time. */
 export type StagedJob = Pick<Wake, 'id' | 'path' | 'priority'>
 
-/** Begins the id of a job whose first attempt counts as the second. */
+/** The id prefix of a job that replaces an interrupted task. Its first attempt counts as the second. */
 export const redeliveryPrefix = 'again-'
 /** The delay of a job whose task was interrupted. */
 export const againMs = 500
@@ -89,6 +90,7 @@ export const againMs = 500
 export const jobKeyOf = (path: string): string => (path.length > 256 ? digestOf(path) : path)
 export const stagedJobOf = (path: string): string => `start-${digestOf(path)}`
 
+/** A job that a commit adds, so that a worker advances the run. */
 export interface Wake {
   readonly queue: string
   readonly path: string
@@ -103,7 +105,7 @@ export interface Wake {
   readonly turn?: RunRecord['dispatch']['turn']
 }
 
-/** A handler throws it for a job that another worker should take. The job comes again after the delay. */
+/** A handler throws this for a job that another worker should take. The job is redelivered after the delay. */
 export class LeftToOthers extends Error {
   readonly delayMs: number
 
@@ -113,7 +115,7 @@ export class LeftToOthers extends Error {
   }
 }
 
-/** This worker's code cannot replay the run. The job is offered to all other workers of its queue. */
+/** A handler throws this if its code cannot replay the run. The job is then offered to all other workers. */
 export class Misfit extends Error {}
 
 export type Handler<Job> = (job: Job) => Promise<void>
@@ -124,13 +126,13 @@ export interface OwnTasks {
   share(queue: string, concurrency: number, handle: Handler<RunJob>): Handler<RunJob>
   /** See `RunJobs.lend`. */
   lend(queue: string, count: number): void
-  /** Commits a start, and passes its job straight to the handler. `undefined`: commit it as usual. */
+  /** Commits a start, and passes its job straight to the handler. With `undefined`, the caller must commit as usual. */
   start(commit: RunCommit): Promise<boolean | undefined> | undefined
   /** Stops the task of this run in any process, if it has no job. The run gets one shortly afterwards. */
   interrupt(run: RunHead): Promise<void>
-  /** The paths of their runs. */
+  /** The paths of the runs whose first task is running here. */
   running(): string[]
-  /** Starts no more of them for this queue, or for any, and waits for those that are running. */
+  /** Starts no more such tasks for this queue, or for any, and waits for the running ones. */
   drain(queue?: string): Promise<void>
   close(): Promise<void>
 }
@@ -139,25 +141,15 @@ export interface OwnTasks {
 export interface Offers {
   /** The name under which this process takes offers from now on. */
   name(): string
-  /** For a run that this other worker has in memory. Offers each job at most once. False: run it here. */
+  /** Offers a job, at most once, to the worker that has its run in memory. With false, the caller must run it. */
   offerTo(worker: string, queue: string, job: RunJob): Promise<boolean>
-  /** For a run that this worker cannot replay. True: throw {@link Misfit}, since another may have the code. */
+  /** Whether to throw {@link Misfit} for a run that this worker cannot replay, since another may have the code. */
   mayOfferToAll(queue: string, job: RunJob): Promise<boolean>
 }
 
-/** The queue as the engine sees it. Jobs are added by `RunCommit.wake`. The test kit has one that skips time. */
-export interface RunJobs {
-  /** Of the owners' hooks in this process. */
-  readonly shortcuts?: Map<string, Shortcut>
+/** This process's workers on the queues of workflows. */
+interface RunWorkers {
   readonly offers?: Offers
-  /** Generates an id that sorts after all earlier ones. */
-  newId(): string
-  /** `undefined`: the jobs of this engine cannot join a SQL transaction. */
-  staging?(queue: string): Promise<JobStaging | undefined>
-  /** Removes a job that has not begun. */
-  remove(queue: string, id: string): Promise<unknown>
-  /** Interrupts an active job, which is redelivered shortly afterwards. */
-  interrupt(queue: string, id: string): Promise<unknown>
   /** Starts a worker, or changes the queue's worker. A job is redelivered if its handler rejects. */
   work(
     queue: string,
@@ -166,28 +158,38 @@ export interface RunJobs {
     store: DataHandler,
     options?: CoStatement,
   ): void
-  /** This many of the queue's tasks wait for a budget, and do not count towards its `concurrency`. */
+  /** Gives the queue's keyed runs their turns within these limits. Without limits, it stops doing so. */
+  takeTurns?(parts: TurnParts, queue: string, limits: TurnLimits | undefined): void
+  /** Says that this many of the queue's tasks wait for a budget, and do not count towards its `concurrency`. */
   lend?(queue: string, count: number): void
   /** Whether jobs may be waiting for this process's worker. */
   hasBacklog?(queue: string): boolean
-  schedules(queue: string): Schedules
-  /** Begins the queue's keyed runs within these limits. Without limits, it stops doing so. */
-  takeTurns?(parts: TurnParts, queue: string, limits: TurnLimits | undefined): void
-  /** Drains the queue's worker. Another may start meanwhile. */
-  stop?(queue: string): Promise<void>
   /** Whether this process's worker for the queue has stopped taking jobs. */
   isDraining?(queue: string): boolean
-  /** The paths of the workflows that this process is running. */
+  /** The paths of the runs that this process is advancing. */
   running?(): string[]
-  /**
-   * A hook around a caller's wait for a saga's result, or for the update reply with `replyId`. The test kit
-   * uses it to advance its fake clock.
-   */
-  awaiting?<End>(path: string, end: Promise<End>, replyId?: string): Promise<End>
-  /** Stops taking new jobs and waits for the running ones to finish, and for `ownTasks`. */
+  /** Drains the queue's worker. Another may start meanwhile. */
+  stop?(queue: string): Promise<void>
+  /** Stops taking jobs, and waits for the running ones and for `ownTasks`. */
   drain(ownTasks?: Promise<void>): Promise<void>
-  /** Closes this handle and releases its resources. */
   close(): Promise<void>
+}
+
+/** The queues as the engine sees them. `RunCommit.wake` adds their jobs. The test kit's version skips time. */
+export interface RunJobs extends RunWorkers {
+  /** By hook: how a run that ends in this process can tell its owner without a job. */
+  readonly shortcuts?: Map<string, Shortcut>
+  /** Generates a job id that sorts after all earlier ones. */
+  newId(): string
+  /** Removes a job that has not begun. */
+  remove(queue: string, id: string): Promise<unknown>
+  /** Interrupts an active job, which is redelivered shortly afterwards. */
+  interrupt(queue: string, id: string): Promise<unknown>
+  schedules(queue: string): Schedules
+  /** Resolves with `undefined` if this engine's jobs cannot join a SQL transaction. */
+  staging?(queue: string): Promise<JobStaging | undefined>
+  /** Wraps a caller's wait for a run's end, or for the reply `replyId`. The test kit then advances its clock. */
+  awaiting?<End>(path: string, end: Promise<End>, replyId?: string): Promise<End>
 }
 
 /** The job that comes with a signal is named after it, and has nothing to do once the signal is gone. */

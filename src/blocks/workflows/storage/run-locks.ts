@@ -1,11 +1,11 @@
-// Users compare the fence of a lock in their own transactions. So a lock is a key, wherever its run is stored.
+// The locks of `workflow.lock`. Users compare a lock's fence in their own transactions, so it is always a store key.
 import { deleteKey, readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import { keySegment } from '../../../core/block/names.ts'
 import type { CallOptions, Fence, KeyValue, Operation, Store } from '../../../core/contracts/store.ts'
 import type { RunHead } from './run-store.ts'
 
 export interface HeldLock extends Fence {
-  /** The path of its run. */
+  /** The path of the run that holds the lock. */
   readonly holder: string
   readonly modRevision: number
 }

@@ -146,7 +146,7 @@ function testFilters(open: OpenAlthing): void {
     expect(await idsOf(althing, { order: 'newest', limit: 7 })).toEqual(
       await idsOf(althing, { order: 'newest' }),
     )
-    const counts = await althing.workflows[engine].parts.runs.search.counts({})
+    const counts = await althing.workflows[engine].parts.search.counts({})
     expect(counts.map(({ name }) => name)).toEqual(['order', 'order-é/x'])
     for (const each of counts)
       for (const state of countedStates) {

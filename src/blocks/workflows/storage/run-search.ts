@@ -4,27 +4,27 @@ import type { SearchState } from '../model/run-states.ts'
 
 export interface FoundRun {
   readonly path: string
-  /** It may lack older steps. */
+  /** The record may lack older steps. */
   readonly record: RunRecord
 }
 
 export const anyTime = { fromMs: -Infinity, toMs: Infinity }
 
-/** A checked search. */
+/** A search whose arguments have been checked. */
 export interface RunQuery {
   readonly name?: string | undefined
   readonly state?: SearchState | undefined
-  /** Its `turn.key`. */
+  /** The `key` of the run's start. */
   readonly key?: string | undefined
-  /** It has all of these. Never empty. */
+  /** A run must have all of these tags. The list is never empty. */
   readonly tags?: readonly string[] | undefined
-  /** The path of its parent. */
+  /** The path of the run's parent. */
   readonly parent?: string | undefined
-  /** Bounds of its `atMs`, both included. They may be infinite. */
+  /** The inclusive bounds of the run's start time. They may be infinite. */
   readonly started: { readonly fromMs: number; readonly toMs: number }
-  /** `newest`: by `atMs`, descending; the store orders ties. Otherwise unfinished runs first, then by name and id. */
+  /** `newest` sorts by start time, descending, ties in any order. Otherwise: unfinished first, then name and id. */
   readonly order?: 'newest' | undefined
-  /** Judges each candidate, by the fields above too. A store uses those only to read less. */
+  /** The complete filter, including the fields above. A store uses those fields only to read less. */
   matches(record: RunRecord): boolean
   readonly limit: number
   readonly cursor?: string | undefined
@@ -57,7 +57,7 @@ export type CountedState = (typeof countedStates)[number]
 /** How many runs of one name a search for each state finds. So a failing or parked run also counts as running or compensating. */
 export interface RunCounts extends Readonly<Record<CountedState, number>> {
   readonly name: string
-  /** The running ones that wait for their key's turn. Absent if the store cannot tell cheaply. */
+  /** How many running ones wait for their key's turn. Absent if the store cannot count them cheaply. */
   readonly queued?: number | undefined
   /** The states whose counts are only lower bounds, because the store stopped counting. */
   readonly capped: readonly CountedState[]
@@ -69,22 +69,22 @@ export interface OpenRuns {
   readonly runs: readonly FoundRun[]
 }
 
-/** The part of `RunStore` that reads many runs. */
+/** The listings that operators need. Each reads many runs. */
 export interface RunSearch {
   /** One call reads a bounded amount, so a page may be short and still have a cursor. Throws `invalid-argument`. */
   page(query: RunQuery, options: CallOptions): Promise<RunPage>
-  /** Runs of any name whose id begins so, shortest id first. */
+  /** The runs of any name whose id has this prefix, shortest id first. */
   byId(prefix: string, limit: number, options: CallOptions): Promise<FoundRun[]>
   /** The names that have a stored run. */
   names(options: CallOptions): Promise<string[]>
-  /** For each name that has a stored run, by name. The cost does not grow with the number of runs. */
+  /** The counts of each name that has a stored run, sorted by name. The cost does not grow with the number of runs. */
   counts(options: CallOptions): Promise<RunCounts[]>
   /** With `isQuick`, the cost is bounded, and the runs need not be the oldest. */
   unfinished(limit: number, isQuick: boolean, options: CallOptions): Promise<OpenRuns>
-  /** Costs the same however many runs are open. */
+  /** Counts the parked runs of each name. The cost does not depend on how many runs are open. */
   parked(options: CallOptions): Promise<readonly Pick<OpenCounts, 'name' | 'parked'>[]>
   /** The failed runs that nobody has cancelled since, among a bounded number of those that expire last. */
   lastFailed(options: CallOptions): Promise<FoundRun[]>
-  /** The values of the first receipts whose ids begin so. Some may be past their time. */
+  /** The values of the first receipts whose ids have this prefix. Some may have expired. */
   receipts(prefix: string, limit: number, options?: CallOptions): Promise<object[]>
 }

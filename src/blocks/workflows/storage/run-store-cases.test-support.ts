@@ -5,14 +5,14 @@ import { randomId } from '../../../core/block/names.ts'
 import { type App, sleep, withBed } from '../../../core/block/test-bed.test-support.ts'
 import type { RunRecord, StepRecord } from '../model/run-record.ts'
 import type { RunJob, RunJobs } from './run-jobs.ts'
-import type { RunChange, RunCondition, RunStore, StoredRun } from './run-store.ts'
+import type { RunAdapter, RunChange, RunCondition, StoredRun } from './run-store.ts'
 import { type HeldLock, lockKeyOf, readLock } from './run-locks.ts'
 import { StoreChanges } from './store-changes.ts'
 import type { EndedStatus } from '../model/run-status.ts'
 import { type FlatRun, fromFlatRun, toFlatRun } from '../model/flat-run.ts'
 
 type Open = (app: App) => {
-  readonly runs: RunStore
+  readonly runs: RunAdapter
   readonly jobs: RunJobs
   close?(this: void): Promise<void>
 }
@@ -39,7 +39,7 @@ function stepAt(index: number, fields: Partial<StepRecord> = {}): StepRecord {
 
 class Fixture {
   readonly app: App
-  readonly runs: RunStore
+  readonly runs: RunAdapter
   readonly jobs: RunJobs
   readonly close: () => Promise<void>
   job!: RunJob

@@ -1,7 +1,8 @@
-// Where runs are kept. The engine asks only this contract, and knows no key, revision or table.
-// `run-store-cases.test-support.ts` is its conformance suite.
+// The contract between the workflow engine and the storage of runs. The engine knows no key, revision or table.
+// `run-store-cases.test-support.ts` is the conformance suite.
 //
-//   workflow function -> engine -> RunStore -> keys of any Store (adapters/keys)
+// A "receipt" is a marker that expires, and makes a request idempotent. An "owner" is the actor or hook that awaits a
+// run.
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
 import { type RunEnd, type RunRecord, type RunUpdate, type StepRecord, updated } from '../model/run-record.ts'
@@ -14,41 +15,41 @@ import type { SenderMarks } from '../../../core/schemas/received-data.ts'
 import { type CancelReason, isOpen } from '../model/run-status.ts'
 import type { FlatRun } from '../model/flat-run.ts'
 
-/** One version of a run. The record may lack older steps and a large input. Only the store that gave it out takes it back. */
+/** One version of a run, perhaps without older steps and a large input. Pass it only to the store that returned it. */
 export interface RunHead {
   /** `NAME/ID`. */
   readonly path: string
   readonly record: RunRecord
 }
 
-/** A whole run, which its one reader may change and save. Each save moves it to the new version. */
+/** A run with all its steps. Its one reader may change and save it, and each save moves it to the new version. */
 export interface StoredRun extends RunHead {
   /** The steps that the next save must write. The engine adds to it, and the store takes from it. */
   readonly changed: Set<StepRecord>
-  /** Roughly what it takes in the store. */
+  /** The run's approximate size in the store. */
   readonly bytes: number
-  /** Loading it costs more than reading its head, so it is worth keeping in memory. */
+  /** True if loading the run costs more than reading its head, so that it is worth keeping in memory. */
   readonly isLong: boolean
 }
 
 /** An entry of a run's inbox: a signal, an update, or the end of a child. */
 export interface StoredSignal extends SenderMarks {
-  /** Its name. Absent for the end of a child. */
+  /** The signal's name. Absent for the end of a child. */
   readonly signal?: string
   /** JSON text. */
   readonly value?: string
-  /** The child did not complete. */
+  /** Set if the child did not complete: why. */
   readonly error?: string
   readonly cause?: StoredError | undefined
-  /** Of `signalWithStart`: the run to start if the current one ends without reading this. */
+  /** Set by `signalWithStart`: the run to start if the current one ends without reading this signal. */
   readonly start?: FlatRun | undefined
-  /** This signal has started the current run. */
+  /** True if this signal has started the current run. */
   readonly hasStarted?: boolean
-  /** Of an update that may be withdrawn: the wall time at which its caller gives up. */
+  /** For an update that may be withdrawn: the wall time at which its caller gives up. */
   readonly untilMs?: number | undefined
 }
 
-/** The part of an entry that its sender gave, for a copy in another place. */
+/** The fields of an entry that its sender gave. Only these are copied when a signal moves. */
 export function contentOf({ signal, value, isInput, checkedBy }: StoredSignal): StoredSignal {
   return { signal, value, isInput, checkedBy }
 }
@@ -67,7 +68,7 @@ export interface UpdateReply {
   /** JSON text. */
   readonly value?: string
   readonly error?: StoredError
-  /** The update was withdrawn. A repeat with its key goes on under this id. */
+  /** Set if the update was withdrawn: the id under which a repeat with its key is sent. */
   readonly next?: string
 }
 
@@ -75,18 +76,18 @@ export interface UpdateReply {
 export interface InboxReader {
   /** Whether the run has been sent anything, as far as this reader has seen. */
   readonly exists: boolean
-  /** The start of its task has shown signals that `read` has not returned yet. */
+  /** True if `see` has shown signals that `read` has not returned yet. */
   readonly hasUnread: boolean
-  /** Signals that were stored by name instead of queued. There is one of each name, and it stays until the run ends. */
+  /** Signals that an older release stored by name instead of queuing them. Each stays until the run ends. */
   readonly named: ReadonlyMap<string, string>
   see(task: TaskStart): void
-  /** The entries since the last read, oldest first. One call at a time. The caller holds `heldCount`, and those that `isKnown`. */
+  /** Returns the new entries, oldest first, without the caller's `heldCount` entries, which `isKnown` identifies. */
   read(heldCount: number, isKnown: (id: string) => boolean): Promise<InboxEntry[]>
   /** Whether at least this many signals are unread. Ends of children do not count. */
   holds(count: number, options?: CallOptions): Promise<boolean>
 }
 
-/** What a worker reads when it gets a job, all at one moment. */
+/** What a worker reads, from one snapshot, when it gets a job. */
 export interface TaskStart {
   /** Absent unless the run is open. */
   readonly head: RunHead | undefined
@@ -96,7 +97,7 @@ export interface TaskStart {
   readonly hasSignal: boolean
 }
 
-/** What a sender reads, all at one moment. */
+/** What the sender of a signal reads, from one snapshot. */
 export interface Recipient {
   readonly head: RunHead | undefined
   readonly inbox: InboxReader
@@ -106,17 +107,17 @@ export interface Recipient {
 export type RunCondition =
   /** Nobody has written the run since this version. */
   | { readonly is: 'unchanged'; readonly run: RunHead }
-  /** It is still open, and has not ended in between. Its steps may have gone on. */
+  /** The run is open, and has not ended since this version. Its steps may have advanced. */
   | { readonly is: 'still-open'; readonly run: RunHead }
   | { readonly is: 'open' | 'not-open' | 'not-ended' | 'not-cancelled'; readonly path: string }
-  /** No signal has come since the reader last looked. */
+  /** No signal has come since the reader's last read. */
   | { readonly is: 'inbox-unchanged'; readonly inbox: InboxReader }
   | { readonly is: 'no-signal'; readonly path: string; readonly id: string }
   | { readonly is: 'no-receipt'; readonly id: string }
   | { readonly is: 'still-held'; readonly lock: HeldLock }
 
 export type RunChange =
-  /** Opens a run. Its owner can find it from this commit on. */
+  /** Stores a new run. Its owner can find it from this commit on. */
   | { readonly do: 'start'; readonly path: string; readonly record: RunRecord; readonly replacesEnded?: true }
   | SaveRun
   | EndRun
@@ -133,7 +134,7 @@ export type RunChange =
   | { readonly do: 'send'; readonly path: string; readonly id: string; readonly signal: StoredSignal }
   /** Removes an entry that `InboxReader.read` has returned. */
   | { readonly do: 'take'; readonly path: string; readonly id: string; readonly signal: StoredSignal }
-  /** Notes on a failing or failed run. They go with it. A run keeps a bounded number of signals. */
+  /** These two record a late request on a failing or failed run, and expire with it. The signals are bounded. */
   | { readonly do: 'note-signal'; readonly run: RunHead; readonly signal: LateSignal }
   | { readonly do: 'note-cancel'; readonly run: RunHead }
   | { readonly do: 'receipt'; readonly id: string; readonly untilMs: number; readonly value?: object }
@@ -152,28 +153,28 @@ export function amended(record: RunRecord, fields: EndedFields): RunRecord {
 export interface SaveRun {
   readonly do: 'save'
   readonly run: StoredRun
-  /** Stored in place of the record's own. */
+  /** Values to store in place of the record's own. */
   readonly fields?: RunUpdate | undefined
   /** An operator has reset the failures of all steps, also of those that are not in `changed`. */
   readonly isRetried?: boolean | undefined
-  /** If this parks the run, its owner hears of it. */
+  /** Whether to notify the run's owner if this save parks the run. */
   readonly reportsParked?: boolean | undefined
 }
 
-/** Ends the run, releases its locks and tells its owner. It is kept for its `keepMs`. */
+/** Ends the run, releases its locks and notifies its owner. The run is kept for `end.keepMs`. */
 export interface EndRun {
   readonly do: 'end'
   readonly run: StoredRun
   readonly end: RunEnd
   /** `pass-on` leaves the queued signals to the next run of this id. */
   readonly inbox: 'empty' | 'clear' | 'pass-on'
-  /** Kept for `restoreSignals`, unless the store is full. The ended record then has `hasKeptSignals`. */
+  /** The signals to keep for `restoreSignals`, unless the store is full. The status then has `hasKeptSignals`. */
   readonly unread?: readonly InboxEntry[]
-  /** It may tell its owner without a job. That adds a condition, so the caller must repeat a refused commit without this. */
+  /** Allows notifying the owner without a job. That adds a condition, so repeat a refused commit without this. */
   readonly mayShortcut?: boolean
 }
 
-/** Everything that must agree. It takes effect as a whole if every condition holds, and otherwise not at all. */
+/** An atomic change. It takes effect as a whole if every condition holds, and otherwise not at all. */
 export interface RunCommit {
   readonly expect?: readonly RunCondition[]
   readonly changes?: readonly RunChange[]
@@ -184,73 +185,88 @@ export interface RunCommit {
   readonly passenger?: StoreChanges | undefined
 }
 
-/** Commits these changes unless the run was written since this version. */
+/** A commit of these changes that is refused if the run was written since this version. */
 export function ifUnchanged(run: RunHead, ...changes: RunChange[]): RunCommit {
   return { expect: [{ is: 'unchanged', run }], changes }
 }
 
-/** A receipt that refuses a second commit with this id, until this wall time. */
+/** A commit that is refused if one with this id came before. Its receipt lasts until this wall time. */
 export function onlyOnce(id: string, untilMs: number): RunCommit {
   return { expect: [{ is: 'no-receipt', id }], changes: [{ do: 'receipt', id, untilMs }] }
 }
 
-export interface RunStore {
-  readonly search: RunSearch
-
+/** Reads one run, or one message. `open`, `signal` and `cancellation` share a request per turn of the event loop. */
+interface RunReads {
   /** The open run, or else the ended one. */
   head(path: string, options?: CallOptions): Promise<RunHead | undefined>
-  /** Like `head`, for an open run. Calls in one turn of the event loop share a request, as do those of the next three. */
+  /** Like `head`, but only an open run. */
   open(path: string): Promise<RunHead | undefined>
-  beginTask(path: string, signalId: string | undefined): Promise<TaskStart>
+  /** Adds the steps to a head, reading only what `earlier` lacks. `undefined` if the run was replaced or has expired. */
+  load(head: RunHead, options?: CallOptions, earlier?: StoredRun): Promise<StoredRun | undefined>
+  /** Like `head`, but with all steps. Throws `corrupt` if a part of the run is lost. */
+  read(path: string, options?: CallOptions): Promise<StoredRun | undefined>
+  /** The result of a completed run, as JSON text. Throws `not-found` if the run has expired meanwhile. */
+  result(head: RunHead, options?: CallOptions): Promise<string | undefined>
+  inbox(path: string): InboxReader
   signal(path: string, id: string): Promise<StoredSignal | undefined>
   cancellation(path: string): Promise<CancelReason | undefined>
   recipient(path: string, receiptId: string | undefined, options?: CallOptions): Promise<Recipient>
-  inbox(path: string): InboxReader
-
-  /** Reads only what `earlier` lacks. `undefined`: the steps are gone, since the run has been replaced or has expired. */
-  load(head: RunHead, options?: CallOptions, earlier?: StoredRun): Promise<StoredRun | undefined>
-  /** The open run, or else the ended one. Throws `corrupt` if a part of it is lost. */
-  read(path: string, options?: CallOptions): Promise<StoredRun | undefined>
-  /** The run that this process has just started with this record, without a read. */
-  started(path: string, record: RunRecord): StoredRun
-  /** Whether `head` is what the last save of `run` stored. If so, `run` moves to that version. */
-  reuse(run: StoredRun, head: RunHead): boolean
-  /** The result of a completed run, as JSON text. Throws `not-found` if the run has expired meanwhile. */
-  result(head: RunHead, options?: CallOptions): Promise<string | undefined>
-
-  /** False: a condition did not hold. */
-  commit(commit: RunCommit, options?: WriteOptions): Promise<boolean>
-  /**
-   * The commit of a task, whose first change is that of its run. A save reads the run before this returns.
-   * With `maxOutage` it is repeated until the job is lost, and applied once. Throws `stale-token`.
-   * `again`: the run has moved within the store, and nothing was written. Make the commit anew.
-   */
-  advance(job: RunJob, commit: RunCommit): Promise<boolean | 'again'>
-
   hasReceipt(id: string): Promise<boolean>
   reply(id: string): Promise<UpdateReply | undefined>
-  /** Oldest first. */
+  /** Reads through the user's open SQL transaction, and so sees what that sees. */
+  within(transaction: SqlTransaction): SqlReads
+}
+
+/** What a worker needs for one task, which advances a run until it ends or has to wait. */
+interface TaskAccess {
+  /** Tasks that begin in one turn of the event loop share a request. */
+  beginTask(path: string, signalId: string | undefined): Promise<TaskStart>
+  /** The run that this process has just started with this record, without a read. */
+  started(path: string, record: RunRecord): StoredRun
+  /** Whether `head` is what the last save of `run` stored. If so, `run` moves to that version, and needs no load. */
+  reuse(run: StoredRun, head: RunHead): boolean
+  /**
+   * Like `commit`, for a task. Its first change is that of the task's run, which a save reads before this returns.
+   * With `maxOutage` it is repeated until the job is lost, and applied once. Throws `stale-token`.
+   * `again` means that the run has moved within the store and nothing was written, so the caller must repeat the call.
+   */
+  advance(job: RunJob, commit: RunCommit): Promise<boolean | 'again'>
+  /** Takes the lock for this open run if it is free, and returns its holder afterwards. Throws `stale-token`. */
+  lock(key: string, path: string, fence: Fence): Promise<HeldLock | undefined>
+}
+
+/** Waits for changes that other processes make. */
+interface RunWatching {
+  /** Calls `check` whenever a signal or a cancellation may have come, until `signal` fires. */
+  listen(path: string, what: 'signal' | 'cancel', check: () => void, signal: AbortSignal): void
+  /** Reports an open run's changes, perhaps late, and `undefined` if it may have ended. The result stops that. */
+  follow(path: string, onChange: (record: RunRecord | undefined) => void): () => void
+  /** Waits for the run's end. Resolves with `undefined` if there is no such run. */
+  ended(path: string, signal: AbortSignal): Promise<RunHead | undefined>
+  /** Waits for an update's reply. Resolves with `undefined` if no update has this id. */
+  replied(id: string, signal: AbortSignal): Promise<UpdateReply | undefined>
+}
+
+/** What is kept with a failed or ended run. */
+interface EndedRuns {
+  /** The signals that came after the run had failed, oldest first. */
   lateSignals(run: RunHead): Promise<LateSignal[]>
   wasCancelledLate(run: RunHead, options?: CallOptions): Promise<boolean>
-  /** Puts the kept signals of this ended run back into its inbox, in order, unless it has changed. Idempotent. */
+  /** Puts the kept signals of this ended run back into its inbox, in order, unless the run has changed. Idempotent. */
   restoreSignals(run: RunHead): Promise<void>
-
-  /** Takes the lock for this open run if it is free, and returns it as it is held afterwards. Throws `stale-token`. */
-  lock(key: string, path: string, fence: Fence): Promise<HeldLock | undefined>
-  /** Lends a fence that breaks when this ended run is resumed, replaced or erased. If it has broken, `write` may not be called. */
+  /** Calls `write` with a fence that a resume, replacement or erasure of the run breaks. It may skip a broken one. */
   whileEnded(ended: RunHead, write: (fence: Fence) => Promise<void>): Promise<void>
+}
 
-  /** Calls `look` when such a thing may have come, until `signal` fires. */
-  listen(path: string, what: 'signal' | 'cancel', look: () => void, signal: AbortSignal): void
-  /** Reports the changes of an open run, perhaps late, and `undefined` if it may have ended. Returns what stops that. */
-  follow(path: string, hear: (record: RunRecord | undefined) => void): () => void
-  /** Waits for the end. `undefined`: there is no such run. */
-  ended(path: string, signal: AbortSignal): Promise<RunHead | undefined>
-  /** Waits for the reply. `undefined`: no update has this id. */
-  replied(id: string, signal: AbortSignal): Promise<UpdateReply | undefined>
+/** What the engine needs of a store. It concerns one run at a time. */
+export interface RunStore extends RunReads, TaskAccess, RunWatching, EndedRuns {
+  /** Returns false, and changes nothing, if a condition does not hold. */
+  commit(commit: RunCommit, options?: WriteOptions): Promise<boolean>
+}
 
-  /** Reads as the user's open SQL transaction sees the store. */
-  within(transaction: SqlTransaction): SqlReads
+/** What an adapter implements: the engine's store, the operators' listings, and expiry. */
+export interface RunAdapter extends RunStore {
+  readonly search: RunSearch
   /** Removes the runs, receipts and replies whose time is up. Any number of processes may do so at once. */
   sweep(nowMs: number, signal: AbortSignal): Promise<void>
 }

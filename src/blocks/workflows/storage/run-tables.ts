@@ -1,10 +1,10 @@
-// What an engine's own run store offers beyond `RunStore`. A store's format level says whether its runs are there.
+// The contract of a store that keeps runs in tables, beyond `RunStore`. The store's format level says if it does.
 import type { JobToAdd } from '../../../core/contracts/job-store.ts'
 import type { Fence, Store } from '../../../core/contracts/store.ts'
 import type { RunRecord } from '../model/run-record.ts'
 import type { Write } from './keyed-jobs.ts'
 import type { RunJob, RunJobs, Wake } from './run-jobs.ts'
-import type { InboxEntry, LateSignal, RunCommit, RunHead, RunStore } from './run-store.ts'
+import type { InboxEntry, LateSignal, RunAdapter, RunCommit, RunHead } from './run-store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { CancelReason } from '../model/run-status.ts'
 
@@ -17,13 +17,13 @@ export interface TableJobs extends RunJobs {
 
 /** The first task of a run, in the process that has started it. No queue has this job. */
 export interface HeldJob extends RunJob {
-  /** One of its commits has let the run go. */
+  /** Set once one of the task's commits has released the run from its lease. */
   isReleased?: true
 }
 
 const heldPrefix = 'held/'
 
-/** It holds while the run belongs to the lease `owner`. Only `RunTables` can check it. */
+/** A fence that holds while the run belongs to the lease `owner`. Only `RunTables` can check it. */
 export function heldFence(path: string, owner: number, token: number): Fence {
   return { key: `${heldPrefix}${owner}/${path}`, token }
 }
@@ -34,10 +34,10 @@ export function holderOf({ key }: Fence): { readonly owner: number; readonly pat
   return { owner: Number(owner), path: path.join('/') }
 }
 
-/** All that the keys hold of one run, and the transaction that deletes them. */
+/** Everything that the keys store of one run, and the transaction that deletes those keys. */
 export interface MovedRun extends Write {
   readonly run: RunHead
-  /** Its version in the tables. */
+  /** The run's version in the tables. */
   readonly stamp: number
   readonly untilMs: number | undefined
   readonly cancel: CancelReason | undefined
@@ -48,9 +48,9 @@ export interface MovedRun extends Write {
   readonly wasCancelledLate: boolean
 }
 
-/** All that the tables hold of one run. */
+/** Everything that the tables store of one run. */
 export interface WholeRun extends Omit<MovedRun, keyof Write | 'stamp'> {
-  /** It belongs to its starter, and so has no job. */
+  /** True if the run belongs to the lease of the process that started it, and so has no job. */
   readonly isHeld: boolean
 }
 
@@ -62,7 +62,7 @@ export interface StoredReceipt {
   readonly body: string
 }
 
-/** The tables as a whole. Their pages are no snapshot, but `state` differs after any write. */
+/** The whole content of the tables, for a migration. Pages are not a snapshot, but `state` changes with any write. */
 export interface RunContents {
   survey(): Promise<{ readonly runs: number; readonly state: string }>
   runs(): AsyncIterable<readonly WholeRun[]>
@@ -71,26 +71,26 @@ export interface RunContents {
   close(): Promise<void>
 }
 
-export interface RunTables extends RunStore {
-  /** Commits a start without its job, and gives the run to a lease. Resolves with a token below that of any later job. */
+export interface RunTables extends RunAdapter {
+  /** Commits a start without a job, and gives the run to a lease. Resolves with a token below that of any later job. */
   startHeld(commit: RunCommit, owner: number): Promise<number | false | 'use-queue'>
-  /** Gives the run to this job, if the lease still has it. */
+  /** Takes the run from the lease, if that still has it, and adds this job. */
   release(owner: number, wake: Wake): Promise<void>
   ownerOf(run: RunHead): number | undefined
   /** The paths of the runs that belong to this lease, or to one that has ended. */
   heldBy(owner: number | undefined, signal: AbortSignal): Promise<string[]>
-  /** Returns what stops it. */
+  /** Calls `hear` when the run no longer belongs to this lease. Returns a function that stops watching. */
   onRelease(path: string, owner: number, hear: () => void): () => void
-  /** False: another process has moved it. */
+  /** Moves a run from the keys into the tables. Returns false if another process has moved it. */
   import(moved: MovedRun): Promise<boolean>
-  /** From now on, commits take this run from the keys as if it had been read here, with this stamp. */
+  /** Lets commits use a run that was read from the keys, as if it had been read here with this stamp. */
   adopt(run: RunHead, stamp: number): void
-  /** Whether it has committed the start of this record. */
+  /** Whether this store has committed the start of this record. */
   knows(record: RunRecord): boolean
   close(): Promise<void>
 }
 
-/** `used`: the store had to be new. */
+/** `used` means that the store had to be new but has data, and `older-workers` that such workers are running. */
 export type RaiseOutcome = 'raised' | 'used' | 'older-workers'
 
 export interface LevelParts {
@@ -105,15 +105,15 @@ export interface RunFormat {
   obstacle(): Promise<string | undefined>
   /** What creating the tables would break beside the store, if anything. */
   harm(): Promise<string | undefined>
-  /** Does what `raise(false)` would, and rolls it back. */
+  /** Runs `raise(false)`, and rolls it back. */
   rehearse(): Promise<RaiseOutcome>
   /** Creates or updates the tables, without using them. */
   prepare(): Promise<void>
   /** Creates the tables, and raises the store's level. Nobody can then write a run to the keys. Idempotent. */
   raise(onlyIfNew: boolean): Promise<RaiseOutcome>
-  /** For a migration from or to a store whose level is raised. */
+  /** Reads the tables of a store whose level is raised, for a migration. */
   contents(): RunContents
-  /** For a store whose level is raised. */
+  /** Opens the tables of a store whose level is raised. */
   open(parts: LevelParts, jobs: TableJobs): RunTables
 }
 

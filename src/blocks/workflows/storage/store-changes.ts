@@ -37,9 +37,7 @@ export class StoreChanges {
     this.add({ then: [deleteKey(keyFrom(name))] })
   }
 
-  /**
-   * Includes a `store.transaction()`, or the result of a call such as `queue.writes()`, in the same commit.
-   */
+  /** Includes a `store.transaction()`, or the result of a call such as `queue.writes()`, in the same commit. */
   add(writes: EndWrites): void {
     const { compare, then } = endTxn(writes)
     this.#compare.push(...compare)

@@ -3,10 +3,10 @@ import type { World } from '../../../core/contracts/world.ts'
 import type { Wake } from './run-jobs.ts'
 import type { RunStore } from './run-store.ts'
 
-/** In a serverless client, a commit that adds a job tells the `wake` hook before it resolves. */
+/** Wraps a serverless client's store, so that a commit that adds a job calls the `wake` hook before it resolves. */
 export function tellingOfWakes({ shifts }: World, runs: RunStore): RunStore {
   if (shifts === undefined) return runs
-  const told = async <Outcome>(
+  const withWakeHook = async <Outcome>(
     wake: Partial<Wake> | undefined,
     writing: Promise<Outcome>,
   ): Promise<Outcome> => {
@@ -20,8 +20,8 @@ export function tellingOfWakes({ shifts }: World, runs: RunStore): RunStore {
     commit: (commit, options) => {
       // A run that is ended from outside may leave a turn to pass on, or an `onEnd` hook to call.
       const isEnd = commit.changes?.some((change) => change.do === 'end') === true
-      return told(commit.wake ?? (isEnd ? {} : undefined), runs.commit(commit, options))
+      return withWakeHook(commit.wake ?? (isEnd ? {} : undefined), runs.commit(commit, options))
     },
-    advance: (job, commit) => told(commit.wake, runs.advance(job, commit)),
+    advance: (job, commit) => withWakeHook(commit.wake, runs.advance(job, commit)),
   })
 }

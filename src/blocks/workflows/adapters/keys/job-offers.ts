@@ -26,9 +26,7 @@ const maxTried = 10_000
 export class JobOffers implements Offers {
   readonly #links: QueueLinks
   readonly #stop = new AbortController()
-  /**
-   * When this process first failed to replay each job. Beyond `maxTried`, the oldest are forgotten and offered again.
-   */
+  /** When this process first failed to replay each job. Beyond `maxTried`, the oldest are offered again. */
   readonly #tried = new Map<string, number>()
   #name: string | undefined
   #isListening = false

@@ -1,4 +1,4 @@
-// A failed run's unread signals wait beside its pages for a resume, and expire with them.
+// A failed run's unread signals are kept beside its history pages for a resume, and expire with them.
 import { digestOf } from '../../../../core/block/digest.ts'
 import { isPresent, putJson, recordIn } from '../../../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../../../core/block/range-pages.ts'
@@ -8,7 +8,7 @@ import { contentOf, type EndRun, type RunHead, type StoredSignal } from '../../s
 import { putSignal } from './key-inbox.ts'
 import { keptSignalsOf, keys } from './run-keys.ts'
 
-/** Call it before the commit that ends the run. False: there are none, or no room for them. */
+/** Copies the unread signals before the run's last commit. Returns false if there are none, or no room for them. */
 export async function keepSignals(store: Store, { run, unread = [] }: EndRun): Promise<boolean> {
   const compare = [isPresent(keys.open + run.path)]
   let hasKept = false

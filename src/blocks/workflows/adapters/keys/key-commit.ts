@@ -18,7 +18,6 @@ import {
   type Store,
 } from '../../../../core/contracts/store.ts'
 import type { World } from '../../../../core/contracts/world.ts'
-import { reasonTexts } from '../../migrations/record-codes.ts'
 import { upgradeRun } from '../../migrations/upgrade-run.ts'
 import { endedRecord, hasEnded, type RunRecord, updated } from '../../model/run-record.ts'
 import { type RareState, rareStatesOf } from '../../model/run-states.ts'
@@ -65,6 +64,7 @@ import { reindex, unindex } from './state-index.ts'
 import { asListed, encodeRecord, type RecordValue, type StoredRecord } from './stored-record.ts'
 import { lockReleases } from '../../storage/run-locks.ts'
 import { fromFlatRun, toFlatRun } from '../../model/flat-run.ts'
+import { reasonTexts } from '../../model/run-status.ts'
 
 export interface KeyParts {
   readonly store: Store
@@ -74,31 +74,35 @@ export interface KeyParts {
 
 type Change<Kind> = Extract<RunChange, { readonly do: Kind }>
 
-const unusedPagesMs = 3_600_000
+const stagedPagesKeptMs = 3_600_000
 const maxLateSignals = 1_000
-/** The room that a transaction leaves for its job. */
+/** The operations that a transaction leaves free for adding its job. */
 const jobOperations = 8
 
-/** One `RunCommit` as a transaction. What does not fit into it is stored beforehand, where nobody reads it yet. */
+/**
+ * Turns one `RunCommit` into one transaction on the store's keys. Call `stage` if `needsStaging`, then `build` and
+ * `write`, and last `succeeded` or `refused`. Staging stores what is too large for the transaction, where nothing
+ * reads it yet.
+ */
 export class KeyCommit {
-  /** The bytes of the record, if this saves it. */
+  /** The encoded record, if this commit saves a run. */
   saved: Uint8Array | undefined
   readonly #parts: KeyParts
   readonly #commit: RunCommit
   readonly #compare: Compare[]
   readonly #then: Operation[] = []
-  /** Left out where the end of a run deletes their whole range, since a transaction writes a key once. */
-  readonly #minor: Operation[] = []
-  /** Changes of the lists. Those that do not fit into the transaction are left to the repair. */
-  readonly #listed: Operation[] = []
+  /** Writes that are dropped if the commit also deletes their range, since a transaction may write a key only once. */
+  readonly #droppable: Operation[] = []
+  /** Changes of the search lists. The background repair makes up for any that do not fit into the transaction. */
+  readonly #listWrites: Operation[] = []
   /** The ended run that a start replaces. */
   #replaced: KeyedHead | undefined
   readonly #staged = new Map<RunChange, Write>()
-  /** Undoes the staging after a refusal. */
+  /** The write that deletes the staged keys if the commit is refused. */
   #cleanUp: Write | undefined
   #releases: readonly Operation[] = []
   #hasKeptSignals = false
-  #written: { readonly run: PagedRun; readonly indexed: readonly RareState[] } | undefined
+  #savedRun: { readonly run: PagedRun; readonly indexed: readonly RareState[] } | undefined
 
   constructor(parts: KeyParts, commit: RunCommit) {
     this.#parts = parts
@@ -111,7 +115,7 @@ export class KeyCommit {
     return this.#commit.changes?.some(needsStaging) === true
   }
 
-  /** It may be repeated. */
+  /** Stores large values, and reads what the transaction depends on. It may be repeated. */
   async stage(options?: CallOptions): Promise<void> {
     for (const change of this.#commit.changes?.filter(needsStaging) ?? []) {
       const write = await this.#stage(change, options)
@@ -119,29 +123,30 @@ export class KeyCommit {
     }
   }
 
-  /** Reads the records now. Call it once, and then `write`. */
+  /** Encodes the runs as they are now. Call it once. */
   build(): this {
     for (const change of this.#commit.changes ?? []) this.#add(change)
     if (this.#commit.passenger) this.#include(this.#commit.passenger.request)
     return this
   }
 
-  /** With the pages that its run has not stored by now. */
+  /** The transaction, including the history pages that the run has not stored yet. */
   write(guards: readonly Compare[] = []): Write {
     const then = this.#then
     const compare = [...this.#compare, ...guards]
     const isDeleted = (write: Operation): boolean =>
       then.some((each) => 'end' in each && each.key <= write.key && write.key < (each.end ?? ''))
-    const minor = [...(this.#written?.run.unwritten ?? []), ...this.#minor]
-    const needed = [...then, ...minor.filter((each) => !isDeleted(each))]
-    const room = limitsOf(this.#parts.store.capabilities).txnOperationsMax - jobOperations - needed.length
-    return { compare, then: [...needed, ...this.#listed.slice(0, Math.max(0, room))] }
+    const droppable = [...(this.#savedRun?.run.unwritten ?? []), ...this.#droppable]
+    const needed = [...then, ...droppable.filter((each) => !isDeleted(each))]
+    const freeOperations =
+      limitsOf(this.#parts.store.capabilities).txnOperationsMax - jobOperations - needed.length
+    return { compare, then: [...needed, ...this.#listWrites.slice(0, Math.max(0, freeOperations))] }
   }
 
-  /** A commit with a job gives the revision 0, so its run must be read again. */
+  /** Moves the saved run to its new version. A commit with a job gives revision 0, so that run must be read again. */
   succeeded(revision: number): void {
-    if (this.#written === undefined) return
-    const { run, indexed } = this.#written
+    if (this.#savedRun === undefined) return
+    const { run, indexed } = this.#savedRun
     run.kv = { ...run.kv, value: this.saved ?? new Uint8Array(), modRevision: revision }
     run.indexed = indexed
     if (!run.record.extra?.isListed) run.record.extra = { ...run.record.extra, isListed: true }
@@ -152,6 +157,7 @@ export class KeyCommit {
     if (this.#cleanUp !== undefined) await this.#parts.store.txn(this.#cleanUp, options)
   }
 
+  /** Stages one change, and returns what the final transaction must then include for it. */
   async #stage(change: RunChange, options: CallOptions | undefined): Promise<Write | undefined> {
     const { store, jobs } = this.#parts
     if (change.do === 'send') return await attachSignal(store, change, jobs.newId())
@@ -175,8 +181,8 @@ export class KeyCommit {
     const { path, record } = change.run
     if (change.do === 'end') this.#hasKeptSignals = (await keepSignals(store, change)) || this.#hasKeptSignals
     if (record.effects.locks !== undefined) this.#releases = await lockReleases(store, change.run, options)
-    if (change.do === 'end' || !isLarge(change.record.input.text)) return undefined
-    return await this.#stageInput(path, change.record)
+    const hasLargeInput = change.do === 'continue' && isLarge(change.record.input.text)
+    return hasLargeInput ? await this.#stageInput(path, change.record) : undefined
   }
 
   /** A large input goes into pages that expire unless this commit succeeds. */
@@ -188,7 +194,7 @@ export class KeyCommit {
       updated(record, { identity: { nonce: randomId(world, 16) }, replay: { checkedFrom: 0 } }),
     )
     const head = run.head()
-    const expiry = expireHistory(head, world.clock.wallMs() + unusedPagesMs)
+    const expiry = expireHistory(head, world.clock.wallMs() + stagedPagesKeptMs)
     const compare = expiry.map(({ key }) => isPresent(key))
     await store.txn({ then: expiry })
     for (const page of run.unwritten)
@@ -209,6 +215,7 @@ export class KeyCommit {
     return { compare: [], then: [put, ...next.unwritten] }
   }
 
+  /** Adds one change's writes to the transaction, with the updates of the state index and the search lists. */
   #add(change: RunChange): void {
     const then = this.#then
     const staged = this.#staged.get(change)
@@ -225,7 +232,7 @@ export class KeyCommit {
       return this.#reindex(run, record)
     }
     if (change.do === 'take')
-      return void this.#minor.push(...deleteSignal(change.path, change.id, change.signal))
+      return void this.#droppable.push(...deleteSignal(change.path, change.id, change.signal))
     if (change.do === 'continue') {
       const run = change.run as PagedRun
       if (staged === undefined)
@@ -235,14 +242,17 @@ export class KeyCommit {
     }
     then.push(...operationsOf(change, staged !== undefined))
     if (change.do === 'start') {
-      const old = this.#replaced
-      if (old !== undefined) this.#minor.push(...unindex(old.path, rareStatesOf(old.record)))
-      this.#listed.push(...relist(old === undefined ? [] : entriesOfEnded(old), entriesOf(change)))
+      const replaced = this.#replaced
+      if (replaced !== undefined)
+        this.#droppable.push(...unindex(replaced.path, rareStatesOf(replaced.record)))
+      this.#listWrites.push(
+        ...relist(replaced === undefined ? [] : entriesOfEnded(replaced), entriesOf(change)),
+      )
     }
-    if (change.do === 'erase') this.#listed.push(...relist(entriesOfEnded(change.run), []))
+    if (change.do === 'erase') this.#listWrites.push(...relist(entriesOfEnded(change.run), []))
     if (change.do === 'replace') {
       const next = { path: change.run.path, record: change.record }
-      this.#listed.push(...relist(entriesOf(change.run), entriesOf(next)))
+      this.#listWrites.push(...relist(entriesOf(change.run), entriesOf(next)))
     }
   }
 
@@ -254,27 +264,28 @@ export class KeyCommit {
     this.#then.push({ op: 'put', key: keys.open + run.path, value: this.saved })
     const wasParked = run.indexed.includes('parked')
     this.#reindex(run, head)
-    if (reportsParked === true && !wasParked && this.#written?.indexed.includes('parked'))
-      this.#minor.push(...parkedNotice(this.#parts.world, run.path, head))
+    if (reportsParked === true && !wasParked && this.#savedRun?.indexed.includes('parked'))
+      this.#droppable.push(...parkedNotice(this.#parts.world, run.path, head))
   }
 
+  /** Moves the record from the open keys to the ended ones, and schedules its expiry. */
   #end(change: EndRun): void {
-    const { run: given, end, inbox } = change
+    const { run: given, end } = change
     const run = given as PagedRun
     const { world, jobs } = this.#parts
     const { path } = run
     const result = end.status.result && run.stored(end.status.result)
-    // Whoever terminates a run does not hold its job, and so must add no pages.
+    // A termination does not hold the run's job, so it must add no pages, and keeps the record as it is stored.
     const head =
       end.status.state === 'terminated' ? fromFlatRun(upgradeRun(recordIn<RecordValue>(run.kv))) : run.head()
     const ended = asListed(endedRecord(head, end, this.#hasKeptSignals))
-    // With `pages`, the signals are deleted together with the record.
+    // Only a record with `pages` has its history range, and so its kept signals, deleted with it.
     if (this.#hasKeptSignals) ended.extra = { pages: 0, ...ended.extra }
     const untilMs = world.clock.wallMs() + ended.retention.keepMs
     this.#then.push(
       deleteKey(keys.open + path),
       ...(ended.status.state === 'completed' ? [] : [deleteKey(keys.cancels + path)]),
-      ...(inbox === 'empty' ? [] : inbox === 'clear' ? deleteInbox(path) : [deleteKey(keys.signals + path)]),
+      ...inboxDeletes(change),
       ...this.#releases,
       ...endedRuns.put(path, Object.assign(encodeRecord(ended), { result }), untilMs),
       ...expireHistory(ended, untilMs),
@@ -282,19 +293,22 @@ export class KeyCommit {
     )
     this.#include(ownerNotice(this.#parts, change, ended))
     this.#reindex(run, ended)
-    // The run's worker may take some of them after all.
+    // If the termination is refused, the run's worker may still take those signals, so their copies must go.
     if (this.#hasKeptSignals && ended.status.state === 'terminated')
       this.#cleanUp = { compare: [isPresent(run.kv.key)], then: [{ op: 'delete', ...keptSignalsOf(ended) }] }
   }
 
+  /** Moves the run's entries in the state index and in the search lists to those of `next`. */
   #reindex(run: PagedRun, next: RunRecord): void {
     const { path, record } = run
     const indexed = rareStatesOf(next)
-    this.#minor.push(...reindex(path, run.indexed, next))
-    this.#written = { run, indexed }
-    if (record.extra?.isListed && !hasEnded(next) && indexed.join() === run.indexed.join()) return
+    this.#droppable.push(...reindex(path, run.indexed, next))
+    this.#savedRun = { run, indexed }
+    const staysInSameLists =
+      record.extra?.isListed && !hasEnded(next) && indexed.join() === run.indexed.join()
+    if (staysInSameLists) return
     const before = entriesOf(run, run.indexed, 'open')
-    this.#listed.push(
+    this.#listWrites.push(
       ...relist(before, entriesOf({ path, record: next }, indexed), record.extra?.isListed && before),
     )
   }
@@ -305,6 +319,11 @@ export class KeyCommit {
   }
 }
 
+function inboxDeletes({ run, inbox }: EndRun): Operation[] {
+  if (inbox === 'empty') return []
+  return inbox === 'clear' ? deleteInbox(run.path) : [deleteKey(keys.signals + run.path)]
+}
+
 function unwrittenRun(path: string, record: RunRecord): PagedRun {
   return new PagedRun({
     path,
@@ -313,7 +332,7 @@ function unwrittenRun(path: string, record: RunRecord): PagedRun {
   })
 }
 
-/** Notes expire with the history, but a run with quirks may have ended without scheduling that. */
+/** Late requests expire with the history, but a run of an older release may have ended without scheduling that. */
 function expireNotes(record: StoredRecord): Operation[] {
   const until = record.extra?.until
   return record.quirks === undefined || until === undefined ? [] : expireHistory(record, Number(until))
@@ -327,7 +346,7 @@ function needsStaging(change: RunChange): boolean {
   return change.do === 'continue' || change.do === 'replace' || change.do === 'note-signal'
 }
 
-/** `isStaged`: its record or signal is in the transaction already. */
+/** The plain writes of a change. With `isStaged`, staging has already added the write of its record or signal. */
 function operationsOf(change: RunChange, isStaged: boolean): Operation[] {
   switch (change.do) {
     case 'start': {

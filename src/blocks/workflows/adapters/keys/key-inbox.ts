@@ -1,4 +1,5 @@
-// An inbox is a key for each entry, in the order of creation, and one key that each of their commits writes.
+// A run's inbox in the keys: one key for each entry, ordered by create revision, and a "mailbox" key that every send
+// writes.
 import { prefixRange } from '../../../../core/base/bytes.ts'
 import { digestOf } from '../../../../core/block/digest.ts'
 import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
@@ -29,7 +30,7 @@ export interface KeyedTaskStart extends TaskStart {
 
 /** A further request costs about as much as reading this many entries again. */
 const entriesPerRequest = 32
-/** Writes of the inbox before its signals are counted. One write may bring dozens. */
+/** An inbox's signals are counted only after this many writes of its mailbox. One write may bring dozens. */
 const countedFrom = 16
 
 export const entryKey = (path: string, id: string): string => `${keys.mail}${path}/${id}`
@@ -90,7 +91,7 @@ function putParts(path: string, attachment: string, whole: StoredSignal): Operat
   return partsOf(JSON.stringify(whole)).map((part, i) => putJson(key + String(i).padStart(4, '0'), part))
 }
 
-/** The entry that stands for an attachment. */
+/** The small entry that refers to an attachment. */
 function stubOf({ signal, value = '' }: StoredSignal, attachment: string): KeyedSignal {
   return { signal, value: signal === undefined ? '@' : value, attachment }
 }
@@ -164,7 +165,7 @@ export class KeyInbox implements InboxReader {
     return entries
   }
 
-  /** Each write of the inbox names its entries, or holds only 0. Undefined if it is better to read all. */
+  /** The ids of the new entries, from the mailbox's history, or `undefined` if reading the whole inbox is better. */
   async #newIds(inbox: KeyValue, max: number): Promise<Set<string> | undefined> {
     if (inbox.version - this.#readVersion > max) return undefined
     const ids = new Set<string>()

@@ -1,6 +1,7 @@
-// One page of a search. It takes candidates from the narrowest list that it has, and judges their records.
+// Reads one page of a search of runs in the keys. It takes candidates from the narrowest list (see `run-lists.ts`),
+// and checks each against its record.
 //
-// A short list is read whole and sorted, whatever its own order. A long one is walked, and must have the page's order.
+// A short list is read whole and sorted. A long one is read in batches, so it must already have the page's order.
 import { prefixRange } from '../../../../core/base/bytes.ts'
 import { keySegment } from '../../../../core/block/names.ts'
 import { keysIn } from '../../../../core/block/range-pages.ts'
@@ -15,20 +16,20 @@ import { entryIn, type Label, labelsOf, listOf, type Place, timeOf } from './run
 import { builtIndexes } from './state-index.ts'
 import { inRounds } from '../../../../core/base/in-rounds.ts'
 
-/** A candidate. Its position is also the cursor after it: `PLACE/PATH` or `newest/TIME/PATH`. */
+/** A candidate. Its position is also the cursor of the next page: `PLACE/PATH` or `newest/TIME/PATH`. */
 interface Row {
   readonly position: string
-  /** Absent if its entry is stale. */
+  /** Absent if the list's entry is stale. */
   readonly run: FoundRun | undefined
 }
 
 type Rows = AsyncGenerator<readonly Row[]>
 
 const batchSize = 500
-/** Of one page. */
+/** The most batches that one page reads. */
 const maxBatches = 40
 const shortList = 250
-/** Open runs have no list in start order, since each would pay two more writes. So more of them are sorted. */
+/** Open runs have no list in start order, which would cost each two more writes. So more of them count as short. */
 const shortPlace = 1_000
 const endedStates: readonly SearchState[] = ['completed', 'aborted', 'failed', 'terminated', 'unresolved']
 const cursorForms = { byPath: /^(open|ended)\/[!-~]+$/, newest: /^newest\/[\da-z]{9}\/[!-.0-~]+\/[!-.0-~]+$/ }
@@ -41,14 +42,14 @@ export class KeyPage {
   readonly #store: Store
   readonly #query: RunQuery
   readonly #call: CallOptions
-  /** `NAME/`, or empty for all names. */
-  readonly #own: string
+  /** The prefix of the query's name, `NAME/`, or empty for all names. */
+  readonly #namePrefix: string
   readonly #places: readonly Place[]
   readonly #labels: readonly Label[]
-  /** The state, if it has lists. */
+  /** The query's state, if that state has lists. */
   readonly #listed: RareState | 'failed' | undefined
   #batches = 0
-  /** In start order: the last position that has been judged. */
+  /** For the order `newest`: the last position that has been read. */
   #before: string | undefined
 
   /** Throws `invalid-argument`. */
@@ -58,7 +59,7 @@ export class KeyPage {
     this.#query = query
     this.#call = call
     this.#before = cursor
-    this.#own = name === undefined ? '' : `${keySegment('name', name)}/`
+    this.#namePrefix = name === undefined ? '' : `${keySegment('name', name)}/`
     this.#places = state === undefined ? ['open', 'ended'] : [placeOfState(state)]
     this.#labels = labelsOf(query)
     this.#listed = state === 'failed' || isRare(state) ? state : undefined
@@ -85,7 +86,9 @@ export class KeyPage {
     const [label] = this.#labels
     const built = (label ?? this.#listed) && (await builtIndexes(this.#store, this.#call))
     const hasLists = label !== undefined && built?.hasLists === true
-    const entries = hasLists ? ((await this.#shortLabelList()) ?? (await this.#family(label))) : undefined
+    const entries = hasLists
+      ? ((await this.#shortLabelList()) ?? (await this.#childEntries(label)))
+      : undefined
     const paths = entries && [...new Set(entries.map((key) => entryIn(key).path))].sort()
     const index = built?.hasStates === true ? this.#stateIndex() : undefined
     const [, after, afterPath = ''] = /^(\w+)\/(.+)$/.exec(this.#query.cursor ?? '') ?? []
@@ -120,11 +123,11 @@ export class KeyPage {
     yield this.#newestOf(await this.#records(paths))
   }
 
-  /** The lists of any state go first, since they stay right when a run has ended without moving its entries. */
+  /** The entries of a short list for a key, tag or parent. Lists of any state go first: no state outdates them. */
   async #shortLabelList(): Promise<string[] | undefined> {
     for (const state of this.#listed ? (['any', this.#listed] as const) : (['any'] as const))
       for (const label of this.#labels) {
-        const entries = await this.#short(listOf(state, label), shortList)
+        const entries = await this.#readIfShort(listOf(state, label), shortList)
         if (entries !== undefined) return entries
       }
     return undefined
@@ -136,14 +139,14 @@ export class KeyPage {
     const place = this.#places[0] as Place
     const label = this.#labels.find(({ hasPlaces }) => hasPlaces)
     const list = this.#stateIndex() ?? (label === undefined ? keys[place] : listOf(place, label))
-    const entries = await this.#short(list, this.#listed || place === 'ended' ? shortList : shortPlace)
+    const entries = await this.#readIfShort(list, this.#listed || place === 'ended' ? shortList : shortPlace)
     return entries?.map((key) => key.slice(list.length))
   }
 
-  /** A parent has no list in path order, so all its entries are sorted. */
-  async #family(label: Label): Promise<string[] | undefined> {
+  /** The entries of a parent's children. They have no list in path order, so all are read and sorted. */
+  async #childEntries(label: Label): Promise<string[] | undefined> {
     if (label.hasPlaces) return undefined
-    const range = prefixRange(listOf(this.#listed ?? 'any', label) + this.#own)
+    const range = prefixRange(listOf(this.#listed ?? 'any', label) + this.#namePrefix)
     const entries: string[] = []
     for await (const { key } of keysIn(this.#store, range, this.#call)) entries.push(key)
     return entries
@@ -153,18 +156,18 @@ export class KeyPage {
     return this.#listed && `${keys.index}${this.#listed === 'failed' ? 'aborted' : this.#listed}/`
   }
 
-  async #short(list: string, limit: number): Promise<string[] | undefined> {
-    const range = { ...prefixRange(list + this.#own), limit, keysOnly: true, skipCount: true }
+  async #readIfShort(list: string, limit: number): Promise<string[] | undefined> {
+    const range = { ...prefixRange(list + this.#namePrefix), limit, keysOnly: true, skipCount: true }
     const { kvs, more } = await this.#store.range(range, this.#call)
     return more ? undefined : kvs.map(({ key }) => key)
   }
 
-  /** A list in path order, or the records themselves. */
+  /** Reads a list in path order, or the records themselves, in batches. */
   async *#walk(place: Place, list: string, from: string): Rows {
-    const range = prefixRange(list + this.#own)
+    const range = prefixRange(list + this.#namePrefix)
     const isRecords = list === keys[place]
     for (let key = list + from > range.key ? list + from : range.key, more = key < range.end; more; ) {
-      const limit = this.#size()
+      const limit = this.#batchSize()
       const page = await this.#store.range({ key, end: range.end, limit, skipCount: true }, this.#call)
       const paths = page.kvs.map((kv) => kv.key.slice(list.length))
       if (paths.length === 0) return
@@ -176,12 +179,14 @@ export class KeyPage {
     }
   }
 
-  /** A list in start order, from its end. Each name has its own part of the list, and those are merged. */
+  /** Reads a list in start order backwards. Each name has its own part of the list, and the parts are merged. */
   async *#walkBack(list: string): Rows {
     let names =
-      this.#own === '' ? await storedSegments(this.#store, list, this.#call) : [this.#own.slice(0, -1)]
+      this.#namePrefix === ''
+        ? await storedSegments(this.#store, list, this.#call)
+        : [this.#namePrefix.slice(0, -1)]
     while (names.length > 0) {
-      const limit = this.#size()
+      const limit = this.#batchSize()
       const parts = await inRounds(names, (name) => this.#lastOf(list, name, limit))
       const positions = parts.flat().sort().reverse()
       const taken = positions.slice(0, limit)
@@ -193,16 +198,16 @@ export class KeyPage {
   }
 
   async #lastOf(list: string, name: string, limit: number): Promise<string[]> {
-    const own = `${list}${name}/`
+    const namePrefix = `${list}${name}/`
     const { fromMs, toMs } = this.#query.started
-    const key = own + timeOf(fromMs)
-    let { end } = prefixRange(`${own}${timeOf(toMs)}/`)
+    const key = namePrefix + timeOf(fromMs)
+    let { end } = prefixRange(`${namePrefix}${timeOf(toMs)}/`)
     if (this.#before !== undefined) {
       // Runs of one millisecond are in descending order of their paths.
       const [, time, otherName, id] = this.#before.split('/')
-      const tied = `${own}${time}/`
-      const bound =
-        otherName === name ? tied + id : `${name}/` < `${otherName}/` ? prefixRange(tied).end : tied
+      const tied = `${namePrefix}${time}/`
+      const otherNameBound = `${name}/` < `${otherName}/` ? prefixRange(tied).end : tied
+      const bound = otherName === name ? tied + id : otherNameBound
       if (bound < end) end = bound
     }
     if (end <= key) return []
@@ -210,7 +215,7 @@ export class KeyPage {
     return (await this.#store.range(range, this.#call)).kvs.map((kv) => positionOfEntry(kv.key))
   }
 
-  /** Without lists, any record may be the newest. */
+  /** Until the lists are built, any record may be the newest, so all are read. */
   async #scanned(): Promise<readonly Row[]> {
     let newest: readonly Row[] = []
     for (const place of this.#places)
@@ -257,11 +262,11 @@ export class KeyPage {
   }
 
   *#inBatches(items: string[]): Generator<string[]> {
-    while (items.length > 0) yield items.splice(0, this.#size())
+    while (items.length > 0) yield items.splice(0, this.#batchSize())
   }
 
   /** The first batch usually fills the page. */
-  #size(): number {
+  #batchSize(): number {
     return this.#batches === 0 ? Math.min(batchSize, this.#query.limit + 16) : batchSize
   }
 }

@@ -26,10 +26,9 @@ import type {
   InboxReader,
   LateSignal,
   Recipient,
-  RunChange,
+  RunAdapter,
   RunCommit,
   RunHead,
-  RunStore,
   SaveRun,
   SqlReads,
   StoredRun,
@@ -48,8 +47,11 @@ import { endedRuns, keys, lateCancelOf, lateSignalsOf, receipts, updateReplies }
 import { type HeldLock, lockIn } from '../../storage/run-locks.ts'
 import type { CancelReason } from '../../model/run-status.ts'
 
-/** Runs in the keys of any store, in the form that every release reads. */
-export class KeyRunStore implements RunStore {
+/**
+ * The `RunStore` that keeps runs in the keys of any store, in the form that every release reads. A run is one key
+ * (its head), plus history pages once it grows long. `KeyCommit` builds the transactions, and this class sends them.
+ */
+export class KeyRunStore implements RunAdapter {
   readonly search: KeySearch
   readonly #parts: KeyParts
   readonly #store: Store
@@ -118,12 +120,14 @@ export class KeyRunStore implements RunStore {
   }
 
   async read(path: string, options?: CallOptions): Promise<StoredRun | undefined> {
-    for (let revision: number | undefined; ; ) {
+    let previousRevision: number | undefined
+    for (;;) {
       const head = await this.head(path, options)
       const run = head && (await this.load(head, options))
       if (head === undefined || run !== undefined) return run
-      if (head.kv.modRevision === revision) throw lostSteps(path)
-      revision = head.kv.modRevision
+      // Pages are missing. If the head has changed, the run was replaced between the two reads; if not, they are lost.
+      if (head.kv.modRevision === previousRevision) throw lostSteps(path)
+      previousRevision = head.kv.modRevision
     }
   }
 
@@ -137,10 +141,10 @@ export class KeyRunStore implements RunStore {
   }
 
   reuse(run: StoredRun, head: RunHead): boolean {
-    const own = run as PagedRun
+    const paged = run as PagedRun
     const { kv } = head as KeyedHead
-    if (Buffer.compare(own.kv.value, kv.value) !== 0) return false
-    own.kv = kv
+    if (Buffer.compare(paged.kv.value, kv.value) !== 0) return false
+    paged.kv = kv
     return true
   }
 
@@ -148,33 +152,36 @@ export class KeyRunStore implements RunStore {
     return readResult(this.#store, head, options)
   }
 
-  async commit(given: RunCommit, options?: WriteOptions): Promise<boolean> {
-    const commit = new KeyCommit(this.#parts, given)
+  async commit(request: RunCommit, options?: WriteOptions): Promise<boolean> {
+    const commit = new KeyCommit(this.#parts, request)
     if (commit.needsStaging) await commit.stage({ signal: options?.signal, timeoutMs: options?.timeoutMs })
     const write = commit.build().write()
-    const request = write.then.length === 0 && given.wake === undefined ? { compare: write.compare } : write
-    const revision = await this.#send(request as Write, given.wake, true, options)
+    const onlyChecks = write.then.length === 0 && request.wake === undefined
+    const txn = onlyChecks ? { compare: write.compare } : write
+    const revision = await this.#send(txn as Write, request.wake, 'alone', options)
     if (revision === undefined) await commit.refused(options)
     else commit.succeeded(revision)
     return revision !== undefined
   }
 
-  async advance(job: RunJob, given: RunCommit): Promise<boolean> {
-    const [{ run }] = given.changes as readonly RunChange[] as [SaveRun & { readonly run: PagedRun }]
-    const commit = new KeyCommit(this.#parts, given)
+  async advance(job: RunJob, request: RunCommit): Promise<boolean> {
+    const run = ((request.changes ?? [])[0] as SaveRun).run as PagedRun
+    const commit = new KeyCommit(this.#parts, request)
     if (commit.needsStaging) await throughOutage(this.#parts.world, job.signal, () => commit.stage())
     commit.build()
     const guards: Compare[] = []
     const appliedAt = (): Promise<number | undefined> => this.#appliedAt(job, run, commit.saved)
+    // History pages that do not fit beside the record are written first.
     for (let pages = run.takeOverflow(); pages.length > 0; pages = run.takeOverflow()) {
-      // These leave the record as it is, so only the fence keeps two workers from mixing their pages.
+      // These writes leave the record as it is, so only the job's fence keeps two workers from mixing their pages.
       guards[0] = fenceCompare(job.fence)
       const write = { compare: [isUnchanged(run), ...guards], then: pages }
-      if ((await this.#insist(job, write, undefined, true)) === undefined) throw staleToken(job.fence)
+      if ((await this.#sendWithRetries(job, write, undefined, 'alone')) === undefined)
+        throw staleToken(job.fence)
     }
-    // The user's keys must not share a transaction, whose conditions are all judged first.
-    const isAlone = given.passenger !== undefined
-    const revision = await this.#insist(job, commit.write(guards), given.wake, isAlone, appliedAt)
+    // The user's own keys are never batched, since a shared transaction checks all conditions before any write.
+    const mode = request.passenger === undefined ? 'batched' : 'alone'
+    const revision = await this.#sendWithRetries(job, commit.write(guards), request.wake, mode, appliedAt)
     if (revision !== undefined) commit.succeeded(revision)
     return revision !== undefined
   }
@@ -217,7 +224,7 @@ export class KeyRunStore implements RunStore {
     if (createRevision !== undefined) await write({ key, token: createRevision })
   }
 
-  listen(path: string, what: 'signal' | 'cancel', look: () => void, signal: AbortSignal): void {
+  listen(path: string, what: 'signal' | 'cancel', check: () => void, signal: AbortSignal): void {
     void keepWatching({
       ...this.#parts,
       range: what === 'signal' ? inboxRange(path) : { key: keys.cancels + path },
@@ -225,15 +232,15 @@ export class KeyRunStore implements RunStore {
       failure: 'could not watch for signals to a running workflow; retrying',
       onBatch: (batch) => {
         if (batch.kind === 'progress') return
-        if (batch.kind !== 'events' || batch.events.some(({ type }) => type === 'put')) look()
+        if (batch.kind !== 'events' || batch.events.some(({ type }) => type === 'put')) check()
       },
     })
   }
 
-  follow(path: string, hear: (record: RunRecord | undefined) => void): () => void {
+  follow(path: string, onChange: (record: RunRecord | undefined) => void): () => void {
     const follower: Addressee = {
-      missed: () => hear(undefined),
-      heard: (event) => hear(event.type === 'put' ? headIn(event.kv).record : undefined),
+      missed: () => onChange(undefined),
+      heard: (event) => onChange(event.type === 'put' ? headIn(event.kv).record : undefined),
     }
     this.#records.add(keys.open + path, follower)
     return () => this.#records.remove(keys.open + path, follower)
@@ -269,33 +276,35 @@ export class KeyRunStore implements RunStore {
     return kv && decode(kv)
   }
 
-  /** The revision. A commit with a job gives 0. */
+  /** Returns the write's revision, or `undefined` if it was refused. A commit with a job gives 0. */
   async #send(
     write: Write,
     wake: Wake | undefined,
-    isAlone: boolean,
+    mode: 'alone' | 'batched',
     options?: WriteOptions,
   ): Promise<number | undefined> {
     if (wake !== undefined) return (await this.#parts.jobs.write(write, wake, options)) ? 0 : undefined
-    if (!isAlone) return await this.#writes.write(write)
+    if (mode === 'batched') return await this.#writes.write(write)
     const { succeeded, revision } = await this.#store.txn(write, options)
     return succeeded ? revision : undefined
   }
 
-  #insist(
+  /** Sends the write, and repeats it through outages and a full store until the job is lost. */
+  #sendWithRetries(
     { signal }: RunJob,
     write: Write,
     wake: Wake | undefined,
-    isAlone: boolean,
+    mode: 'alone' | 'batched',
     appliedAt?: () => Promise<number | undefined>,
   ): Promise<number | undefined> {
     const { world, jobs } = this.#parts
-    const send = (): Promise<number | undefined> => this.#send(write, wake, isAlone)
+    const send = (): Promise<number | undefined> => this.#send(write, wake, mode)
     let tries = 0
     return throughOutage(world, signal, async () => {
       tries += 1
       const revision = await untilRoom(world, signal, () => jobs.committing?.(write, send) ?? send())
-      return revision ?? (tries > 1 ? await appliedAt?.() : undefined)
+      if (revision !== undefined || tries === 1) return revision
+      return await appliedAt?.()
     })
   }
 
@@ -314,7 +323,8 @@ export async function readHead(
   path: string,
   options?: CallOptions,
 ): Promise<KeyedHead | undefined> {
-  const [open, kv = open] = await readKeys(store, [keys.open + path, keys.ended + path], options)
+  const [open, ended] = await readKeys(store, [keys.open + path, keys.ended + path], options)
+  const kv = ended ?? open
   return kv && headIn(kv)
 }
 

@@ -21,11 +21,12 @@ import { endedEntriesByExpiry, indexUpkeep } from './state-index.ts'
 import { countParked, fewRuns, readUnfinished, summarizeUnfinished } from './unfinished.ts'
 import { inRounds } from '../../../../core/base/in-rounds.ts'
 
-/** Of one sweep, until the lists are built. */
+/** Until the lists are built, one sweep repairs this many pages. */
 const maxFirstPages = 4
 const tidyMs = { first: 60_000, every: 600_000 }
 const places = { open: keys.open, ended: keys.ended }
 
+/** The operators' listings of the runs that are stored in keys. */
 export class KeySearch implements RunSearch {
   readonly #store: Store
   #tidyAtMs: number | undefined
@@ -43,7 +44,7 @@ export class KeySearch implements RunSearch {
     return await inRounds(segments, (segment) => countRuns(this.#store, segment, call))
   }
 
-  /** It reads two ranges of keys for each name. */
+  /** This reads two ranges of keys for each workflow name. */
   async byId(prefix: string, limit: number, call: CallOptions): Promise<FoundRun[]> {
     const start = keySegment('prefix', prefix)
     const found: { readonly key: string; readonly path: string }[] = []
@@ -88,7 +89,7 @@ export class KeySearch implements RunSearch {
     return (await this.#store.range(range, options)).kvs.map(recordIn<object>)
   }
 
-  /** Background work on the indexes. Any number of processes may do it at once. */
+  /** Repairs the indexes in the background. Any number of processes may do so at once. */
   async sweep(nowMs: number, signal: AbortSignal): Promise<void> {
     let state = await indexUpkeep.sweep(this.#store, nowMs, signal)
     for (let pages = 1; state === 'building' && pages < maxFirstPages; pages++)

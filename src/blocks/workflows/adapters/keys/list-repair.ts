@@ -1,4 +1,4 @@
-// Brings the lists into line with the records, after expiry and after writes that left their entries out.
+// Repairs the search lists of `run-lists.ts`, after runs have expired and after commits that left their entries out.
 import { sortable } from '../../../../core/block/expiry.ts'
 import { deleteKey, isAbsent, putJson, readKeys } from '../../../../core/block/key-operations.ts'
 import { type Compare, type KeyValue, limitsOf, type Store } from '../../../../core/contracts/store.ts'
@@ -16,7 +16,7 @@ interface Removal {
 
 const operationsMaxOf = (store: Store): number => limitsOf(store.capabilities).txnOperationsMax
 
-/** Unconditional: a run may be rewritten in the same state meanwhile, and a stale entry is harmless. */
+/** Adds these runs' missing entries. It needs no condition, since a stale entry is harmless. */
 export async function addMissing(
   store: Store,
   runs: readonly FoundRun[],
@@ -30,7 +30,7 @@ export async function addMissing(
   }
 }
 
-/** Returns how many of these entries are right. */
+/** Deletes the stale ones among these entries, and returns how many are left. */
 export async function removeStale(
   store: Store,
   kvs: readonly KeyValue[],
@@ -48,7 +48,7 @@ export async function removeStale(
   return entries.length - stale.length
 }
 
-/** Call it before their records are deleted. A path may by now belong to a later run, which keeps its entries. */
+/** Deletes expired runs' entries, before their records go. A path that now belongs to a later run keeps its entries. */
 export async function unlistExpired(
   store: Store,
   paths: readonly string[],

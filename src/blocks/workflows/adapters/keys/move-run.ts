@@ -7,13 +7,16 @@ import { keys } from './run-keys.ts'
 
 const fences = new RegExp(`\\{"key":"(${keys.locks}[^"]+)","token":\\d+\\}`, 'g')
 
-/** A workflow replays the fences of its locks from its steps. They get the tokens that the locks have in the new store. Takes a record or a page. */
+/**
+ * Rewrites a run's record or page for a migration. Steps hold the fences of locks, whose tokens differ in the new
+ * store.
+ */
 export async function movedRun(kv: KeyValue, move: Move): Promise<Rewrite | undefined> {
   const record = recordIn<Page>(kv)
   return (await moveFences(record.steps ?? [], move)) ? { key: kv.key, record } : undefined
 }
 
-/** Changes the steps in place. False: they have no fence. */
+/** Replaces the tokens in place. Returns false if the steps hold no fence. */
 export async function moveFences(steps: readonly StepRecord[], move: Move): Promise<boolean> {
   const locks = new Set(
     steps.flatMap(({ result = '' }) => [...result.matchAll(fences)].map((found) => found[1] as string)),

@@ -33,12 +33,14 @@ export interface Page {
   readonly text?: string
 }
 
-/** Sizes are estimates in characters. */
+/** Finished steps move to a page once they exceed this size. All sizes are estimates in characters. */
 const maxSettled = 2 * 1024
-/** Steps in flight stay in the record up to this size. So their retries add no pages, and a list of workflows shows them. */
+/** Steps in flight stay in the record up to this size, so that their retries add no pages and listings show them. */
 const maxUnsettled = 32 * 1024
 const maxPage = 96 * 1024
-/** Each takes two of a transaction's operations. */
+const pagesPerTransaction = { maxCount: 8, bytesMax: 256 * 1024 }
+const maxPageBesideRecord = 64 * 1024
+/** How many expired histories one transaction deletes. Each takes two of its operations. */
 const sweptAtOnce = 60
 const expiryPrefix = `${transactionsPrefix}history-expiry/`
 
@@ -51,7 +53,7 @@ export interface KeyedHead extends RunHead {
   readonly kv: RecordKey
 }
 
-/** Takes the key of an open or ended record. */
+/** Decodes the key of an open or ended run. */
 export function headIn(kv: KeyValue): KeyedHead {
   const path = kv.key.slice((kv.key.startsWith(keys.open) ? keys.open : keys.ended).length)
   return { path, record: decodeRecord(recordIn(kv)), kv }
@@ -62,7 +64,7 @@ export function isUnchanged(run: RunHead): Compare {
   return modRevision === undefined ? { target: 'value', key, op: '=', value } : writtenAt(key, modRevision)
 }
 
-/** So many of the largest records fit one reply. */
+/** This many of the largest records fit into one reply. */
 const recordsPerReply = 12
 
 export async function readHeads(
@@ -75,7 +77,7 @@ export async function readHeads(
   return found.flat().map((kv) => kv && headIn(kv))
 }
 
-/** Each run, open or ended. The two keys of a run share a read, so one that ends meanwhile is not missed. */
+/** Reads each run, open or ended. Both keys of a run share a read, so one that ends meanwhile is not missed. */
 export async function readRuns(
   store: Store,
   paths: readonly string[],
@@ -87,20 +89,20 @@ export async function readRuns(
   return paths.map((_, i) => kvs[2 * i] ?? kvs[2 * i + 1]).map((kv) => kv && headIn(kv))
 }
 
-/** The whole record of one run, and which part of it must be written. */
+/** A run with all its steps, which knows what is already stored in pages and what the next save must write. */
 export class PagedRun implements StoredRun, KeyedHead {
   readonly path: string
   readonly record: StoredRecord
   /** The steps that are in the record itself, or will be. */
   readonly changed = new Set<StepRecord>()
-  /** Sealed, and not known to be stored. */
+  /** The writes of the finished pages that are not known to be stored. */
   readonly unwritten: Operation[] = []
   kv: RecordKey
-  /** The states under which the index has it. */
+  /** The states under which the index lists this run. */
   indexed: readonly RareState[]
   /** Every page, as it is stored. */
   readonly #pages: Uint8Array[]
-  /** Of the large values that are in pages. */
+  /** For each large value that is in pages, the reference that is stored in its place. */
   readonly #references = new Map<string, string>()
   #pageBytes: number
   #isInputPaged = false
@@ -201,23 +203,25 @@ export class PagedRun implements StoredRun, KeyedHead {
         : step,
     )
 
-  /** The record as it is to be stored, after or together with {@link unwritten}. */
+  /** The record to store, with only the steps that are in no page. Store {@link unwritten} before it, or with it. */
   head(): StoredRecord {
     const { record } = this
-    // No worker has begun it, so it has no steps, and its input stays where it is.
+    // No worker has begun the run, so it has no steps, and its input stays in the record.
     if (record.replay.checkedFrom === undefined) return { ...record }
     if (!this.#isInputPaged && record.input.text.length > maxSettled) {
       this.#isInputPaged = true
       this.#addPage({ input: this.stored(record.input.text), steps: [] })
     }
-    this.#seal(isSettled, maxSettled)
-    this.#seal((step) => workInFlight(step)?.error === undefined, maxUnsettled)
-    this.#seal(() => true, maxPage)
+    // Settled steps leave the record first, and failing ones last, since listings show those.
+    this.#moveToPages(isSettled, maxSettled)
+    this.#moveToPages((step) => workInFlight(step)?.error === undefined, maxUnsettled)
+    this.#moveToPages(() => true, maxPage)
     const steps = [...this.changed].map(this.#storedStep)
     return { ...record, input: this.#isInputPaged ? { ...record.input, text: '' } : record.input, steps }
   }
 
-  #seal(isChosen: (step: StepRecord) => boolean, maxSize: number): void {
+  /** Moves the chosen steps from the record to new pages, if together they exceed `maxSize`. */
+  #moveToPages(isChosen: (step: StepRecord) => boolean, maxSize: number): void {
     let size = 0
     for (const step of this.changed) if (isChosen(step)) size += sizeOf(step)
     if (size <= maxSize) return
@@ -230,15 +234,17 @@ export class PagedRun implements StoredRun, KeyedHead {
   #addPage(page: Page): void {
     const value = bytesFromText(JSON.stringify(page))
     this.unwritten.push({ op: 'put', key: pageRange(this.record, this.#pages.length).key, value })
-    this.record.extra = { ...this.record.extra, pages: this.#pages.push(value) }
+    this.#pages.push(value)
+    this.record.extra = { ...this.record.extra, pages: this.#pages.length }
     this.#pageBytes += value.length
   }
 
-  /** Removes and returns pages that fill a transaction by themselves; none if the rest fits beside the record. */
+  /** Removes and returns the next pages that need their own transaction: none once the rest fits beside the record. */
   takeOverflow(): Operation[] {
     const bytesOf = (page: Operation): number => (page.op === 'put' ? page.value.length : 0)
-    const [first = []] = inChunks(this.unwritten, bytesOf, { maxCount: 8, bytesMax: 256 * 1024 })
-    const fits = first.length === this.unwritten.length && first.every((page) => bytesOf(page) < 64 * 1024)
+    const [first = []] = inChunks(this.unwritten, bytesOf, pagesPerTransaction)
+    const fits =
+      first.length === this.unwritten.length && first.every((page) => bytesOf(page) < maxPageBesideRecord)
     return fits ? [] : this.unwritten.splice(0, first.length)
   }
 }
@@ -275,7 +281,7 @@ export const endedHistories = {
     for (let more = true; more; ) {
       const page = await store.range(due, { signal })
       if (page.kvs.length === 0) return
-      // Their records were written with them and are due too. None may outlive its pages.
+      // Their records are due too, and are deleted first, since no record may outlive its pages.
       await endedRuns.sweep(store, nowMs, signal)
       const entries = page.kvs.map(({ key }) => key)
       const nonces = new Set(entries.map((key) => key.slice(key.lastIndexOf('/') + 1)))
@@ -294,6 +300,7 @@ function pageRange(record: StoredRecord, from: number, end = from): { key: strin
   return { key: keyOf(from), end: keyOf(end) }
 }
 
+/** Estimates a step's size as JSON. The numbers stand for the fixed fields of a step, a try and a child. */
 function sizeOf(step: StepRecord): number {
   const textOf = ({ error = '', stack = '', progress = '' }: Attempts): number =>
     error.length + stack.length + progress.length

@@ -1,7 +1,6 @@
-// Gives runs from the tables the form of the keys, for a migration to another store. `take-out.ts` is the other direction.
+// Turns runs from the tables into keys, for a migration to another store. `take-out.ts` does the reverse.
 import { putJson } from '../../../../core/block/key-operations.ts'
 import type { Operation } from '../../../../core/contracts/store.ts'
-import { reasonTexts } from '../../migrations/record-codes.ts'
 import { hasEnded } from '../../model/run-record.ts'
 import type { InboxEntry } from '../../storage/run-store.ts'
 import type { StoredReceipt, WholeRun } from '../../storage/run-tables.ts'
@@ -19,6 +18,7 @@ import {
 import { entriesOf, relist } from './run-lists.ts'
 import { reindex } from './state-index.ts'
 import { asListed, encodeRecord } from './stored-record.ts'
+import { reasonTexts } from '../../model/run-status.ts'
 
 /** Signals are ordered by their revisions, so each list of writes must commit after the one before. */
 export function putRun(whole: WholeRun): Operation[][] {
@@ -50,7 +50,7 @@ function putRecord({ run: { path, record }, untilMs = 0 }: WholeRun): Operation[
   const run = new PagedRun({ path, record: asListed(record), kv: { key, value: new Uint8Array() } })
   const result = record.status.result && run.stored(record.status.result)
   const head = run.head()
-  // With `pages`, the signals are deleted together with the record.
+  // Only a record with `pages` has its history range, and so its kept signals, deleted with it.
   if (record.status.hasKeptSignals) head.extra = { pages: 0, ...head.extra }
   const value = { ...encodeRecord(head), result }
   if (!hasEnded(record)) return [...run.unwritten, putJson(key, value)]

@@ -45,13 +45,16 @@ import { KeyTurns } from '../../storage/key-turns.ts'
 import type { TableJobs } from '../../storage/run-tables.ts'
 import { JobOffers } from './job-offers.ts'
 
-interface Due extends Write {
+/** A write of keys, with the jobs to add, that waits for its batch. */
+interface PendingWrite extends Write {
   readonly addition: Addition
   readonly turn?: { readonly queue: string; readonly job: Addition['job'] } | undefined
   resolve(isWritten: boolean): void
   reject(error: unknown): void
 }
 
+/** The operations that a transaction leaves free for adding its jobs. */
+const jobOperations = 8
 const runQueue = {
   perKey: { concurrency: 1 },
   attempts: 1_000,
@@ -59,6 +62,7 @@ const runQueue = {
   results: { max: 0 },
 }
 
+/** The workflow engine's queues, built on the queues block. Each workflow name has one, keyed by run. */
 export class QueuedJobs implements KeyedJobs, TableJobs {
   readonly offers: JobOffers
   readonly shortcuts = new Map<string, Shortcut>()
@@ -66,7 +70,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   readonly #options: QueueServiceOptions
   readonly #ids: Uuids
   readonly #opened = new Map<string, Queue<string>>()
-  readonly #batchers = new WeakMap<QueueLink, Batcher<Due>>()
+  readonly #batchers = new WeakMap<QueueLink, Batcher<PendingWrite>>()
   readonly #workers = new Map<string, JobWorker<string>>()
   readonly #handlers = new Map<string, Handler<RunJob>>()
   readonly #limits = new Map<string, { readonly concurrency: number; reserved: number; lent: number }>()
@@ -104,26 +108,26 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     const addition = jobOf(link, wake, wakeText(wake))
     const turn = wake.turn && this.#turnOf(wake, wake.turn)
     try {
-      if ((options.signal ?? options.timeoutMs ?? options.fence) !== undefined)
-        return await commit(link, [{ ...write, addition, turn }], options)
+      const mustGoAlone = (options.signal ?? options.timeoutMs ?? options.fence) !== undefined
+      if (mustGoAlone) return await commit(link, [{ ...write, addition, turn }], options)
       return await new Promise((resolve, reject) =>
         this.#batcher(link).add({ ...write, addition, turn, resolve, reject }),
       )
     } catch (error) {
       if (wake.isNewWork === true || turn !== undefined || !isStoreFull(error)) throw error
     }
-    // A full store adds no job, but its reserve takes an inbox key behind the write of a running workflow.
+    // A full store refuses jobs. A running workflow may use the store's reserve, so its job goes to the queue's inbox.
     const then = [...write.then, ...(await inboxWrites(link, addition)).then]
     return (await store.txn({ compare: write.compare, then }, options)).succeeded
   }
 
-  additionsOf(wake: Wake): NonNullable<Due['turn']>[] {
+  additionsOf(wake: Wake): NonNullable<PendingWrite['turn']>[] {
     const link = this.#link(wake.queue)
     const own = { queue: link.queue, job: jobOf(link, wake, wakeText(wake)).job }
     return wake.turn === undefined ? [own] : [own, this.#turnOf(wake, wake.turn)]
   }
 
-  /** The queue's worker leaves this much of its concurrency to tasks without a job. */
+  /** Makes the queue's worker leave this much of its concurrency to tasks that run without a job. */
   reserve(queue: string, count: number): void {
     const limit = this.#limits.get(queue)
     if (limit === undefined) return
@@ -146,7 +150,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   #turnOf(
     { queue, path, priority }: Wake,
     { key, job }: NonNullable<Wake['turn']>,
-  ): NonNullable<Due['turn']> {
+  ): NonNullable<PendingWrite['turn']> {
     const link = this.#link(turnQueueOf(queue))
     return { queue: link.queue, job: jobOf(link, { id: job, path: key, priority }, JSON.stringify(path)).job }
   }
@@ -154,7 +158,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   takeTurns(parts: TurnParts, queue: string, limits: TurnLimits | undefined): void {
     void this.#turns.get(queue)?.close()
     if (limits === undefined) return void this.#turns.delete(queue)
-    // A run goes on after a crash, so no other may get its turn.
+    // A run continues after a crash, so no other run may get its turn.
     this.#link(turnQueueOf(queue)).resumesFirst = true
     this.#turns.set(queue, new KeyTurns(parts, this.#queues, queue, limits))
   }
@@ -184,28 +188,31 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     stated?: CoStatement,
   ): void {
     this.#handlers.set(queue, handle)
-    const { reserved = 0 } = (this.#workers.has(queue) && this.#limits.get(queue)) || {}
+    const hasWorker = this.#workers.has(queue)
+    const reserved = hasWorker ? (this.#limits.get(queue)?.reserved ?? 0) : 0
     this.#limits.set(queue, { concurrency, reserved, lent: 0 })
-    if (this.#workers.has(queue)) return this.reserve(queue, reserved)
+    if (hasWorker) return this.reserve(queue, reserved)
     this.#draining.delete(queue)
     const { world } = this.#options
     if (world.isServerless !== true) this.offers.listen((each) => this.#workers.has(each))
-    const handler = (given: RunJob): Promise<void> => {
-      const data = workIn(given.data as JobData)
-      const { id } = given
-      const attempt = given.attempt + Number(id.startsWith(redeliveryPrefix))
-      const job: RunJob =
-        typeof data === 'string' && (data !== given.data || attempt !== given.attempt)
-          ? { id, data, attempt, fence: given.fence, signal: given.signal }
-          : given
-      job.isHeld = () => ActiveDelivery.isHeld(given as ActiveDelivery<string>)
-      if (typeof data === 'string') this.#running.add(job)
-      return (typeof data === 'string' ? (this.#handlers.get(queue) ?? handle)(job) : store(data, id))
+    // A job's data is either the path of a run to advance, or something to store, such as a scheduled start.
+    const handler = (delivery: RunJob): Promise<void> => {
+      const data = workIn(delivery.data as JobData)
+      const { id } = delivery
+      const attempt = id.startsWith(redeliveryPrefix) ? delivery.attempt + 1 : delivery.attempt
+      const isPath = typeof data === 'string'
+      const needsCopy = isPath && (data !== delivery.data || attempt !== delivery.attempt)
+      const job: RunJob = needsCopy
+        ? { id, data, attempt, fence: delivery.fence, signal: delivery.signal }
+        : delivery
+      job.isHeld = () => ActiveDelivery.isHeld(delivery as ActiveDelivery<string>)
+      if (isPath) this.#running.add(job)
+      return (isPath ? (this.#handlers.get(queue) ?? handle)(job) : store(data, id))
         .finally(() => this.#running.delete(job))
         .catch((error: unknown) => {
-          if (error instanceof Misfit) return this.offers.offerToAll(queue, given)
+          if (error instanceof Misfit) return this.offers.offerToAll(queue, delivery)
           if (error instanceof LeftToOthers) throw retryAfter(error.delayMs, error.message, { counts: false })
-          // The job must come again however long this lasts.
+          // The job must be redelivered however long the failure lasts, so this usually uses no attempt.
           reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
           throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
         })
@@ -258,10 +265,10 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   }
 
   /** Writes that are due together share one atomic step, which costs an engine far less than one each. */
-  #batcher(link: QueueLink): Batcher<Due> {
+  #batcher(link: QueueLink): Batcher<PendingWrite> {
     const batcher =
       this.#batchers.get(link) ??
-      new Batcher<Due>({
+      new Batcher<PendingWrite>({
         lanes: 3,
         bytesMax: 256 * 1024,
         bytesOf: ({ then }) =>
@@ -275,9 +282,9 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   }
 }
 
-/** None of a group writes a key that another reads or writes. Signals to one workflow may share the write of its mailbox. */
-function groupLength(link: QueueLink, due: readonly Due[]): number {
-  const maxOperations = limitsOf(link.store.capabilities).txnOperationsMax - 8
+/** How many writes fit one batch. None may write a key that another uses, except that signals may share a mailbox. */
+function groupLength(link: QueueLink, due: readonly PendingWrite[]): number {
+  const maxOperations = limitsOf(link.store.capabilities).txnOperationsMax - jobOperations
   const read = new Set<string>()
   const written = new Set<string>()
   let count = 0
@@ -291,7 +298,7 @@ function groupLength(link: QueueLink, due: readonly Due[]): number {
     const collides =
       compare.some(({ key }) => written.has(key)) ||
       then.some(
-        (each) => 'end' in each || read.has(each.key) || (written.has(each.key) && !ringsMailbox(each)),
+        (each) => 'end' in each || read.has(each.key) || (written.has(each.key) && !isMailboxWrite(each)),
       )
     if (collides || jobs > link.maxStepJobs || Math.max(compares, operations) > maxOperations) break
     for (const { key } of compare) read.add(key)
@@ -301,12 +308,12 @@ function groupLength(link: QueueLink, due: readonly Due[]): number {
   return Math.max(1, count)
 }
 
-function ringsMailbox({ op, key }: Operation): boolean {
+function isMailboxWrite({ op, key }: Operation): boolean {
   return op === 'put' && key.startsWith(keys.mailboxes)
 }
 
 /** One write of a mailbox that names the signals of both. */
-function joinRings(first: Operation | undefined, second: Operation): Operation {
+function joinMailboxWrites(first: Operation | undefined, second: Operation): Operation {
   if (first?.op !== 'put' || second.op !== 'put') return second
   return putJson(
     second.key,
@@ -314,8 +321,8 @@ function joinRings(first: Operation | undefined, second: Operation): Operation {
   )
 }
 
-/** Where the group is refused, each of it tries alone. */
-async function send(link: QueueLink, group: readonly Due[]): Promise<void> {
+/** Commits a batch. If it is refused, each of its writes is tried alone. */
+async function send(link: QueueLink, group: readonly PendingWrite[]): Promise<void> {
   try {
     const isWritten = await commit(link, group)
     if (isWritten || group.length === 1) return group.forEach((due) => due.resolve(isWritten))
@@ -328,19 +335,16 @@ async function send(link: QueueLink, group: readonly Due[]): Promise<void> {
 
 async function commit(
   link: QueueLink,
-  group: readonly (Write & Pick<Due, 'addition' | 'turn'>)[],
+  group: readonly (Write & Pick<PendingWrite, 'addition' | 'turn'>)[],
   options?: WriteOptions,
 ): Promise<boolean> {
   const writes = new Map<string, Operation>()
   for (const each of group.flatMap((due) => due.then))
-    writes.set(each.key, ringsMailbox(each) ? joinRings(writes.get(each.key), each) : each)
+    writes.set(each.key, isMailboxWrite(each) ? joinMailboxWrites(writes.get(each.key), each) : each)
   const jobs = group.map(({ addition }) => addition.job)
   const commands = [{ queue: link.queue, type: 'add', jobs } as const]
   const turns = group.flatMap(({ turn }) => turn ?? [])
   if (turns[0]) commands.push({ queue: turns[0].queue, type: 'add', jobs: turns.map(({ job }) => job) })
-  const step = {
-    commands,
-    txn: { compare: group.flatMap((due) => due.compare), then: [...writes.values()] },
-  }
+  const step = { commands, txn: { compare: group.flatMap((due) => due.compare), then: [...writes.values()] } }
   return (await link.run(step, options)).refused === undefined
 }

@@ -11,7 +11,7 @@ import { fewRuns } from './unfinished.ts'
 const indexed = ['compensating', 'failing', 'parked', 'aborted', 'terminated'] as const
 const lists = [keys.open, keys.ended, ...indexed.map((state) => `${keys.index}${state}/`)]
 
-/** For one name, as it is in a key. Every engine counts a prefix cheaply, so no count is capped. */
+/** Counts the runs of one name, given as its key segment. Every engine counts a prefix cheaply, so there is no cap. */
 export async function countRuns(store: Store, segment: string, call: CallOptions): Promise<RunCounts> {
   const rangeOf = (list: string) => prefixRange(`${list}${segment}/`)
   const then = lists.map((list) => ({ op: 'range', ...rangeOf(list), countOnly: true }) as const)
@@ -25,7 +25,7 @@ export async function countRuns(store: Store, segment: string, call: CallOptions
     capped: [],
   }
   if (open > fewRuns) return counts
-  // Only the records tell who is queued. They are also right in a small store, whose index is not repaired.
+  // Only the records show which runs are queued. They are also exact in a small store, whose index is not repaired.
   const few = { ...rangeOf(keys.open), limit: fewRuns, skipCount: true }
   const { kvs = [], more = false } = open === 0 ? {} : await store.range(few, call)
   if (more) return counts

@@ -32,7 +32,7 @@ export type ListState = keyof typeof letters
 /** A key, tag or parent, as a short digest. A collision only adds candidates. */
 export interface Label {
   readonly digest: string
-  /** False for a parent. Its children are bounded by its own history, and each would pay three more writes. */
+  /** Whether the label has lists in path order. A parent has none, since each child would pay three writes. */
   readonly hasPlaces: boolean
 }
 
@@ -85,12 +85,12 @@ export function entriesOf(
   ]
 }
 
-/** With those that it had while it was open, which its end may have left behind. */
+/** An ended run's entries, plus those that it had while open, which its end may have left behind. */
 export function entriesOfEnded(run: FoundRun): string[] {
   return [...new Set([...entriesOf(run), ...entriesOf(run, [], 'open')])]
 }
 
-/** `stored` are the entries that are known to exist. */
+/** The writes that turn the entries `before` into `after`. `stored` are the entries that are known to exist. */
 export function relist(
   before: readonly string[],
   after: readonly string[],

@@ -16,6 +16,7 @@ import { addMissing, removeStale } from './list-repair.ts'
 import { headIn } from './paged-run.ts'
 import { keys, transactionsPrefix } from './run-keys.ts'
 
+/** The stored progress of the background repair, which all workers share. */
 interface Repair {
   /** No other worker continues before this wall time. */
   readonly dueMs: number
@@ -30,7 +31,7 @@ const indexRepairKey = `${transactionsPrefix}index-repair`
 /** Followed by `TIME/STATE/PATH`. */
 export const endedEntriesByExpiry = `${transactionsPrefix}index-expiry/`
 const endedEntries = new Expiry(keys.index, endedEntriesByExpiry)
-export const scannedMax = 1_000
+export const maxScanned = 1_000
 const recordRanges = [keys.ended, keys.open].map(prefixRange)
 const listRange = prefixRange(keys.lists)
 const pageSize = 5_000
@@ -71,13 +72,13 @@ export async function builtIndexes(
 }
 
 export const indexUpkeep = {
-  /** `building`: the first repair has more pages, which are due at once. */
+  /** Repairs one page if that is due. `building` means that the first repair has more pages, which are due at once. */
   async sweep(store: Store, nowMs: number, signal: AbortSignal): Promise<'small' | 'building' | 'resting'> {
     await endedEntries.sweep(store, nowMs, signal)
     const [kv] = await readKeys(store, [repairKey], { signal })
     const repair: Repair = kv === undefined ? { dueMs: 0 } : recordIn(kv)
     if (repair.dueMs > nowMs) return 'resting'
-    if (kv === undefined && (await countRecords(store, signal)) <= scannedMax) return 'small'
+    if (kv === undefined && (await countRecords(store, signal)) <= maxScanned) return 'small'
     const replace = (revision: number, then: Operation[]) =>
       store.txn({ compare: [writtenAt(repairKey, revision)], then }, { signal })
     const claim = await replace(kv?.modRevision ?? 0, [
@@ -93,14 +94,14 @@ export const indexUpkeep = {
     if (from !== undefined) await replace(claim.revision, [putJson(repairKey, next)])
     else {
       await removeStaleEntries(store, signal)
-      const isSmall = repair.from === undefined && (await countRecords(store, signal)) <= scannedMax
+      const isSmall = repair.from === undefined && (await countRecords(store, signal)) <= maxScanned
       const write = (key: string): Operation => (isSmall ? deleteKey(key) : putJson(key, next))
       await replace(claim.revision, [repairKey, indexRepairKey].map(write))
     }
     return isBuilt ? 'resting' : 'building'
   },
 
-  /** For a small store. It takes no claim, so it writes nothing unless an entry is stale. */
+  /** Removes stale entries in a small store. It takes no claim, so it writes nothing unless an entry is stale. */
   async tidy(store: Store, signal: AbortSignal): Promise<void> {
     for (let from: string | undefined = ''; from !== undefined; )
       ({ from } = await repairPage(store, [listRange], from, signal))
@@ -115,7 +116,7 @@ export async function countRecords(store: Store, signal?: AbortSignal): Promise<
   return records
 }
 
-/** One sweep repairs one page. The result has no `from` after the last page. `kept` leaves out the stale entries. */
+/** Repairs one page. The result has no `from` after the last page, and `kept` does not count stale entries. */
 async function repairPage(
   store: Store,
   ranges: readonly { readonly key: string; readonly end: string }[],
@@ -156,7 +157,7 @@ async function addEntries(store: Store, { path, record }: FoundRun, signal: Abor
     states.filter((_, i) => entries[i] !== undefined),
     record,
   )
-  // Unconditional: the record may be rewritten in the same state meanwhile, and a stale entry is harmless.
+  // This needs no condition, since a stale entry is harmless.
   if (then.length > 0) await store.txn({ then }, { signal })
 }
 

@@ -9,9 +9,9 @@ interface KeyFields {
   readonly pages?: number
   /** When an ended record expires, as `Expiry` writes it. */
   readonly until?: string
-  /** The number of pages at an operator's last retry. It has reset the failures of the steps in them. */
+  /** The number of pages at an operator's last retry, which has reset the failures of the steps in them. */
   readonly retriedPages?: number | undefined
-  /** It has its entries in the lists. A record without this gets them with its next save. */
+  /** True if the run has its entries in the search lists. A record without this gets them with its next save. */
   readonly isListed?: true | undefined
 }
 

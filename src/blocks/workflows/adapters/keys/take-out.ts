@@ -15,12 +15,12 @@ import { keptSignalsOf, keys, transactionsPrefix } from './run-keys.ts'
 
 export const isKeyed = (run: RunHead): run is KeyedHead => 'kv' in run
 
-/** Whoever has this version in memory can tell its stamp, and so goes on in the tables. */
+/** The stamp that this version gets in the tables. A task that has it in memory computes that, and continues there. */
 export function stampOf({ kv }: KeyedHead): number {
   return Number.parseInt(digestOf(textFromBytes(kv.value)).slice(0, 13), 16)
 }
 
-/** `undefined`: the keys do not have it. Another mover may cut these reads short, but then fails the comparison. */
+/** Reads a run for its move. Returns `undefined` if the keys lack it. If another mover interferes, `compare` fails. */
 export async function takeOut(store: Store, runs: KeyRunStore, path: string): Promise<MovedRun | undefined> {
   const run = (await runs.read(path)) as PagedRun | undefined
   if (run === undefined) return undefined
@@ -56,7 +56,7 @@ export async function takeOut(store: Store, runs: KeyRunStore, path: string): Pr
   }
 }
 
-/** Indexes, and what no run refers to. Receipts and replies stay until their time is up. */
+/** The prefixes of indexes and orphaned keys. Receipts and replies stay until they expire. */
 const leftovers = [
   ...[keys.index, keys.history, keys.mail, keys.mailboxes, keys.attachments, keys.signals, keys.cancels],
   ...['by/', 'expiry/', 'history-expiry/'].map((name) => transactionsPrefix + name),

@@ -7,10 +7,10 @@ import { rareStatesOf } from '../../model/run-states.ts'
 import type { FoundRun, OpenCounts, OpenRuns } from '../../storage/run-search.ts'
 import { headIn, readHeads } from './paged-run.ts'
 import { keys } from './run-keys.ts'
-import { scannedMax } from './state-index.ts'
+import { maxScanned } from './state-index.ts'
 
 interface Rated extends FoundRun {
-  /** 2 if it is parked, and 1 if it is failing. */
+  /** 2 if the run is parked, 1 if it is failing, and otherwise 0. */
   readonly trouble: number
 }
 
@@ -26,13 +26,10 @@ const byUrgency = (a: Rated, b: Rated): number =>
   b.trouble - a.trouble || a.record.timing.startMs - b.record.timing.startMs
 
 const parkedList = `${keys.index}parked/`
-/** Each has a key `NAME/ID` for its workflows. */
+/** Under each of these prefixes, a run has the key `NAME/ID`. */
 const lists = [parkedList, `${keys.index}failing/`, keys.open]
 
-/**
- * As `readUnfinished`, from counts and one page. In a large store, it lists the first workflows by name and id rather than the
- * oldest, and knows of trouble from the index.
- */
+/** A cheaper `readUnfinished`. In a large store it reads only counts and one page, in order of name and id, not age. */
 export async function summarizeUnfinished(
   store: Store,
   limit: number,
@@ -42,7 +39,7 @@ export async function summarizeUnfinished(
   const counts = (await Promise.all(names.map((name) => countsOf(store, name, options)))).filter(
     ({ open }) => open > 0,
   )
-  if (counts.reduce((sum, { open }) => sum + open, 0) <= scannedMax)
+  if (counts.reduce((sum, { open }) => sum + open, 0) <= maxScanned)
     return await readUnfinished(store, limit, options)
   const paths = new Set<string>()
   for (const prefix of lists) {
@@ -61,7 +58,7 @@ export async function summarizeUnfinished(
   return { counts, runs: records.flatMap((run) => (run ? rated(run) : [])).sort(byUrgency) }
 }
 
-/** From the records if they are few, and otherwise from the index. It never counts the open workflows. */
+/** Counts parked runs, from the records if they are few, or else from the index. It never counts all open runs. */
 export async function countParked(
   store: Store,
   options: CallOptions,

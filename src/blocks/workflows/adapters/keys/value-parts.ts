@@ -2,7 +2,7 @@
 import { recordIn } from '../../../../core/block/key-operations.ts'
 import type { KeyValue } from '../../../../core/contracts/store.ts'
 
-/** At most 288 KiB once it is encoded. */
+/** The length of a part. That is at most 288 KiB once it is encoded. */
 const partChars = 96 * 1024
 
 export function partsOf(text: string): { readonly text: string }[] {
@@ -15,7 +15,7 @@ export function joinParts(kvs: readonly KeyValue[]): string {
   return kvs.map((kv) => recordIn<{ text: string }>(kv).text).join('')
 }
 
-/** Stands for a value in these pages of the history. It is not JSON, so no version can mistake it for the value. */
+/** The reference to a value in these history pages. It is not JSON, so no release can mistake it for the value. */
 export function referenceTo(from: number, end: number): string {
   return `@${from}-${end}`
 }

@@ -1,5 +1,6 @@
-// A run that works in its starter needs no job. It belongs to that process's lease until it ends or has to wait. If the
-// lease ends first, any worker gives the run a job (docs/decisions/0183-a-run-is-a-row.md).
+// Runs a new run's first task in the process that starts it, without a job. The run is "held": it belongs to that
+// process's lease until it ends or has to wait. If the lease ends first, any worker gives the run a job
+// (docs/decisions/0183-a-run-is-a-row.md).
 import { withAnySignal } from '../../../../core/base/any-signal.ts'
 import { detached } from '../../../../core/base/async-context.ts'
 import { withinScope } from '../../../../core/block/call-scope.ts'
@@ -30,17 +31,17 @@ import type { RunCommit, RunHead } from '../../storage/run-store.ts'
 import { heldFence, type HeldJob, type RunTables } from '../../storage/run-tables.ts'
 import { upkeepDuty } from '../../../../core/serverless/upkeep-duty.ts'
 
-/** One queue's share of this process. Its jobs and its held tasks count towards one `concurrency`. */
+/** This process's capacity for one queue. Its jobs and its held tasks count towards one `concurrency`. */
 interface Worker {
   concurrency: number
   handle: Handler<RunJob>
   busy: number
   held: number
-  /** Busy tasks that wait for a budget. */
+  /** The number of busy tasks that wait for a budget, and so free their slots. */
   lent: number
-  /** Held tasks that have lasted. The queue's worker claims that many jobs fewer. */
+  /** The number of held tasks older than `slowMs`. The queue's worker claims that many jobs fewer. */
   slow: number
-  /** A start has found no slot. All held tasks then count as slow, since a job that is claimed too early loses its turn. */
+  /** True once a start has found no slot. All held tasks then count as slow: a job claimed early loses its turn. */
   isCrowded?: boolean
   /** Claimed jobs that wait for a held task to end. */
   readonly waiting: Set<() => void>
@@ -53,7 +54,7 @@ interface Task {
 }
 
 const slowMs = 250
-const lookMs = 5_000
+const recoverEveryMs = 5_000
 const closeMs = 1_000
 
 export class HeldTasks implements OwnTasks {
@@ -64,7 +65,7 @@ export class HeldTasks implements OwnTasks {
   /** By path. */
   readonly #tasks = new Map<string, Task>()
   #lease: KeptLease | undefined
-  #upkeep: AbortController | undefined
+  #recovery: AbortController | undefined
 
   constructor(world: World, level: RunLevel, jobs: QueuedJobs) {
     this.#world = world
@@ -86,21 +87,21 @@ export class HeldTasks implements OwnTasks {
       queue,
       Object.assign(worker, { concurrency, handle: inHandlerContext(this.#world, handle) }),
     )
-    if (this.#upkeep === undefined) {
-      const { signal } = (this.#upkeep = new AbortController())
+    if (this.#recovery === undefined) {
+      const { signal } = (this.#recovery = new AbortController())
       const { shifts } = this.#world
       // A serverless client holds no run, but it may follow a resident worker that has died.
-      if (shifts === undefined) void detached(() => this.#keepUp(signal))
+      if (shifts === undefined) void detached(() => this.#recoveryLoop(signal))
       else
         signal.addEventListener(
           'abort',
-          shifts.add(upkeepDuty(this.#world, lookMs, (ended) => this.#recoverOnce(ended))),
+          shifts.add(upkeepDuty(this.#world, recoverEveryMs, (ended) => this.#recoverOnce(ended))),
         )
     }
     return async (job) => {
       if (worker.held > 0 && worker.busy - worker.lent >= worker.concurrency) await this.#untilFree(worker)
       else worker.busy += 1
-      await handle(job).finally(() => leave(worker))
+      await handle(job).finally(() => freeSlot(worker))
     }
   }
 
@@ -172,14 +173,14 @@ export class HeldTasks implements OwnTasks {
       const job = { id: wake.id, data: wake.path, attempt: 1, fence, signal: task.lost.signal, isHeld }
       await this.#run(worker, task, job, { ...wake, owner: lease.id, traceparent })
     }
-    // After a start whose outcome is unknown, the upkeep finds the run.
+    // If the start's outcome is unknown, the recovery loop finds the run.
     task.done = detached(() =>
       starting
         .then(run, () => {})
         .finally(() => {
           this.#tasks.delete(wake.path)
           worker.held -= 1
-          leave(worker)
+          freeSlot(worker)
           if (worker.isCrowded) this.#reserve(wake.queue, worker, worker.held > 0)
         }),
     )
@@ -228,11 +229,11 @@ export class HeldTasks implements OwnTasks {
     if (stopWatching !== undefined) countSlow(-1)
     if (job.isReleased && !hasFailed) return
     const wake = this.#redeliveryOf(path, { queue, priority }, hasFailed && !job.signal.aborted ? againMs : 0)
-    // The upkeep repeats a release that fails.
+    // If the release fails, the recovery loop repeats it.
     await (job.isReleased ? tables.commit({ wake }) : tables.release(owner, wake)).catch(() => {})
   }
 
-  /** A job whose first attempt counts as the second, for a run whose task had none. */
+  /** The job that replaces a held task. Its first attempt counts as the second. */
   #redeliveryOf(path: string, { queue, priority }: Pick<Wake, 'queue' | 'priority'>, delayMs: number): Wake {
     return { queue, path, priority, id: redeliveryPrefix + this.#jobs.newId(), delayMs }
   }
@@ -242,7 +243,7 @@ export class HeldTasks implements OwnTasks {
     this.#jobs.reserve(queue, isCrowded ? worker.held : worker.slow)
   }
 
-  /** Takes over the place of a task that ends. A job that would wait long goes back to its queue. */
+  /** Waits for the slot of a task that ends. After `slowMs`, the job goes back to its queue instead. */
   #untilFree(worker: Worker): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = this.#world.timers.after(slowMs, () => {
@@ -257,19 +258,19 @@ export class HeldTasks implements OwnTasks {
     })
   }
 
-  async #keepUp(signal: AbortSignal): Promise<void> {
+  async #recoveryLoop(signal: AbortSignal): Promise<void> {
     const world = this.#world
     const listeners = this.#jobs.works.keeper.holders?.listeners
     let hurry = new AbortController()
     const onDeath = (): void => hurry.abort()
-    const rest = (): Promise<void> =>
-      withAnySignal([signal, hurry.signal], (either) => pause(forUpkeep(world), lookMs, either))
+    const sleep = (): Promise<void> =>
+      withAnySignal([signal, hurry.signal], (either) => pause(forUpkeep(world), recoverEveryMs, either))
     listeners?.add(onDeath)
-    for (let isFirst = true; !signal.aborted; await rest(), isFirst = false)
+    for (let isFirst = true; !signal.aborted; await sleep(), isFirst = false)
       try {
         hurry = new AbortController()
-        // The sweep looks at the level later on.
-        const tables = isFirst || this.#level.tables ? await this.#level.look() : undefined
+        // While runs are in the keys, the expiry sweep checks the level, so this loop does so only once.
+        const tables = isFirst || this.#level.tables ? await this.#level.refresh() : undefined
         if (tables === undefined) continue
         if (!this.#lease?.isValid) await this.#renew(signal)
         await this.#recover(tables, signal)
@@ -285,7 +286,7 @@ export class HeldTasks implements OwnTasks {
   }
 
   async #recoverOnce(signal: AbortSignal): Promise<void> {
-    const tables = await this.#level.look()
+    const tables = await this.#level.refresh()
     if (tables !== undefined) await this.#recover(tables, signal)
   }
 
@@ -315,13 +316,13 @@ export class HeldTasks implements OwnTasks {
 
   async #stop(): Promise<void> {
     const lease = this.#lease
-    this.#upkeep?.abort()
-    this.#upkeep = this.#lease = undefined
+    this.#recovery?.abort()
+    this.#recovery = this.#lease = undefined
     await lease?.release({ timeoutMs: closeMs }).catch(() => {})
   }
 }
 
-function leave(worker: Worker): void {
+function freeSlot(worker: Worker): void {
   const [enter] = worker.waiting
   if (enter === undefined) return void (worker.busy -= 1)
   worker.waiting.delete(enter)

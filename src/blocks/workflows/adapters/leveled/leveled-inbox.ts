@@ -7,7 +7,7 @@ import type { RunTables } from '../../storage/run-tables.ts'
 export class LeveledInbox implements InboxReader {
   readonly path: string
   readonly #level: RunLevel
-  /** The reader whose position counts. */
+  /** The current reader, of the keys or of the tables. */
   reader: InboxReader
   #isInTables = false
 
@@ -40,10 +40,10 @@ export class LeveledInbox implements InboxReader {
     if (level.tables === undefined) {
       // A move may cut this read short.
       const entries = await this.reader.read(heldCount, isKnown).catch(async (error: unknown) => {
-        if ((await level.look()) === undefined) throw error
+        if ((await level.refresh()) === undefined) throw error
         return []
       })
-      if ((await level.look()) === undefined) return entries
+      if ((await level.refresh()) === undefined) return entries
     }
     if (!this.#isInTables) await level.move(this.path)
     return await this.inTables(level.tables as RunTables).read(heldCount, isKnown)
@@ -53,7 +53,7 @@ export class LeveledInbox implements InboxReader {
     return this.reader.holds(count, options)
   }
 
-  /** Call it once the run has moved. */
+  /** Switches to the tables. Call it once the run has moved. */
   inTables(tables: RunTables): InboxReader {
     if (!this.#isInTables) this.reader = tables.inbox(this.path)
     this.#isInTables = true

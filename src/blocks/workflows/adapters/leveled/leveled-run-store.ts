@@ -1,5 +1,6 @@
-// Follows the store's format level without a restart. A run lives in one place, and only ever moves from the keys to the
-// tables. So a read tries the keys first, and a commit first moves the runs that it touches.
+// The `RunStore` for PostgreSQL, whose runs are in keys until an upgrade raises the format level and moves them to
+// tables. A run is in one place, and only moves that way. So a read tries the keys first, and a commit first moves
+// its runs. `level.tables` is set once this process knows of the raise, and `level.refresh()` asks the store.
 import { withAnySignal } from '../../../../core/base/any-signal.ts'
 import { isAlthingError } from '../../../../core/contracts/errors.ts'
 import { formatLevelKey } from '../../../../core/contracts/format-level.ts'
@@ -18,6 +19,7 @@ import { LevelRaised, RunLevel } from './run-level.ts'
 import type {
   InboxReader,
   Recipient,
+  RunAdapter,
   RunChange,
   RunCommit,
   RunCondition,
@@ -34,14 +36,14 @@ import type { HeldLock } from '../../storage/run-locks.ts'
 const movingPollMs = 250
 const isFilled = (list: readonly unknown[]): boolean => list.length > 0
 
-export class LeveledRunStore implements RunStore {
+export class LeveledRunStore implements RunAdapter {
   readonly level: RunLevel
   readonly search: LeveledSearch
   readonly #store: Store
   readonly #world: World
   readonly #jobs: KeyedJobs & TableJobs
-  /** The runs that each task has moved. A save must read its run at once, so it cannot wait for that. */
-  readonly #ready = new WeakMap<RunJob, ReadonlySet<string>>()
+  /** The paths that each job's task has moved. A save must encode its run at once, so it cannot await a move. */
+  readonly #movedPaths = new WeakMap<RunJob, ReadonlySet<string>>()
 
   constructor(parts: { readonly store: Store; readonly world: World }, jobs: KeyedJobs & TableJobs) {
     this.level = new RunLevel(parts, jobs)
@@ -86,7 +88,7 @@ export class LeveledRunStore implements RunStore {
   async load(head: RunHead, options?: CallOptions, earlier?: StoredRun): Promise<StoredRun | undefined> {
     if (!isKeyed(head)) return await this.#tables.load(head, options)
     const run = await this.level.keys.load(head, options, earlier && isKeyed(earlier) ? earlier : undefined)
-    return run ?? (await (await this.level.look())?.read(head.path, options))
+    return run ?? (await (await this.level.refresh())?.read(head.path, options))
   }
 
   started(path: string, record: RunRecord): StoredRun {
@@ -102,7 +104,7 @@ export class LeveledRunStore implements RunStore {
     if (!isKeyed(head))
       return this.level.tables ? await this.#tables.result(head, options) : head.record.status.result
     return await this.level.keys.result(head, options).catch(async (error: unknown) => {
-      if (!isAlthingError(error, 'not-found') || (await this.level.look()) === undefined) throw error
+      if (!isAlthingError(error, 'not-found') || (await this.level.refresh()) === undefined) throw error
       const moved = await this.#tables.read(head.path, options)
       if (moved === undefined) throw unknownRun(head.path)
       return moved.record.status.result
@@ -113,9 +115,10 @@ export class LeveledRunStore implements RunStore {
     const done = this.level.tables
       ? 'raised'
       : await unlessRaised(this.level.keys.commit(forKeys(commit), options))
-    return done === 'raised' ? await this.#tables.commit(await this.#moved(commit), options) : done
+    return done === 'raised' ? await this.#tables.commit(await this.#afterMoving(commit), options) : done
   }
 
+  /** Returns `again` after the level was raised, or after moving the commit's runs from the keys to the tables. */
   advance(job: RunJob, commit: RunCommit): Promise<boolean | 'again'> {
     const { level } = this
     if (level.tables === undefined)
@@ -123,18 +126,18 @@ export class LeveledRunStore implements RunStore {
         done === 'raised' ? 'again' : done,
       )
     const unmoved = (level.hasKeys ? pathsIn(commit) : []).filter(
-      (path) => this.#ready.get(job)?.has(path) !== true,
+      (path) => this.#movedPaths.get(job)?.has(path) !== true,
     )
     if (unmoved.length === 0) return level.tables.advance(job, this.#forTables(commit))
-    this.#ready.set(job, new Set([...(this.#ready.get(job) ?? []), ...unmoved]))
+    this.#movedPaths.set(job, new Set([...(this.#movedPaths.get(job) ?? []), ...unmoved]))
     return Promise.all(unmoved.map((path) => level.move(path))).then(() => 'again')
   }
 
   async restoreSignals(run: RunHead): Promise<void> {
     if (this.level.tables === undefined) await unlessRaised(this.level.keys.restoreSignals(run))
     // A move may have taken the signals away before they were read.
-    if ((await this.level.look()) === undefined) return
-    await this.#moved({ expect: [{ is: 'unchanged', run }] })
+    if ((await this.level.refresh()) === undefined) return
+    await this.#afterMoving({ expect: [{ is: 'unchanged', run }] })
     await this.#tables.restoreSignals(run)
   }
 
@@ -149,22 +152,22 @@ export class LeveledRunStore implements RunStore {
     return (isKeyed(ended) ? this.level.keys : this.#tables).whileEnded(ended, write)
   }
 
-  listen(path: string, what: 'signal' | 'cancel', look: () => void, signal: AbortSignal): void {
+  listen(path: string, what: 'signal' | 'cancel', check: () => void, signal: AbortSignal): void {
     const inKeys = (either: AbortSignal): Promise<never> => {
-      this.level.keys.listen(path, what, look, either)
+      this.level.keys.listen(path, what, check, either)
       return new Promise(() => {})
     }
-    const inTables = async (): Promise<void> => this.#tables.listen(path, what, look, signal)
+    const inTables = async (): Promise<void> => this.#tables.listen(path, what, check, signal)
     this.#wait(signal, inKeys, inTables).catch(() => {})
   }
 
-  follow(path: string, hear: (record: RunRecord | undefined) => void): () => void {
+  follow(path: string, onChange: (record: RunRecord | undefined) => void): () => void {
     const { level } = this
-    if (level.tables !== undefined) return level.tables.follow(path, hear)
-    let stop = level.keys.follow(path, hear)
+    if (level.tables !== undefined) return level.tables.follow(path, onChange)
+    let stop = level.keys.follow(path, onChange)
     const forget = level.onRaised(() => {
       stop()
-      stop = this.#tables.follow(path, hear)
+      stop = this.#tables.follow(path, onChange)
     })
     return () => {
       forget()
@@ -174,7 +177,7 @@ export class LeveledRunStore implements RunStore {
 
   ended(path: string, signal: AbortSignal): Promise<RunHead | undefined> {
     const inTables = async (): Promise<RunHead | undefined> => {
-      // A reader may not be allowed to move the run. Its next commit does.
+      // This reader may lack the permission to move the run, so it polls until the run's next commit has done that.
       for (; this.level.hasKeys; await pause(this.#world, movingPollMs, signal)) {
         signal.throwIfAborted()
         const head = await this.head(path, { signal })
@@ -191,19 +194,21 @@ export class LeveledRunStore implements RunStore {
     return this.#wait(signal, (either) => this.level.keys.replied(id, either), inTables)
   }
 
-  /** It uses no other connection, since the user's transactions may hold them all. */
+  /** This uses no other connection, since the user's transactions may hold them all. */
   within(transaction: SqlTransaction): SqlReads {
     const { level } = this
-    const read = async <T>(ask: (reads: SqlReads) => Promise<T>): Promise<T> => {
-      const found = level.hasKeys ? await ask(level.keys.within(transaction)) : undefined
+    const read = async <T>(readWith: (reads: SqlReads) => Promise<T>): Promise<T> => {
+      const found = level.hasKeys ? await readWith(level.keys.within(transaction)) : undefined
       if (found) return found
       const isRaised = level.tables ?? (await this.#jobs.readKey?.(transaction, formatLevelKey))
       if (isRaised === undefined) return found as T
       const tables =
         level.tables ??
         (await runFormatOf(this.#store))?.open({ store: this.#store, world: this.#world }, this.#jobs)
-      const isOwn = tables !== level.tables
-      return await ask((tables as RunTables).within(transaction)).finally(() => isOwn && void tables?.close())
+      const isTemporary = tables !== level.tables
+      return await readWith((tables as RunTables).within(transaction)).finally(
+        () => isTemporary && void tables?.close(),
+      )
     }
     return {
       record: (path) => read((reads) => reads.record(path)),
@@ -212,7 +217,7 @@ export class LeveledRunStore implements RunStore {
   }
 
   async sweep(nowMs: number, signal: AbortSignal): Promise<void> {
-    const tables = await this.level.look()
+    const tables = await this.level.refresh()
     if (tables === undefined) return void (await unlessRaised(this.level.keys.sweep(nowMs, signal)))
     await tables.sweep(nowMs, signal)
     for (const expiry of [receipts, updateReplies]) await expiry.sweep(this.#store, nowMs, signal)
@@ -230,11 +235,12 @@ export class LeveledRunStore implements RunStore {
     const { level } = this
     if (level.hasKeys) {
       const found = await read(level.keys)
-      if (isInKeys(found) || (await level.look()) === undefined) return found
+      if (isInKeys(found) || (await level.refresh()) === undefined) return found
     }
     return await read(this.#tables)
   }
 
+  /** Waits in the keys, and continues in the tables once the level is raised. */
   async #wait<T>(
     signal: AbortSignal,
     inKeys: (either: AbortSignal) => Promise<T | undefined>,
@@ -249,12 +255,12 @@ export class LeveledRunStore implements RunStore {
       )
         .catch((error: unknown) => (raised.signal.aborted ? undefined : Promise.reject(error)))
         .finally(forget)
-      if (found !== undefined || (await level.look()) === undefined) return found
+      if (found !== undefined || (await level.refresh()) === undefined) return found
     }
     return await inTables()
   }
 
-  async #moved(commit: RunCommit): Promise<RunCommit> {
+  async #afterMoving(commit: RunCommit): Promise<RunCommit> {
     if (this.level.hasKeys) await Promise.all(pathsIn(commit).map((path) => this.level.move(path)))
     return this.#forTables(commit)
   }

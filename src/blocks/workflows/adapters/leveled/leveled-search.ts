@@ -16,7 +16,7 @@ type Read<T> = (search: RunSearch) => Promise<T>
 
 const afterKeys = 'tables/'
 
-/** While runs move, it reads the keys and then the tables. So it misses no run, but may count or list one twice. */
+/** Searches the keys and then the tables while runs move between them. It misses no run, but may list one twice. */
 export class LeveledSearch implements RunSearch {
   readonly #level: RunLevel
 
@@ -27,11 +27,11 @@ export class LeveledSearch implements RunSearch {
   async page(query: RunQuery, options: CallOptions): Promise<RunPage> {
     const level = this.#level
     const { cursor, order } = query
-    const tables = (await level.look())?.search
+    const tables = (await level.refresh())?.search
     const isInTables = cursor?.startsWith(afterKeys) === true
     if (tables === undefined) {
       const page = await level.keys.search.page(query, options)
-      return (await level.look()) === undefined ? page : await this.page(query, options)
+      return (await level.refresh()) === undefined ? page : await this.page(query, options)
     }
     const isMerged = cursor === undefined ? level.hasKeys : !cursor.startsWith(afterKeys)
     if (order === 'newest' && isMerged) return await newestOfBoth([level.keys.search, tables], query, options)
@@ -39,43 +39,43 @@ export class LeveledSearch implements RunSearch {
       const page = await level.keys.search.page(query, options)
       if (page.cursor !== undefined || page.runs.length > 0) return { cursor: afterKeys, ...page }
     }
-    const own = (isInTables && cursor?.slice(afterKeys.length)) || undefined
-    const page = await tables.page({ ...query, cursor: own }, options)
+    const tablesCursor = (isInTables && cursor?.slice(afterKeys.length)) || undefined
+    const page = await tables.page({ ...query, cursor: tablesCursor }, options)
     return page.cursor === undefined ? page : { ...page, cursor: afterKeys + page.cursor }
   }
 
   async byId(prefix: string, limit: number, options: CallOptions): Promise<FoundRun[]> {
-    const found = distinct((await this.#all((search) => search.byId(prefix, limit, options))).flat())
+    const found = distinct((await this.#fromBoth((search) => search.byId(prefix, limit, options))).flat())
     return found.sort((a, b) => placeOf(a.path).id.length - placeOf(b.path).id.length).slice(0, limit)
   }
 
   async names(options: CallOptions): Promise<string[]> {
-    return [...new Set((await this.#all((search) => search.names(options))).flat())]
+    return [...new Set((await this.#fromBoth((search) => search.names(options))).flat())]
   }
 
   async counts(options: CallOptions): Promise<RunCounts[]> {
-    return summed((await this.#all((search) => search.counts(options))).flat())
+    return summed((await this.#fromBoth((search) => search.counts(options))).flat())
   }
 
   async unfinished(limit: number, isQuick: boolean, options: CallOptions): Promise<OpenRuns> {
-    const found = await this.#all((search) => search.unfinished(limit, isQuick, options))
+    const found = await this.#fromBoth((search) => search.unfinished(limit, isQuick, options))
     const runs = distinct(found.flatMap((each) => each.runs)).slice(0, limit)
     return { counts: summed(found.flatMap(({ counts }) => counts)), runs }
   }
 
   async parked(options: CallOptions): Promise<readonly Pick<OpenCounts, 'name' | 'parked'>[]> {
-    return summed((await this.#all((search) => search.parked(options))).flat())
+    return summed((await this.#fromBoth((search) => search.parked(options))).flat())
   }
 
   async lastFailed(options: CallOptions): Promise<FoundRun[]> {
-    return distinct((await this.#all((search) => search.lastFailed(options))).flat())
+    return distinct((await this.#fromBoth((search) => search.lastFailed(options))).flat())
   }
 
   async receipts(prefix: string, limit: number, options?: CallOptions): Promise<object[]> {
-    return (await this.#all((search) => search.receipts(prefix, limit, options))).flat().slice(0, limit)
+    return (await this.#fromBoth((search) => search.receipts(prefix, limit, options))).flat().slice(0, limit)
   }
 
-  /** Only the keys have indexes that need this. */
+  /** Only the keys have indexes that need repairs. */
   async sweep(nowMs: number, signal: AbortSignal): Promise<void> {
     if (this.#level.tables !== undefined) return
     await this.#level.keys.search
@@ -83,15 +83,15 @@ export class LeveledSearch implements RunSearch {
       .catch((error: unknown) => error instanceof LevelRaised || Promise.reject(error))
   }
 
-  async #all<T>(read: Read<T>): Promise<T[]> {
+  async #fromBoth<T>(read: Read<T>): Promise<T[]> {
     const level = this.#level
     const ofKeys = level.hasKeys ? [await read(level.keys.search)] : []
-    const tables = await level.look()
+    const tables = await level.refresh()
     return tables === undefined ? ofKeys : [...ofKeys, await read(tables.search)]
   }
 }
 
-/** Its cursor is a time and a path, like the one that the keys gave before the level was raised. */
+/** Merges the newest runs of both. The cursor is a time and a path, as it was in the keys before the upgrade. */
 async function newestOfBoth(
   both: readonly RunSearch[],
   query: RunQuery,
@@ -105,17 +105,17 @@ async function newestOfBoth(
   const started = { ...query.started, toMs: Math.min(query.started.toMs, lastMs + 1) }
   const found: FoundRun[] = []
   for (const search of both) {
-    const own: FoundRun[] = []
+    const matches: FoundRun[] = []
     // Runs of one millisecond may come in any order, so it reads past the last time that the page needs.
     for (let page: RunPage | undefined; page === undefined || page.cursor !== undefined; ) {
       page = await search.page({ ...query, started, cursor: page?.cursor }, options)
-      own.push(
+      matches.push(
         ...page.runs.filter((run) => timeOf(run) < lastMs || (timeOf(run) === lastMs && run.path < path)),
       )
-      const needed = own[query.limit - 1]
-      if (needed !== undefined && timeOf(own.at(-1) as FoundRun) < timeOf(needed)) break
+      const needed = matches[query.limit - 1]
+      if (needed !== undefined && timeOf(matches.at(-1) as FoundRun) < timeOf(needed)) break
     }
-    found.push(...own)
+    found.push(...matches)
   }
   const runs = distinct(found)
     .sort((a, b) => timeOf(b) - timeOf(a) || (a.path < b.path ? 1 : -1))

@@ -11,20 +11,20 @@ import type { KeyedJobs } from '../../storage/keyed-jobs.ts'
 import { takeOut } from '../keys/take-out.ts'
 import { type LevelParts, type RunTables, runFormatOf, type TableJobs } from '../../storage/run-tables.ts'
 
-/** A write to the keys has found that the level is raised, and has changed nothing. */
+/** Thrown by a write to the keys that finds the level raised. The write has changed nothing. */
 export class LevelRaised extends Error {}
 
 const isFirstLevel = writtenAt(formatLevelKey, 0)
-const lookMs = 2_000
+const pollMs = 2_000
 const moveAttempts = 3
 
-/** What this process knows of its store's level, and the run store of each level. */
+/** Tracks the store's format level, and has a run store for each: keys at level 1, and tables once it is raised. */
 export class RunLevel {
-  /** Each of its writes requires the first level, and otherwise throws {@link LevelRaised}. */
+  /** The store of the keys. Each of its writes requires level 1, and otherwise throws {@link LevelRaised}. */
   readonly keys: KeyRunStore
   /** Set once the level is known to be raised. */
   tables: RunTables | undefined
-  /** Some runs may be in the keys. */
+  /** True while some runs may still be in the keys. */
   hasKeys = true
   readonly #parts: LevelParts
   readonly #store: Store
@@ -37,7 +37,7 @@ export class RunLevel {
 
   constructor(parts: LevelParts, jobs: KeyedJobs & TableJobs) {
     const { store, world } = parts
-    // A user's transaction may need all the room, beside a job's fence. Its run's own key then guards it: see `move`.
+    // A user's transaction may leave no room for the level's guard. The run's own key then guards it: see `move`.
     const guarded = (compare: readonly Compare[]): readonly Compare[] =>
       compare.length + 2 > limitsOf(store.capabilities).txnOperationsMax
         ? compare
@@ -52,7 +52,7 @@ export class RunLevel {
       if (compare.length === 0 && then.every(({ op }) => op === 'range'))
         return await store.txn(request, options)
       if (this.tables !== undefined) throw new LevelRaised()
-      // The other branch of a sweep deletes only what is due.
+      // A refusal runs the `else` branch. Only a sweep writes there, and it deletes only what has expired.
       const reply = await store.txn({ ...request, compare: guarded(compare) }, options)
       return reply.succeeded ? reply : await this.#unlessRaised(reply)
     }
@@ -65,7 +65,7 @@ export class RunLevel {
   }
 
   /** Reads the level now. Resolves with the tables if it is raised. */
-  async look(): Promise<RunTables | undefined> {
+  async refresh(): Promise<RunTables | undefined> {
     if (!this.hasKeys) return this.tables
     const { level, isMoving } = formatLevelIn((await this.#reads.read([formatLevelKey]))[0])
     if (level === 1) return this.tables
@@ -79,7 +79,7 @@ export class RunLevel {
     return this.tables
   }
 
-  /** Moves the run to the tables, if the keys have it. A repair, or a commit without the level's guard, may change it meanwhile. */
+  /** Moves the run to the tables if the keys have it. It retries, as a repair or unguarded commit may interfere. */
   async move(path: string): Promise<void> {
     for (let left = moveAttempts; left > 0 && this.hasKeys; left--) {
       const moved = await takeOut(this.#store, this.keys, path)
@@ -87,7 +87,7 @@ export class RunLevel {
     }
   }
 
-  /** A watch of the keys hears nothing of the raise, so this polls for it. Returns what stops that. */
+  /** Calls `raised` once the level is raised, which a watch of a run's keys would not show. The result cancels that. */
   onRaised(raised: () => void): () => void {
     this.#waiting.add(raised)
     this.#poll()
@@ -102,17 +102,17 @@ export class RunLevel {
 
   #poll(): void {
     if (this.#waiting.size === 0 || this.#isClosed) return
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       // The watches report an outage.
-      if (this.#waiting.size > 0) await this.look().catch(() => {})
+      if (this.#waiting.size > 0) await this.refresh().catch(() => {})
       this.#timer = undefined
       this.#poll()
     }
-    this.#timer ??= detached(() => this.#world.timers.after(lookMs, () => void look()))
+    this.#timer ??= detached(() => this.#world.timers.after(pollMs, () => void poll()))
   }
 
   async #unlessRaised<T>(refused: T): Promise<T> {
-    if ((await this.look()) !== undefined) throw new LevelRaised()
+    if ((await this.refresh()) !== undefined) throw new LevelRaised()
     return refused
   }
 }

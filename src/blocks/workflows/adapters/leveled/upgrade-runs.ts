@@ -20,16 +20,17 @@ interface RunKey {
   readonly path: string
 }
 
-/** A batch is one transaction, which holds the store's lock. It has up to 32 runs, and about 2 MiB. */
+/** A batch of runs moves in one transaction, which holds the store's lock. It has up to 32 runs, and about 2 MiB. */
 const runsAtOnce = 32
 const bytesPerRun = 64 * 1024
 const pageBytes = 96 * 1024
 const pagesAtOnce = 8
 const timeoutMs = 300_000
 const maxNamed = 10
-/** These failures concern the store, and no single run. */
+/** Errors with these codes concern the whole store, and not a single run. */
 const outages = ['unavailable', 'timeout', 'overloaded', 'closed', 'no-space', 'permission-denied']
 
+/** The step of `althing upgrade` that moves workflow runs from keys to tables. */
 export const runsToTables: FormatStep = {
   level: 2,
   items: 'workflow runs',
@@ -50,13 +51,13 @@ export const runsToTables: FormatStep = {
 }
 
 /**
- * Call it once the level is raised. Any number of processes may do so, and one may stop at any point. If some runs cannot
- * move, it moves the others, and rejects with `corrupt`.
+ * Moves all runs, once the level is raised. Any number of processes may do so, and may stop at any point. If some
+ * runs cannot move, it moves the others, and rejects with `corrupt`.
  */
 export function moveAllRuns(parts: LevelParts, report: (moved: number) => void): Promise<void> {
   const store = forSlowLink(parts.store)
-  return withRunLevel({ ...parts, store, timeoutMs: timeoutMs }, async (level) => {
-    if ((await level.look()) === undefined || !level.hasKeys) return
+  return withRunLevel({ ...parts, store, timeoutMs }, async (level) => {
+    if ((await level.refresh()) === undefined || !level.hasKeys) return
     let moved = 0
     const move = ({ path }: RunKey): Promise<void> => level.move(path)
     await inBatches(store, move, (count) => report((moved += count)))
@@ -80,7 +81,7 @@ export function moveAllRuns(parts: LevelParts, report: (moved: number) => void):
   })
 }
 
-/** Reads every run as a move would. */
+/** Reads every run as a move would, and describes those that cannot be read. */
 async function findDamage(parts: LevelParts): Promise<string | undefined> {
   const store = forSlowLink(parts.store)
   const damaged = await withRunLevel({ ...parts, store }, ({ keys }) =>
@@ -93,18 +94,18 @@ async function findDamage(parts: LevelParts): Promise<string | undefined> {
   return damaged.length === 0 ? undefined : `these workflow runs cannot move: ${withAdvice(damaged)}`
 }
 
-/** One run can take longer than the store's timeout, and its history longer than the server lets a statement run. */
+/** Reads histories in small pages with a long timeout, since a large one may exceed the store's or server's limits. */
 function forSlowLink(store: Store): Store {
   return decorated(store, {
     range: (request, options) => {
       const isPages = request.key.startsWith(keys.history) && request.end !== undefined && !request.keysOnly
       const paged = isPages && request.limit === undefined ? { ...request, limit: pagesAtOnce } : request
-      return store.range(paged, { ...options, timeoutMs: timeoutMs })
+      return store.range(paged, { ...options, timeoutMs })
     },
   })
 }
 
-/** Does `work` for each run in the keys. A batch that times out is repeated in smaller ones. Returns the runs that failed, with the reasons. */
+/** Calls `work` for each run in the keys, in smaller batches after a timeout. Returns the failed runs and errors. */
 async function inBatches(
   store: Store,
   work: (run: RunKey) => Promise<unknown>,
@@ -141,7 +142,7 @@ function estimatedBytes({ value }: KeyValue): number {
   return value.length + (typeof pages === 'number' ? pages * pageBytes : 0)
 }
 
-/** Rethrows a failure of the store. */
+/** The text of one run's error. An outage of the store is rethrown. */
 function failureOfRun(error: unknown): string {
   if (outages.includes(asAlthingError(error).code)) throw error
   return errorText(error)

@@ -10,13 +10,13 @@ import type { Statement } from '../../../../engines/postgres/postgres-connection
 
 export interface SentCommit {
   readonly json: string
-  /** Set if it carries keys: those of jobs that it compares, in hexadecimal. */
+  /** Set if the commit writes or compares store keys. It lists the compared keys of jobs, in hexadecimal. */
   readonly heldKeys?: readonly string[] | undefined
-  /** It moves a run, and so must not hold the store's lock while it waits for a table. */
+  /** True if the commit moves a run from the keys. It must not hold the store's lock while it waits for a table. */
   readonly isImport?: true
 }
 
-/** A number is the queue's latest token, for a start without a job. An object is the store's refusal of the keys. */
+/** A number is the queue's latest token, for a start without a job. An object is a refusal of the key writes. */
 export type CommitReply =
   | boolean
   | number
@@ -26,15 +26,15 @@ export type CommitReply =
 type Queue<Request, Reply> = BatchQueue<Request, Reply, Statement, readonly Row[]>
 type Notices = readonly [replies: CommitReply[], queues: string[], heard: [string, number][] | null]
 
-/** Each takes a few of the server's advisory locks, whose number is limited. */
+/** The size of a batch. Each request takes a few of the server's advisory locks, whose number is limited. */
 const maxRequests = 64
-/** A notice has room for 8,000 bytes. */
+/** A PostgreSQL notification has room for 8,000 bytes. */
 const ticketsPerNotice = 400
 
-/** The server evaluates it before the call. A batch that fails this way is sent again. */
+/** A condition that sets a short lock timeout before the call. A batch that fails by it is sent again. */
 const shortLockWaits = `set_config('lock_timeout', '200', true) is not null`
 
-/** The statements of one run store, with batches, deadlines and retries. */
+/** Sends the statements of the run tables to PostgreSQL, with batching, deadlines and retries. */
 export class RunCalls {
   readonly access: PostgresAccess
   readonly #calls: Calls<Statement, readonly Row[]>
@@ -61,7 +61,7 @@ export class RunCalls {
     return this.#reads.submit(request, options) as Promise<Reply>
   }
 
-  /** For a function that may be repeated, and whose last argument and result are lists. The caller closes the queue. */
+  /** A batching queue for an idempotent SQL function that takes and returns a list. The caller closes the queue. */
   queueOf(name: string, leading: () => readonly unknown[]): Queue<object, unknown> {
     return new BatchQueue<object, unknown, Statement, readonly Row[]>(
       this.#calls,
@@ -74,12 +74,12 @@ export class RunCalls {
     )
   }
 
-  /** The value of an expression that may be repeated. */
+  /** Returns the value of an idempotent SQL expression. */
   async select(expression: string, values: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
     return (await this.#run({ text: `select ${expression} as answer`, values }, options))[0]?.answer
   }
 
-  /** The rows of a statement that may be repeated. */
+  /** Returns the rows of an idempotent statement. */
   rows(text: string, options: CallOptions): Promise<readonly Row[]> {
     return this.#run({ text, values: [] }, options)
   }
@@ -147,7 +147,7 @@ export class RunCalls {
     )
   }
 
-  /** Polls find what this fails to announce. */
+  /** Notifies the workers and watchers that commits have affected. If that fails, their polls find the changes. */
   async #announce(): Promise<void> {
     while (this.#queues.size + this.#tickets.size > 0) {
       const queues = [...this.#queues]

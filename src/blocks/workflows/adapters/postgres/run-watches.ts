@@ -8,14 +8,14 @@ import { ServerListener } from '../../../../engines/polling/server-listener.ts'
 import type { RunCalls } from './run-calls.ts'
 
 export interface Watcher<State> {
-  /** Without a name, `id` is that of an update's reply. */
+  /** The workflow's name. If it is empty, `id` is that of an update's reply. */
   readonly name: string
   readonly id: string
   /** See `runEvents`. */
   readonly events: number
-  /** Gets the state at first, and after each change that is found. */
+  /** Called with the current state, and after each change that is found. */
   see(state: State | null): void
-  /** An error that another try would not cure. */
+  /** Called with an error that a retry would not fix. */
   fail?(error: unknown): void
 }
 
@@ -23,21 +23,21 @@ interface Watch {
   readonly ticket: number
   readonly watcher: Watcher<never>
   known: string | undefined
-  /** `again`: a notice has come during the look. */
-  look: 'none' | 'running' | 'again'
+  /** `again` means that a notification has come during the running check. */
+  reading: 'none' | 'running' | 'again'
   dueMs: number
   polls: number
 }
 
-/** A pooler passes no notice on. Polls then slow down with the age of a wait, and with the number of waits. */
+/** A connection pooler drops notifications. Polls then slow down with a wait's age, and with the number of waits. */
 const pollMs = { notified: 5_000, first: 20, max: 1_000 }
-/** Waits often follow each other, and subscribing takes round trips. */
+/** The subscription outlives the last wait by this long, since waits often follow each other. */
 const lingerMs = 10_000
 
-/** Follows runs and replies. Each look asks the server for one notice of the next change: see `watch_runs`. */
+/** Watches runs and replies in the tables. Each check also asks to be notified of the next change (`watch_runs`). */
 export class RunWatches {
   readonly #calls: RunCalls
-  readonly #looks: ReturnType<RunCalls['queueOf']>
+  readonly #checks: ReturnType<RunCalls['queueOf']>
   readonly #listener: ServerListener
   readonly #watches = new Map<number, Watch>()
   #lastTicket = 0
@@ -49,25 +49,25 @@ export class RunWatches {
     const { world, connection, closing } = calls.access
     const channel = `althing:${randomId(world)}`
     this.#calls = calls
-    this.#looks = calls.queueOf('watch_runs', () => [connection.keepsSession ? channel : null])
+    this.#checks = calls.queueOf('watch_runs', () => [connection.keepsSession ? channel : null])
     this.#listener = new ServerListener(world, (events) => connection.listenTo(channel, events), {
-      listening: () => this.#lookAtAll(true),
-      broken: () => this.#lookAtAll(false),
+      listening: () => this.#checkAll(true),
+      broken: () => this.#checkAll(false),
       heard: (message) => {
-        for (const ticket of textFromBytes(message).split(',')) this.#look(this.#watches.get(Number(ticket)))
+        for (const ticket of textFromBytes(message).split(',')) this.#check(this.#watches.get(Number(ticket)))
       },
     })
     closing.addEventListener('abort', this.close)
   }
 
-  /** Returns what stops it. */
+  /** Starts watching, and returns a function that stops it. */
   add<State>(watcher: Watcher<State>): () => void {
     const ticket = ++this.#lastTicket
-    const watch: Watch = { ticket, watcher, known: undefined, look: 'none', dueMs: Infinity, polls: 0 }
+    const watch: Watch = { ticket, watcher, known: undefined, reading: 'none', dueMs: Infinity, polls: 0 }
     this.#watches.set(ticket, watch)
     detached(() => {
       this.#listener.start()
-      this.#look(watch)
+      this.#check(watch)
     })
     return () => {
       if (this.#watches.delete(ticket) && this.#watches.size === 0) this.#wakeAt(this.#nowMs + lingerMs)
@@ -79,44 +79,44 @@ export class RunWatches {
     this.#timerMs = -Infinity
     this.#timer?.cancel()
     this.#listener.stop()
-    this.#looks.close()
-    for (const watch of this.#watches.values()) this.#look(watch)
+    this.#checks.close()
+    for (const watch of this.#watches.values()) this.#check(watch)
   }
 
   get #nowMs(): number {
     return this.#calls.access.world.clock.monotonicMs()
   }
 
-  #lookAtAll(isListening: boolean): void {
+  #checkAll(isListening: boolean): void {
     this.#isListening = isListening
-    for (const watch of this.#watches.values()) this.#look(watch)
+    for (const watch of this.#watches.values()) this.#check(watch)
   }
 
-  #look(watch: Watch | undefined): void {
+  #check(watch: Watch | undefined): void {
     if (watch === undefined) return
-    if (watch.look !== 'none') return void (watch.look = 'again')
-    watch.look = 'running'
+    if (watch.reading !== 'none') return void (watch.reading = 'again')
+    watch.reading = 'running'
     watch.dueMs = Infinity
-    void this.#ask(watch).then((isNotified) => {
-      const mustRepeat = watch.look === 'again'
-      watch.look = 'none'
+    void this.#read(watch).then((isNotified) => {
+      const mustRepeat = watch.reading === 'again'
+      watch.reading = 'none'
       if (!this.#watches.has(watch.ticket)) return
-      if (mustRepeat) return this.#look(watch)
+      if (mustRepeat) return this.#check(watch)
       const aloneMs = Math.min(pollMs.max, pollMs.first * 1.25 ** watch.polls++)
       watch.dueMs = this.#nowMs + Math.max(isNotified ? pollMs.notified : aloneMs, this.#watches.size / 2)
-      // Looks that are due at about one time share a statement.
+      // Checks that are due at about the same time share a statement.
       this.#wakeAt(watch.dueMs + (isNotified ? pollMs.max : pollMs.first))
     })
   }
 
-  /** Resolves with whether a notice will tell of the next change. */
-  async #ask(watch: Watch): Promise<boolean> {
+  /** Reads the state, and resolves with whether a notification will announce the next change. */
+  async #read(watch: Watch): Promise<boolean> {
     const { world, connection } = this.#calls.access
     const { ticket, watcher, known } = watch
     const { name, id, events } = watcher
     try {
       const request = { name, id, events, ticket, known }
-      const [version, state, isArmed] = (await this.#looks.submit(request, {})) as [string, never, boolean]
+      const [version, state, isArmed] = (await this.#checks.submit(request, {})) as [string, never, boolean]
       watch.known = version
       if (version !== known && this.#watches.has(ticket)) watcher.see(state)
       return isArmed && this.#isListening && connection.keepsSession
@@ -146,7 +146,7 @@ export class RunWatches {
     const nowMs = this.#nowMs
     let nextMs = Infinity
     for (const watch of this.#watches.values())
-      if (watch.dueMs <= nowMs) this.#look(watch)
+      if (watch.dueMs <= nowMs) this.#check(watch)
       else nextMs = Math.min(nextMs, watch.dueMs)
     this.#wakeAt(Math.max(nextMs, nowMs + pollMs.first))
   }

@@ -26,9 +26,9 @@ import { holderOf, type MovedRun, type TableJobs } from '../../storage/run-table
 import type { SentCommit } from './run-calls.ts'
 import { runEvents as event, signalKinds as kinds, stateCodes } from './sql/tables.ts'
 import type { TableInbox } from './table-inbox.ts'
-import { headText, stateOf, storedSteps, type Version, versionOf } from './table-run.ts'
+import { column, headText, stateOf, storedSteps, type Version, versionOf } from './table-run.ts'
 
-/** What must hold for one run. */
+/** The conditions on one run's row. `run_conditions_hold` in `sql/committing.ts` checks them. */
 interface Condition {
   stamp?: number
   run?: string
@@ -39,7 +39,7 @@ interface Condition {
   lastSignal?: number
 }
 
-/** The fields are those of `change_runs`. */
+/** One change for `change_runs` in `sql/committing.ts`, which lists the fields. */
 interface Change extends Readonly<Record<string, unknown>> {
   readonly do: string
 }
@@ -47,25 +47,28 @@ interface Change extends Readonly<Record<string, unknown>> {
 export interface CommitParts {
   readonly world: World
   readonly jobs: TableJobs
-  /** The version that each record was started with. */
+  /** The row's version for each record that this process has started, so that its first task needs no read. */
   readonly starts: WeakMap<RunRecord, Version>
   newStamp(): number
 }
 
+const maxSqlInteger = 2 ** 31 - 1
 const anyChange = event.end | event.save | event.release
+/** No row has this internal id or this stamp, so a condition on either fails. */
+const noStamp = -1
 const noRun = '00000000-0000-0000-0000-000000000000'
 
-/** One `RunCommit` as an argument of `commit_runs`. It reads the records when it is made. */
+/** Turns one `RunCommit` into an argument of the SQL function `commit_runs`. The constructor encodes the records. */
 export class TableCommit {
-  /** The new stamp of the run that it saves or ends. */
+  /** The new stamp (the row's version) of the run that this commit saves or ends. */
   stamp: number | undefined
-  /** It leaves its run without a holder. */
+  /** True if the commit frees its run from the lease of the process that started it. */
   releases = false
   readonly #parts: CommitParts
   readonly #conditions = new Map<string, Condition>()
-  readonly #others: object[] = []
+  readonly #otherConditions: object[] = []
   readonly #changes: Change[] = []
-  /** What it locks, each with the events that it causes there. */
+  /** The runs and receipts (under the empty name) that the commit locks, each with the event bits for watchers. */
   readonly #topics = new Map<string, number>()
   readonly #compare: Compare[] = []
   readonly #then: Operation[] = []
@@ -82,35 +85,37 @@ export class TableCommit {
     if (wake !== undefined) this.#wakes.push(wake)
   }
 
+  /** Adds conditions and writes on the store's keys, for which the commit must take the store's lock. */
   withKeys(compare: readonly Compare[], then: readonly Operation[]): this {
     this.#compare.push(...compare)
     this.#then.push(...then)
     return this
   }
 
-  /** Requires that these keys are absent, without the store's lock. Whoever writes one must lock one of its runs. */
-  unless(present: readonly string[]): this {
-    for (const key of present) this.#check(isAbsent(key))
+  /** Requires that these keys are absent, without the store's lock. Their writers must lock one of the runs. */
+  unless(absentKeys: readonly string[]): this {
+    for (const key of absentKeys) this.#expectKey(isAbsent(key))
     return this
   }
 
-  /** Frees the run from this holder, if it still has it. */
+  /** Frees the run from this lease, if that still has it. */
   release(path: string, owner: number): this {
-    this.#on(path).owner = owner
+    this.#conditionOf(path).owner = owner
     this.#change(path, event.release, { do: 'release' })
     return this
   }
 
-  /** The run that it starts has no job, and belongs to this lease. */
+  /** Gives the run that this commit starts to the lease `owner`, whose process runs it without a job. */
   holdBy(owner: number): this {
     Object.assign(this.#changes[0] as Change, { owner })
     this.#wakes.length = 0
     return this
   }
 
+  /** Adds a whole run that comes from the keys, with its signals and late requests. */
   import({ run, stamp, untilMs, cancel, inbox, named, kept, late, wasCancelledLate }: MovedRun): this {
     const { path, record } = run
-    this.#put(path, record, { stamp, untilMs, cancel, result: record.status.result })
+    this.#insertRun(path, record, { stamp, untilMs, cancel, result: record.status.result })
     for (const [name, value] of named) this.#send(path, kinds.named, digestOf(name), [name, value])
     for (const [id, signal] of inbox) this.#send(path, kinds.queued, id, signal)
     for (const [id, signal] of kept) this.#send(path, kinds.kept, id, signal)
@@ -119,14 +124,17 @@ export class TableCommit {
     return this
   }
 
-  /** `nudge` is added only if something has come for its run. `queue` must not be paused. Throws like a transaction. */
+  /**
+   * Encodes the commit. The job `nudge` is added only if a signal or cancellation awaits its run. With `queue`, the
+   * commit is refused while that queue is paused. Throws like a store transaction that is invalid.
+   */
   sent(more: { readonly nudge?: Wake | undefined; readonly queue?: string | undefined } = {}): SentCommit {
     const txn = { type: 'txn', compare: this.#compare, then: this.#then, else: [] } as const
     const hasKeys = txn.compare.length + txn.then.length > 0
     if (hasKeys) validateMutation(txn)
     const expect = [
       ...[...this.#conditions].map(([path, each]) => ({ ...placeOf(path), ...each })),
-      ...this.#others,
+      ...this.#otherConditions,
     ]
     const json = JSON.stringify({
       topics: [...this.#topics],
@@ -137,13 +145,14 @@ export class TableCommit {
       nudge: more.nudge && { ...placeOf(more.nudge.path), jobs: this.#jobsOf(more.nudge) },
       queue: more.queue && encodeURIComponent(more.queue),
     })
-    const ofJobs = txn.compare.filter(({ key }) => jobKeyPattern.test(key))
-    return { json, heldKeys: hasKeys ? ofJobs.map(({ key }) => hexOf(key)) : undefined }
+    const jobCompares = txn.compare.filter(({ key }) => jobKeyPattern.test(key))
+    return { json, heldKeys: hasKeys ? jobCompares.map(({ key }) => hexOf(key)) : undefined }
   }
 
-  /** Call it once, also after a failure. */
+  /** Updates the saved run in memory. Call it once, also after a failure. */
   settle(isWritten: boolean): void {
-    ;(isWritten ? this.#onSuccess : this.#onRefusal)?.()
+    if (isWritten) this.#onSuccess?.()
+    else this.#onRefusal?.()
   }
 
   #jobsOf(wake: Wake): object[] {
@@ -152,67 +161,69 @@ export class TableCommit {
       .map(({ queue, job }) => ({ queue, entries: [job], announces: true }))
   }
 
-  #on(path: string): Condition {
+  #conditionOf(path: string): Condition {
     const condition = this.#conditions.get(path) ?? {}
     this.#conditions.set(path, condition)
-    this.#touch(placeOf(path), 0)
+    this.#lock(placeOf(path), 0)
     return condition
   }
 
-  #touch({ name, id }: { readonly name: string; readonly id: string }, events: number): void {
+  #lock({ name, id }: { readonly name: string; readonly id: string }, events: number): void {
     const topic = `${name}\n${id}`
     this.#topics.set(topic, (this.#topics.get(topic) ?? 0) | events)
   }
 
   #change(path: string, events: number, change: Change): void {
     const place = placeOf(path)
-    this.#touch(place, events)
+    this.#lock(place, events)
     this.#changes.push({ ...place, ...change })
   }
 
   #fence(fence: Fence): void {
     const holder = holderOf(fence)
-    if (holder !== undefined) return void (this.#on(holder.path).owner = holder.owner)
-    this.#check(fenceCompare(fence))
+    if (holder !== undefined) return void (this.#conditionOf(holder.path).owner = holder.owner)
+    this.#expectKey(fenceCompare(fence))
   }
 
-  #check(compare: Compare): void {
-    this.#others.push({ compare: txnJson({ type: 'txn', compare: [compare], then: [], else: [] }).compare })
+  #expectKey(compare: Compare): void {
+    this.#otherConditions.push({
+      compare: txnJson({ type: 'txn', compare: [compare], then: [], else: [] }).compare,
+    })
   }
 
   #expect(condition: RunCondition): void {
     switch (condition.is) {
       case 'unchanged':
-        return void (this.#on(condition.run.path).stamp = versionOf(condition.run)?.stamp ?? -1)
+        return void (this.#conditionOf(condition.run.path).stamp = versionOf(condition.run)?.stamp ?? noStamp)
       case 'still-open':
-        return void Object.assign(this.#on(condition.run.path), {
+        return void Object.assign(this.#conditionOf(condition.run.path), {
           isOpen: true,
-          run: versionOf(condition.run)?.row?.[2] ?? noRun,
+          run: versionOf(condition.run)?.row?.[column.run] ?? noRun,
         })
       case 'open':
       case 'not-open':
-        return void (this.#on(condition.path).isOpen = condition.is === 'open')
+        return void (this.#conditionOf(condition.path).isOpen = condition.is === 'open')
       case 'not-ended':
-        return void (this.#on(condition.path).isNotEnded = true)
+        return void (this.#conditionOf(condition.path).isNotEnded = true)
       case 'not-cancelled':
-        return void (this.#on(condition.path).isNotCancelled = true)
+        return void (this.#conditionOf(condition.path).isNotCancelled = true)
       case 'inbox-unchanged': {
         const { path, lastSignal } = condition.inbox as TableInbox
-        return void (this.#on(path).lastSignal = lastSignal)
+        return void (this.#conditionOf(path).lastSignal = lastSignal)
       }
       case 'no-signal':
         return this.#expectNoSignal(condition.path, kinds.queued, condition.id)
       case 'no-receipt':
-        this.#touch({ name: '', id: condition.id }, 0)
-        return void this.#others.push({ noReceipt: condition.id })
+        this.#lock({ name: '', id: condition.id }, 0)
+        return void this.#otherConditions.push({ noReceipt: condition.id })
       case 'still-held':
         return void this.#compare.push(writtenAt(condition.lock.key, condition.lock.modRevision))
     }
   }
 
   #expectNoSignal(path: string, kind: number, id: string): void {
-    this.#touch(placeOf(path), 0)
-    this.#others.push({ ...placeOf(path), kind, noSignal: id })
+    this.#lock(placeOf(path), 0)
+    this.#otherConditions.push({ ...placeOf(path), kind, noSignal: id })
   }
 
   #add(change: RunChange): void {
@@ -223,17 +234,17 @@ export class TableCommit {
         return this.#end(change)
       case 'start':
         this.#then.push(...ownerMark(change.path, change.record))
-        return void this.#parts.starts.set(change.record, this.#put(change.path, change.record))
+        return void this.#parts.starts.set(change.record, this.#insertRun(change.path, change.record))
       case 'continue':
         this.releases = true
-        return void this.#put(change.run.path, change.record, { releases: true })
+        return void this.#insertRun(change.run.path, change.record, { releases: true })
       case 'replace':
         this.#then.push(...ownerMark(change.run.path, change.record))
-        return void this.#put(change.run.path, change.record)
+        return void this.#insertRun(change.run.path, change.record)
       case 'amend': {
         const record = amended(change.run.record, change.fields)
         const untilMs = storable((record.status.endMs ?? record.timing.startMs) + record.retention.keepMs)
-        return void this.#write(change.run, record, event.save, untilMs)
+        return void this.#updateRun(change.run, record, event.save, untilMs)
       }
       case 'erase':
         return this.#change(change.run.path, anyChange, { do: 'erase' })
@@ -252,7 +263,7 @@ export class TableCommit {
         return void this.#changes.push({ do: change.do, other: change.id })
       default: {
         const body = JSON.stringify(change.do === 'reply' ? change.reply : (change.value ?? {}))
-        this.#touch({ name: '', id: change.id }, change.do === 'reply' ? event.end : 0)
+        this.#lock({ name: '', id: change.id }, change.do === 'reply' ? event.end : 0)
         this.#changes.push({ do: change.do, other: change.id, untilMs: storable(change.untilMs), body })
       }
     }
@@ -263,7 +274,7 @@ export class TableCommit {
     this.#change(path, events, { do: 'send', kind, other: id, body: JSON.stringify(body) })
   }
 
-  #put(
+  #insertRun(
     path: string,
     record: RunRecord,
     fields: { readonly stamp?: number; readonly [field: string]: unknown } = {},
@@ -276,16 +287,14 @@ export class TableCommit {
     const head = headText(record)
     const bytes = input.length + (record.status.result?.length ?? 0) + stepBytes
     const parent = record.origin.parent && placeOf(record.origin.parent.path)
-    // Runs of one time share the pages of the steps' index.
+    // A run's internal id begins with the time, so that runs of one time share the pages of the steps' index.
     const run = Math.floor(world.clock.wallMs()).toString(16).padStart(12, '0') + randomId(world, 10)
     this.#change(path, anyChange, {
-      ...{
-        do: 'put',
-        run,
-        state: stateOf(record),
-        startedMs: Math.floor(timing.startMs),
-        key: dispatch.turn?.key,
-      },
+      do: 'put',
+      run,
+      state: stateOf(record),
+      startedMs: Math.floor(timing.startMs),
+      key: dispatch.turn?.key,
       ...{ tags, parentName: parent?.name, parentId: parent?.id, input, head, pending, steps: rows, bytes },
       ...fields,
       stamp,
@@ -298,8 +307,9 @@ export class TableCommit {
     const mayBeReset = ({ state, undo }: StepRecord): boolean => state === 'open' || undo?.state === 'open'
     if (isRetried === true) for (const step of record.steps.filter(mayBeReset)) run.changed.add(step)
     const wasParked = versionOf(run)?.isParked
+    // A save that gives up the run's job ends the task, and so frees a held run.
     this.releases = fields !== undefined && record.dispatch.job === undefined
-    const isParked = this.#write(run, record, event.save)
+    const isParked = this.#updateRun(run, record, event.save)
     if (reportsParked === true && isParked && !wasParked)
       this.#then.push(...parkedNotice(this.#parts.world, run.path, record))
   }
@@ -310,7 +320,7 @@ export class TableCommit {
     const { path } = run
     const ended = endedRecord(run.record, end, unread.length > 0)
     this.releases = true
-    this.#write(run, ended, anyChange, storable(world.clock.wallMs() + ended.retention.keepMs))
+    this.#updateRun(run, ended, anyChange, storable(world.clock.wallMs() + ended.retention.keepMs))
     if (inbox !== 'empty')
       this.#change(path, 0, { do: 'clear', kind: inbox === 'clear' ? kinds.queued : kinds.named })
     for (const [id, entry] of unread)
@@ -319,21 +329,22 @@ export class TableCommit {
     this.withKeys(notice.compare, [...notice.then, ...outputWake(world, jobs, path, ended)])
   }
 
-  /** Returns whether the run is parked afterwards. */
-  #write(run: StoredRun, record: RunRecord, events: number, untilMs?: number): boolean {
+  /** Writes the run's row and its changed steps. Returns whether the run is parked afterwards. */
+  #updateRun(run: StoredRun, record: RunRecord, events: number, untilMs?: number): boolean {
     const version = versionOf(run) as Version
     const { written, rows, pending, bytes: stepBytes } = storedSteps(run.changed)
     const stamp = this.#parts.newStamp()
     const head = headText(record)
     const state = stateOf(record)
     const result = untilMs === undefined ? undefined : record.status.result
-    const bytes = Math.min(2 ** 31 - 1, version.bytes + stepBytes + (result?.length ?? 0))
+    const bytes = Math.min(maxSqlInteger, version.bytes + stepBytes + (result?.length ?? 0))
     const isParked = state !== stateCodes.running && rareStatesOf(record).includes('parked')
     this.stamp = stamp
     this.#change(run.path, events, {
       ...{ do: 'save', state, untilMs, result, head: head === version.head ? undefined : head },
       ...{ pending, steps: rows, bytes, stamp, releases: this.releases || undefined },
     })
+    // Steps that change while this commit is in flight are added again, so the next save writes them.
     for (const step of written) run.changed.delete(step)
     this.#onSuccess = () => Object.assign(version, { stamp, bytes, head, isParked })
     this.#onRefusal = () => written.forEach((step) => run.changed.add(step))
@@ -341,7 +352,7 @@ export class TableCommit {
   }
 }
 
-/** PostgreSQL's timestamps end before JavaScript's numbers do. */
+/** Caps a wall time, since PostgreSQL's timestamps end before JavaScript's numbers do. */
 export function storable(wallMs: number): number {
   return Math.ceil(Math.min(wallMs, 8e15))
 }

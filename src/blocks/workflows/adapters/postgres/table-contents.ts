@@ -1,4 +1,4 @@
-// The run tables as a whole, for a migration from or to them.
+// Reads or clears the whole of the run tables, for a migration between stores.
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
 import type { LateSignal, StoredSignal } from '../../storage/run-store.ts'
 import type { RunContents, StoredReceipt, WholeRun } from '../../storage/run-tables.ts'

@@ -9,7 +9,7 @@ export interface TableTaskStart extends TaskStart {
   readonly lastSignal: number
 }
 
-/** A run's row counts the signals that it was sent. That number orders them, and stands for the whole inbox. */
+/** A run's inbox in the tables. The run's row counts its signals. That count orders them and versions the inbox. */
 export class TableInbox implements InboxReader {
   readonly path: string
   named = new Map<string, string>()

@@ -38,12 +38,12 @@ import { RunWatches, type Watcher } from './run-watches.ts'
 import { runEvents, signalKinds } from './sql/tables.ts'
 import { type CommitParts, storable, TableCommit } from './table-commit.ts'
 import { type SignalRows, TableInbox, type TableTaskStart } from './table-inbox.ts'
-import { adopt, type RunRow, runIn, TableRun, type Version, versionOf } from './table-run.ts'
+import { adopt, column, runIn, type RunRow, TableRun, type Version, versionOf } from './table-run.ts'
 import { TableSearch } from './table-search.ts'
 import { type HeldLock, lockReleases, readLock } from '../../storage/run-locks.ts'
 import type { CancelReason } from '../../model/run-status.ts'
 
-/** Runs in tables of their own, changed by functions in the server. Start reading at `sql/tables.ts`. */
+/** The `RunStore` that keeps runs in PostgreSQL tables, through server functions. Start reading at `sql/tables.ts`. */
 export class TableRunStore implements RunTables {
   readonly search: TableSearch
   readonly adopt = adopt
@@ -54,6 +54,7 @@ export class TableRunStore implements RunTables {
 
   constructor(access: PostgresAccess, jobs: TableJobs) {
     const { world } = access
+    // A stamp versions a row. Each process counts on from a random 52-bit number, so stamps do not repeat.
     let stamp = Buffer.from(world.random.bytes(6)).readUIntBE(0, 6) * 16
     this.#store = access.store
     this.#calls = new RunCalls(access)
@@ -63,20 +64,22 @@ export class TableRunStore implements RunTables {
   }
 
   async head(path: string, options?: CallOptions): Promise<TableRun | undefined> {
-    return await this.#run('head', path, options)
+    return await this.#readRun('head', path, options)
   }
 
   async open(path: string): Promise<TableRun | undefined> {
-    return ifOpen(await this.#run('head', path))
+    return ifOpen(await this.#readRun('head', path))
   }
 
   async beginTask(path: string, signalId: string | undefined): Promise<TableTaskStart> {
-    const request = { read: 'task', ...placeOf(path), other: signalId }
-    const [row, hasInbox, hasSignal] = await this.#calls.read<[RunRow | null, boolean, boolean]>(request)
-    const [, , , , owner = null, cancel, lastSignal = 0] = row ?? []
-    // Its holder looks for what has come when it lets the run go.
-    if (owner !== null) return { head: undefined, cancel: undefined, hasInbox: false, hasSignal, lastSignal }
-    return { head: ifOpen(row && runIn(row)), cancel: cancel ?? undefined, hasInbox, hasSignal, lastSignal }
+    const query = { read: 'task', ...placeOf(path), other: signalId }
+    const [row, hasInbox, hasSignal] = await this.#calls.read<[RunRow | null, boolean, boolean]>(query)
+    const lastSignal = row?.[column.lastSignal] ?? 0
+    // While the run's starter holds it, this job has nothing to do. The holder checks for news as it releases the run.
+    if (row && row[column.owner] !== null)
+      return { head: undefined, cancel: undefined, hasInbox: false, hasSignal, lastSignal }
+    const cancel = row?.[column.cancel] ?? undefined
+    return { head: ifOpen(row && runIn(row)), cancel, hasInbox, hasSignal, lastSignal }
   }
 
   async signal(path: string, id: string): Promise<StoredSignal | undefined> {
@@ -84,16 +87,16 @@ export class TableRunStore implements RunTables {
   }
 
   async cancellation(path: string): Promise<CancelReason | undefined> {
-    return (await this.head(path))?.version.row?.[5] ?? undefined
+    return (await this.head(path))?.version.row?.[column.cancel] ?? undefined
   }
 
   async recipient(path: string, receiptId: string | undefined, options?: CallOptions): Promise<Recipient> {
-    const request = { read: 'recipient', ...placeOf(path), other: receiptId }
+    const query = { read: 'recipient', ...placeOf(path), other: receiptId }
     const [row, hasReceipt, named] = await this.#calls.read<[RunRow | null, boolean, SignalRows]>(
-      request,
+      query,
       options,
     )
-    const inbox = new TableInbox(this.#calls, path).seeRows(row?.[6], named)
+    const inbox = new TableInbox(this.#calls, path).seeRows(row?.[column.lastSignal], named)
     return { head: row ? runIn(row) : undefined, inbox, hasReceipt }
   }
 
@@ -101,18 +104,17 @@ export class TableRunStore implements RunTables {
     return new TableInbox(this.#calls, path)
   }
 
-  /** A long run comes back as it is now, which may be later than its head. */
+  /** A long run is read again, so it may be newer than its head. */
   async load(head: RunHead, options?: CallOptions): Promise<StoredRun | undefined> {
     const row = versionOf(head)?.row as RunRow
-    if (row[10] !== undefined) return runIn(row)
+    if (row[column.input] !== undefined) return runIn(row)
     const run = await this.read(head.path, options)
-    return run?.version.row?.[2] === row[2] && hasEnded(run.record) === hasEnded(head.record)
-      ? run
-      : undefined
+    if (run?.version.row?.[column.run] !== row[column.run]) return undefined
+    return hasEnded(run.record) === hasEnded(head.record) ? run : undefined
   }
 
   read(path: string, options?: CallOptions): Promise<TableRun | undefined> {
-    return this.#run('whole', path, options)
+    return this.#readRun('whole', path, options)
   }
 
   started(path: string, record: RunRecord): StoredRun {
@@ -129,71 +131,65 @@ export class TableRunStore implements RunTables {
 
   async result(head: RunHead, options?: CallOptions): Promise<string | undefined> {
     const row = versionOf(head)?.row
-    if (row === undefined || row[10] !== undefined) return head.record.status.result
-    const request = { read: 'result', ...placeOf(head.path), other: row[2] }
-    const found = await this.#calls.read<[string | null] | null>(request, options)
+    if (row === undefined || row[column.input] !== undefined) return head.record.status.result
+    const query = { read: 'result', ...placeOf(head.path), other: row[column.run] }
+    const found = await this.#calls.read<[string | null] | null>(query, options)
     if (found === null) throw unknownRun(head.path)
     return found[0] ?? undefined
   }
 
-  async commit(given: RunCommit, { fence, signal, timeoutMs }: WriteOptions = {}): Promise<boolean> {
+  async commit(request: RunCommit, { fence, signal, timeoutMs }: WriteOptions = {}): Promise<boolean> {
     const call = { signal, timeoutMs }
-    const locked = lockedRun(given)
+    const locked = runThatReleasesLocks(request)
     const releases = locked ? await lockReleases(this.#store, locked, call) : []
     const guards = fence === undefined ? [] : fencesOf(fence).map(fenceCompare)
     const send = (commit: TableCommit): Promise<boolean> =>
-      this.#settled(commit.withKeys(guards, releases), () => this.#send(commit.sent(), call))
-    // These keys are rare, and deleting one takes the store's lock.
-    const endFences = endFencesIn(given)
-    const isWritten =
-      (await send(new TableCommit(this.#parts, given).unless(endFences))) ||
-      (endFences.length > 0 &&
-        (await send(
-          new TableCommit(this.#parts, given).withKeys(
-            [],
-            endFences.map((key) => deleteKey(key)),
-          ),
-        )))
+      this.#sendAndSettle(commit.withKeys(guards, releases), () => this.#send(commit.sent(), call))
+    // Fences of `whileEnded` are rare, and deleting one takes the store's lock, so first assume that there is none.
+    const endFences = endFencesIn(request)
+    let isWritten = await send(new TableCommit(this.#parts, request).unless(endFences))
+    if (!isWritten && endFences.length > 0)
+      isWritten = await send(new TableCommit(this.#parts, request).withKeys([], endFences.map(deleteKey)))
+    // If the caller's fence caused the refusal, this empty transaction throws `stale-token`.
     if (!isWritten && fence !== undefined) await fencedTxn(this.#store, fence, {}, call)
     return isWritten
   }
 
-  async advance(job: RunJob | HeldJob, given: RunCommit): Promise<boolean> {
+  async advance(job: RunJob | HeldJob, request: RunCommit): Promise<boolean> {
     const { world, jobs } = this.#parts
-    const { path, record } = ((given.changes ?? [])[0] as SaveRun).run
-    const locked = lockedRun(given)
+    const { path, record } = ((request.changes ?? [])[0] as SaveRun).run
+    const locked = runThatReleasesLocks(request)
     const releases = locked
       ? await throughOutage(world, job.signal, () => lockReleases(this.#store, locked))
       : []
+    // A held run has no job in a queue: the process that started it runs it under its own lease.
     const isHeld = holderOf(job.fence) !== undefined
-    const commit = new TableCommit(this.#parts, isHeld ? { ...given, fence: job.fence } : given)
+    const commit = new TableCommit(this.#parts, isHeld ? { ...request, fence: job.fence } : request)
+    // Once released, the run needs a job if a signal or a cancellation has come meanwhile.
     const nudge =
       isHeld && commit.releases
         ? { queue: record.dispatch.queue, path, id: jobs.newId(), priority: record.dispatch.priority }
         : undefined
     let tries = 0
-    const isWritten = await this.#settled(commit.withKeys([], releases), () => {
+    const isWritten = await this.#sendAndSettle(commit.withKeys([], releases), () => {
       const sent = commit.sent({ nudge })
       const send = (): Promise<boolean> => this.#send(sent)
       return throughOutage(world, job.signal, async () => {
         tries += 1
-        if (await untilRoom(world, job.signal, () => jobs.advancing?.(given, send) ?? send())) return true
+        if (await untilRoom(world, job.signal, () => jobs.advancing?.(request, send) ?? send())) return true
         // An earlier try may have been applied although its reply was lost.
-        return (
-          tries > 1 && commit.stamp !== undefined && (await this.head(path))?.version.stamp === commit.stamp
-        )
+        if (tries === 1 || commit.stamp === undefined) return false
+        return (await this.head(path))?.version.stamp === commit.stamp
       })
     })
     if (isWritten && isHeld && commit.releases) (job as HeldJob).isReleased = true
     return isWritten
   }
 
-  async startHeld(given: RunCommit, owner: number): Promise<number | false | 'use-queue'> {
-    const commit = new TableCommit(this.#parts, given).holdBy(owner)
-    return accepted(await this.#calls.commit(commit.sent({ queue: given.wake?.queue }))) as
-      | number
-      | false
-      | 'use-queue'
+  async startHeld(request: RunCommit, owner: number): Promise<number | false | 'use-queue'> {
+    const commit = new TableCommit(this.#parts, request).holdBy(owner)
+    const reply = await this.#calls.commit(commit.sent({ queue: request.wake?.queue }))
+    return throwIfRefused(reply) as number | false | 'use-queue'
   }
 
   async release(owner: number, wake: Wake): Promise<void> {
@@ -201,7 +197,7 @@ export class TableRunStore implements RunTables {
   }
 
   ownerOf(run: RunHead): number | undefined {
-    return versionOf(run)?.row?.[4] ?? undefined
+    return versionOf(run)?.row?.[column.owner] ?? undefined
   }
 
   async heldBy(owner: number | undefined, signal: AbortSignal): Promise<string[]> {
@@ -214,8 +210,10 @@ export class TableRunStore implements RunTables {
     return (found as string[][]).map((place) => place.map(encodeURIComponent).join('/'))
   }
 
-  onRelease(path: string, owner: number, hear: () => void): () => void {
-    const see = (row: RunRow | null): void => void (row?.[4] === owner || hear())
+  onRelease(path: string, owner: number, onReleased: () => void): () => void {
+    const see = (row: RunRow | null): void => {
+      if (row?.[column.owner] !== owner) onReleased()
+    }
     return this.#watches.add({ ...placeOf(path), events: runEvents.release, see })
   }
 
@@ -253,16 +251,14 @@ export class TableRunStore implements RunTables {
     // Waiting for a lock that another run holds needs no write.
     const held = await readLock(this.#store, key)
     const commit = new TableCommit(this.#parts, { expect: [{ is: 'open', path }], fence })
-    if (
-      held === undefined &&
-      (await this.#send(commit.withKeys([isAbsent(key)], [putJson(key, path)]).sent()))
-    )
-      return await readLock(this.#store, key)
+    const take = () => this.#send(commit.withKeys([isAbsent(key)], [putJson(key, path)]).sent())
+    if (held === undefined && (await take())) return await readLock(this.#store, key)
+    // An empty commit tells a lost fence from a lock that is taken.
     if (!(await this.commit({ fence }))) throw staleToken(fence)
     return held ?? (await readLock(this.#store, key))
   }
 
-  /** Only a key can be a fence, so the run has one for this time. */
+  /** Only a store key can be a fence, so the run gets an "end fence" key for the time of the write. */
   async whileEnded(run: RunHead, write: (fence: Fence) => Promise<void>): Promise<void> {
     const key = endFenceKey(run.path)
     const stamp = versionOf(run)?.stamp
@@ -276,40 +272,43 @@ export class TableRunStore implements RunTables {
     })
   }
 
-  listen(path: string, what: 'signal' | 'cancel', look: () => void, signal: AbortSignal): void {
+  listen(path: string, what: 'signal' | 'cancel', check: () => void, signal: AbortSignal): void {
     if (signal.aborted) return
     let last: unknown = 'not seen'
     const see = (row: RunRow | null): void => {
-      const now = row?.[what === 'signal' ? 6 : 5]
-      if (now !== last) look()
+      const now = row?.[what === 'signal' ? column.lastSignal : column.cancel]
+      if (now !== last) check()
       last = now
     }
-    signal.addEventListener('abort', this.#watches.add({ ...placeOf(path), events: runEvents[what], see }), {
-      once: true,
-    })
+    const stop = this.#watches.add({ ...placeOf(path), events: runEvents[what], see })
+    signal.addEventListener('abort', stop, { once: true })
   }
 
-  follow(path: string, hear: (record: RunRecord | undefined) => void): () => void {
+  follow(path: string, onChange: (record: RunRecord | undefined) => void): () => void {
     let isFirst = true
     const see = (row: RunRow | null): void => {
-      hear(isFirst ? undefined : ifOpen(row && runIn(row))?.record)
+      onChange(isFirst ? undefined : ifOpen(row && runIn(row))?.record)
       isFirst = false
     }
     return this.#watches.add({ ...placeOf(path), events: runEvents.save, see })
   }
 
   ended(path: string, signal: AbortSignal): Promise<RunHead | undefined> {
-    return this.#await<RunRow, RunHead>(placeOf(path), signal, (row, resolve) => {
+    return this.#watchUntil<RunRow, RunHead>(placeOf(path), signal, (row, resolve) => {
       const run = row ? runIn(row) : undefined
       if (run === undefined || hasEnded(run.record)) resolve(run)
     })
   }
 
   replied(id: string, signal: AbortSignal): Promise<UpdateReply | undefined> {
-    return this.#await<[boolean, string | null], UpdateReply>({ name: '', id }, signal, (state, resolve) => {
-      const [wasSent, reply = null] = state ?? []
-      if (reply !== null || !wasSent) resolve(parsed(reply))
-    })
+    return this.#watchUntil<[boolean, string | null], UpdateReply>(
+      { name: '', id },
+      signal,
+      (state, resolve) => {
+        const [wasSent, reply = null] = state ?? []
+        if (reply !== null || !wasSent) resolve(parsed(reply))
+      },
+    )
   }
 
   within(transaction: SqlTransaction): SqlReads {
@@ -329,7 +328,8 @@ export class TableRunStore implements RunTables {
 
   async sweep(nowMs: number, signal: AbortSignal): Promise<void> {
     const sweep = `${this.#calls.access.place.schema}.sweep_runs($1)`
-    while ((await this.#calls.select(sweep, [Math.floor(nowMs)], { signal })) === true);
+    let hasMore = true
+    while (hasMore) hasMore = (await this.#calls.select(sweep, [Math.floor(nowMs)], { signal })) === true
   }
 
   close(): Promise<void> {
@@ -337,7 +337,7 @@ export class TableRunStore implements RunTables {
     return this.#calls.close()
   }
 
-  async #run(read: 'head' | 'whole', path: string, options?: CallOptions): Promise<TableRun | undefined> {
+  async #readRun(read: 'head' | 'whole', path: string, options?: CallOptions): Promise<TableRun | undefined> {
     const row = await this.#calls.read<RunRow | null>({ read, ...placeOf(path) }, options)
     return row ? runIn(row) : undefined
   }
@@ -347,19 +347,20 @@ export class TableRunStore implements RunTables {
   }
 
   async #send(commit: SentCommit, options?: CallOptions): Promise<boolean> {
-    return accepted(await this.#calls.commit(commit, options)) === true
+    return throwIfRefused(await this.#calls.commit(commit, options)) === true
   }
 
-  async #settled(commit: TableCommit, send: () => Promise<boolean>): Promise<boolean> {
+  async #sendAndSettle(commit: TableCommit, send: () => Promise<boolean>): Promise<boolean> {
     let isWritten = false
     try {
-      return (isWritten = await send())
+      isWritten = await send()
+      return isWritten
     } finally {
       commit.settle(isWritten)
     }
   }
 
-  #await<State, End>(
+  #watchUntil<State, End>(
     place: Pick<Watcher<State>, 'name' | 'id'>,
     signal: AbortSignal,
     see: (state: State | null, resolve: (end: End | undefined) => void) => void,
@@ -371,8 +372,7 @@ export class TableRunStore implements RunTables {
   }
 }
 
-/** The run whose locks this commit releases. */
-function lockedRun({ changes = [] }: RunCommit): StoredRun | undefined {
+function runThatReleasesLocks({ changes = [] }: RunCommit): StoredRun | undefined {
   for (const change of changes)
     if ((change.do === 'end' || change.do === 'continue') && change.run.record.effects.locks !== undefined)
       return change.run
@@ -397,7 +397,7 @@ function parsed<T>(json: string | null): T | undefined {
   return json === null ? undefined : (JSON.parse(json) as T)
 }
 
-function accepted(reply: CommitReply): Exclude<CommitReply, object> {
+function throwIfRefused(reply: CommitReply): Exclude<CommitReply, object> {
   if (typeof reply !== 'object') return reply
   if (reply.refused === 'lease-not-found')
     throw refusal('lease-not-found', `there is no lease ${reply.lease}`)

@@ -1,4 +1,4 @@
-// A run as its row and the rows of its steps.
+// Converts between a run and its rows: one in `runs`, whose column `head` has the record, and one for each step.
 import { markedRun, upgradeRun } from '../../migrations/upgrade-run.ts'
 import { hasEnded, queuedJob, type RunRecord, type StepRecord } from '../../model/run-record.ts'
 import { isSettled, rareStatesOf } from '../../model/run-states.ts'
@@ -8,7 +8,7 @@ import { stateCodes, unresolvedOffset } from './sql/tables.ts'
 import type { CancelReason } from '../../model/run-status.ts'
 import { type FlatRun, fromFlatRun, toFlatRun } from '../../model/flat-run.ts'
 
-/** The last three are absent from the head of a long run. */
+/** A row as `run_json` returns it. The last three fields are absent from the head of a long run. */
 export type RunRow = readonly [
   name: string,
   id: string,
@@ -25,11 +25,14 @@ export type RunRow = readonly [
   steps?: readonly (readonly [step: string, result: string | null])[],
 ]
 
+/** The positions of some fields in a {@link RunRow}. Only a row that holds the whole run has an `input`. */
+export const column = { run: 2, owner: 4, cancel: 5, lastSignal: 6, input: 10 } as const
+
 /** What this process knows of the stored row of a run. */
 export interface Version {
   stamp: number
   bytes: number
-  /** The column's text, so that a save can leave it as it is. */
+  /** The text of the column `head`, so that a save can skip it if it is unchanged. */
   head: string | undefined
   isParked: boolean
   readonly row?: RunRow
@@ -37,7 +40,7 @@ export interface Version {
 
 export type StepRow = readonly [index: number, step: string, result?: string | undefined]
 
-/** Unsettled steps stay in the run's row up to this size. So their retries write no rows, and a search shows them. */
+/** Steps in flight stay in the run's row up to this size, so their retries write no rows and searches show them. */
 const maxPending = 32 * 1024
 
 export class TableRun implements StoredRun {
@@ -81,12 +84,12 @@ export function runIn(row: RunRow): TableRun {
   return run
 }
 
-/** A record may come from the keys, whose own fields mean nothing here. */
-const elsewhere = { input: undefined, steps: undefined, result: undefined }
-const ofKeys = { pages: undefined, retriedPages: undefined, until: undefined, isListed: undefined }
+/** The head leaves out fields that have columns or rows of their own, and those that only the keys use. */
+const storedElsewhere = { input: undefined, steps: undefined, result: undefined }
+const keyFields = { pages: undefined, retriedPages: undefined, until: undefined, isListed: undefined }
 
 export function headText(record: RunRecord): string {
-  return JSON.stringify(Object.assign(markedRun(toFlatRun(record)), elsewhere, ofKeys))
+  return JSON.stringify(Object.assign(markedRun(toFlatRun(record)), storedElsewhere, keyFields))
 }
 
 export function stateOf(record: RunRecord): number {
@@ -128,17 +131,16 @@ export function storedSteps(steps: Iterable<StepRecord>) {
   return { written, bytes, pending, rows: rows.length === 0 ? undefined : rows }
 }
 
-const adopted = new WeakMap<RunHead, Version>()
+/** A run that the tables have read or adopted has a version. */
+type Versioned = RunHead & Partial<StoredRun> & { version?: Version }
 
-export function versionOf(run: RunHead): Version | undefined {
-  return run instanceof TableRun ? run.version : adopted.get(run)
-}
+export const versionOf = (run: Versioned): Version | undefined => run.version
 
-/** Lets a run that was read from the keys go on here. Its next save writes all its steps. */
-export function adopt(run: RunHead & Partial<StoredRun>, stamp: number): void {
-  if (adopted.has(run)) return
+/** Lets a run that was read from the keys continue in the tables. Its next save writes all its steps. */
+export function adopt(run: Versioned, stamp: number): void {
+  if (run.version !== undefined) return
   const { record } = run
   const isParked = rareStatesOf(record).includes('parked')
-  adopted.set(run, { stamp, bytes: record.input.text.length, head: undefined, isParked })
+  run.version = { stamp, bytes: record.input.text.length, head: undefined, isParked }
   for (const step of record.steps) run.changed?.add(step)
 }

@@ -37,7 +37,7 @@ const codesOf: Readonly<Record<SearchState, readonly number[]>> = {
 }
 
 const pageSize = 500
-/** Of one call. */
+/** The most statements that one page runs. */
 const maxReads = 40
 const maxCounted = 10_000
 const fewRuns = 100
@@ -49,10 +49,11 @@ interface Position {
   readonly id: string
 }
 
+/** The operators' listings of the runs that are stored in tables. `sql/tables.ts` has the state codes and indexes. */
 export class TableSearch implements RunSearch {
   readonly #calls: RunCalls
   readonly #schema: string
-  /** A query of one column `name`. It reads one index entry for each. */
+  /** A SQL query for the distinct workflow names. It reads one index entry for each. */
   readonly #names: string
 
   constructor(calls: RunCalls) {
@@ -99,23 +100,23 @@ export class TableSearch implements RunSearch {
     const { name, key, tags, parent, started, order } = query
     const schema = this.#schema
     const values: unknown[] = []
-    const given = (value: unknown): string => `$${values.push(value)}`
+    const parameter = (value: unknown): string => `$${values.push(value)}`
     const isNewest = order === 'newest'
     const byTag = tags !== undefined && (key ?? parent) === undefined
     const at = byTag ? 't' : 'r'
     const terms = [`r.state = any('{${codes.join()}}')`]
-    if (key !== undefined) terms.push(`r.key = ${given(key)}`)
-    if (tags !== undefined) terms.push(`r.tags @> ${given(tags)}::text[]`)
-    if (byTag) terms.push(`t.tag = ${given(tags[0])}`)
+    if (key !== undefined) terms.push(`r.key = ${parameter(key)}`)
+    if (tags !== undefined) terms.push(`r.tags @> ${parameter(tags)}::text[]`)
+    if (byTag) terms.push(`t.tag = ${parameter(tags[0])}`)
     if (parent !== undefined)
       terms.push(
-        `r.parent_name = ${given(placeOf(parent).name)} and r.parent_id = ${given(placeOf(parent).id)}`,
+        `r.parent_name = ${parameter(placeOf(parent).name)} and r.parent_id = ${parameter(placeOf(parent).id)}`,
       )
     const toMs = Math.min(started.toMs, isNewest && after ? Number(after.part) : Infinity)
     if (started.fromMs > -8e15)
       terms.push(`${at}.started_ms >= ${Math.floor(Math.min(started.fromMs, 8e15))}`)
     if (toMs < 8e15) terms.push(`${at}.started_ms <= ${Math.floor(Math.max(toMs, -8e15))}`)
-    const last = after && `${given(after.name)}, ${given(after.id)}`
+    const last = after && `${parameter(after.name)}, ${parameter(after.id)}`
     if (after)
       terms.push(
         isNewest
@@ -129,7 +130,7 @@ export class TableSearch implements RunSearch {
       : `${schema}.runs r`
     const select = (more: string): string =>
       `select r.* from ${from} where ${[...terms, more].join(' and ')} order by ${orderOf(at)} limit ${size}`
-    const named = name === undefined ? undefined : `${given(name)}::text`
+    const named = name === undefined ? undefined : `${parameter(name)}::text`
     if (!isNewest || (key ?? tags ?? parent) !== undefined)
       return this.#runs(
         select(named === undefined ? 'true' : `r.name = ${named}`),

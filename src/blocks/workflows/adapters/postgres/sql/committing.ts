@@ -14,7 +14,7 @@ export const lockStore = ({ schema }: Place): string => `
     perform pg_advisory_xact_lock(hashtextextended('${schema}_write', 0));
     select * into v_meta from meta where id = 1 for update;`
 
-/** `Condition` in `table-commit.ts` describes each. */
+/** The SQL functions that commit runs. This one checks the conditions, which `Condition` in `table-commit.ts` lists. */
 const conditions = `
 create function run_conditions_hold(p_conditions jsonb) returns boolean language plpgsql as $$
 declare c record; r record;
@@ -40,7 +40,7 @@ begin
   return true;
 end $$;`
 
-/** `Change` in `table-commit.ts` describes each. */
+/** These functions apply the changes that `table-commit.ts` builds. */
 const changes = `
 -- Deletes all that belongs to this one run, except its row. The inbox belongs to its name and id.
 create function clear_run(r runs) returns void language plpgsql as $$
@@ -137,9 +137,9 @@ const oneCommit = `
     end loop;`
 
 /**
- * One batch is one transaction, which commits synchronously: PostgreSQL shows it only once it is durable, on a synchronous
- * standby too. It locks only its own runs, unless it carries keys. It notifies nobody, since `NOTIFY` would hold a
- * server-wide lock through that wait. Instead it answers with what the client must pass to `announce_runs`.
+ * `commit_runs` applies a batch in one synchronous transaction, which is visible only once it is durable, on a
+ * synchronous standby too. It locks only its own runs, unless it writes keys. It sends no `NOTIFY`, which would hold
+ * a server-wide lock during that wait. Instead it returns what the client must pass to `announce_runs`.
  */
 const batches = (place: Place): string => `
 create function commit_runs(p_client uuid, p_sequence bigint, p_retired uuid, p_held_keys jsonb, p_commits jsonb) returns text

@@ -26,7 +26,7 @@ const isOfRun = (key: string): string =>
   [keys.open, keys.ended, keys.index].map((prefix) => startsWith(key, prefix)).join(' or ')
 const isOfApplication = `not (${operatorPrefixes.map((prefix) => startsWith('key', prefix)).join(' or ')})`
 
-/** Such a worker would take a run's job, find no keys, and drop the job. Hooks read runs too. */
+/** A SQL condition for the membership key of a worker or hook too old for tables. It would drop every run's job. */
 const isOlderWorker = (
   row: string,
 ): string => `(case when encode(${row}.key, 'escape') ~ '^${runQueues}[^/]*/members/'
@@ -34,7 +34,7 @@ const isOlderWorker = (
 
 const refusal = `this store keeps its workflows in tables (format level ${newestFormatLevel}): use Althing ${firstReleaseWithTables} or later`
 
-/** Only in the text of a function that lets repairs through. */
+/** This text is only in the version of `refuse_older_release` that allows repairs, so a migration can detect that. */
 export const repairMark = 'may be repaired'
 
 export const refusingOlderWrites = (place: Place): string => `
@@ -54,7 +54,7 @@ begin
   return new;
 end $$;`
 
-/** `raise_format_level` answers `raised`, `used` if the store had to be new, or `older-workers`. */
+/** `raise_format_level` switches a store to tables. It returns a `RaiseOutcome`. */
 export const raising = (place: Place): string => `${refusingOlderWrites(place)}
 
 -- An application's role may begin a new store on tables, although only their owner can add a trigger.

@@ -3,11 +3,11 @@ import { entrySettings, nowMs } from '../../../../../engines/postgres/sql/block-
 import { keys } from '../../keys/run-keys.ts'
 import { lastOpenState, signalKinds as kind } from './tables.ts'
 
-/** The head of a run up to this size brings its input, steps and result. */
+/** A read of a run's head also returns its input, steps and result, if the run is no larger than this. */
 export const shortRunBytes = 16 * 1024
 const watchMs = 60_000
 
-/** Whoever writes a run, a receipt or a reply holds this advisory lock. Names have no control characters. */
+/** The advisory lock that every writer of a run, receipt or reply takes. Names have no control characters. */
 export const topicOf = ({ name }: Place, text: string): string => `hashtextextended('${name}' || ${text}, 0)`
 
 const signalsOf = (kindOf: string | number): string =>

@@ -1,0 +1,42 @@
+// Finds the work that holds a run up. A parked run has stopped until an operator acts. Overdue work has failed often
+// and is still retried, but its run also shows as parked.
+import { type Attempts, hasEnded, type RunRecord, type StepRecord } from './run-record.ts'
+import type { RunStatus } from './run-status.ts'
+
+type RunSteps = { readonly status: Pick<RunStatus, 'state'>; readonly steps: readonly StepRecord[] }
+
+/** The step that holds the run up. It is open, or its failure has ended the function past the point of no return. */
+export function parkedStep(record: RunRecord): StepRecord | undefined {
+  const { state, parked } = record.status
+  if (parked === undefined) return overdueStep(record)
+  return parkedCandidates(state, record.steps).find(({ name }) => name === parked.step)
+}
+
+/** The steps at which a run in this state can be parked. */
+export function parkedCandidates(state: RunStatus['state'], steps: readonly StepRecord[]): StepRecord[] {
+  return steps.filter((step) => (dueWork({ status: { state }, steps }, step)?.state ?? 'done') !== 'done')
+}
+
+/** Why an operator should look at the run. Only `status.parked` also stops the run. */
+export function parkedReason(record: RunRecord): string | undefined {
+  const { state, parked, bug } = record.status
+  const reason = parked?.text ?? (state === 'running' ? bug?.text : undefined)
+  const step = reason === undefined ? overdueStep(record) : undefined
+  return step === undefined ? reason : `${step.name}: ${dueWork(record, step)?.error}`
+}
+
+function overdueStep(record: RunRecord): StepRecord | undefined {
+  const isOverdue = (work?: Attempts): boolean => work?.isOverdue === true && work.state === 'open'
+  if (hasEnded(record)) return undefined
+  return record.steps.find(
+    (step) => (isOverdue(step) || isOverdue(step.undo)) && isOverdue(dueWork(record, step)),
+  )
+}
+
+/** The step, or its compensation if the run is rolling back or is undoing the losers of a race. */
+export function dueWork({ status, steps }: RunSteps, step: StepRecord): Attempts | undefined {
+  if (status.state !== 'running') return step.undo
+  const isUndoingLoser =
+    step.isUnused && steps.some(({ isInternal, state }) => isInternal && state === 'open')
+  return (isUndoingLoser && step.undo) || step
+}
