@@ -44,7 +44,7 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'ring-candidate-leads-though-it-passed-a-greater-one-on',
     file: 'protocols/election/ring.ts',
-    find: "if (isLatest && this.#bestCandidate === id && this.#standing.role === 'candidate') this.#lead()",
+    find: "if (isLatest && this.#bestCandidate === id && this.#position.role === 'candidate') this.#lead()",
     replace: 'if (isLatest) this.#lead()',
     source: 'Chang and Roberts 1979 with nodes that crash and come back',
     test: 'protocols/election/election.test.ts',
@@ -148,7 +148,7 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'cron-believes-the-fastest-clock',
     file: 'blocks/cron/instance-clocks.ts',
-    find: 'return times[(times.length - 1) >> 1] as number',
+    find: 'return times[Math.floor((times.length - 1) / 2)] as number',
     replace: 'return times[times.length - 1] as number',
     source: 'one clock that runs ahead would run every schedule early',
     test: 'blocks/cron/instance-clocks.test.ts',
@@ -228,7 +228,7 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'next-in-line-does-not-look-at-the-line-again',
     file: 'blocks/locks/lock-queue.ts',
-    find: 'if (isOver && waitsFor.isLast === true) place.takeTurn()',
+    find: 'if (isOver && waitsFor.grantsTurn === true) place.takeTurn()',
     replace: 'if (isOver) place.takeTurn()',
     source: 'etcd3 issue 176: who watches a waiter that gives up believes that its turn has come',
     expected: ['first-in-line', 'lock-exclusive'],
@@ -290,9 +290,9 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'reader-passes-a-waiting-writer',
     file: 'blocks/locks/lock-line.ts',
-    find: '    beside: readers,\n',
+    find: 'beside: readers,',
     replace:
-      '    beside: readers,\n    standing: (view) => behind({ ...view, before: view.before.slice(0, 1) }),\n',
+      'beside: readers, position: (view) => positionBehind({ ...view, before: view.before.slice(0, 1) }),',
     source: 'a reader is let in when the writer at the head has left, whoever else wrote its name before',
     test: 'blocks/locks/read-write-lock.test.ts',
   },
@@ -438,8 +438,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'config-view-with-a-layer-missing',
     file: 'blocks/config/config-follower.ts',
-    find: 'if (this.#latest.size < 2) return\n    this.#isDirty',
-    replace: 'this.#isDirty',
+    find: 'if (this.#received.size < scopes.length) return\n    this.#hasNewRecords',
+    replace: 'this.#hasNewRecords',
     source: 'what is heard of one layer is shown before the other one is known',
     expected: ['config-versions'],
     recipe: 'config',
@@ -447,7 +447,7 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'config-version-written-twice',
     file: 'blocks/config/config-writer.ts',
-    find: 'writtenAt(key, read.modRevision),',
+    find: 'writtenAt(key, current.modRevision),',
     replace: '',
     source: 'two writers who both make the next version: one of them is lost',
     expected: ['config-versions'],

@@ -1,6 +1,7 @@
+import { recordIn } from '../../core/block/key-operations.ts'
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { Block } from '../declaration.ts'
 import type { ServerModule } from '../late-parts.ts'
-import { cronInventory } from './cron-inventory.ts'
 import { cronRequirements, CronService } from './cron.ts'
 
 export const cron = {
@@ -12,7 +13,16 @@ export const cron = {
     },
   },
   permissions: { cron: { write: ['cron/', 'cron-history/'] } },
-  data: { cron: () => cronInventory },
+  data: {
+    cron: (): BlockData => ({
+      workers: [{ kind: 'cron', prefix: '/althing/cron/clocks/' }],
+      keys: [
+        { prefix: '/althing/cron/', lifetime: 'process' },
+        { prefix: '/althing/cron/schedules/', lifetime: 'durable', decode: recordIn },
+        { prefix: '/althing/cron-history/', lifetime: 'durable', decode: recordIn },
+      ],
+    }),
+  },
   reserve: {
     cron: {
       runs: ['cron/runs/'],

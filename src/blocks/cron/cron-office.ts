@@ -1,6 +1,7 @@
 import { prefixRange } from '../../core/base/bytes.ts'
+import { deleteKey, hasDeleted } from '../../core/block/key-operations.ts'
 import { AlthingError, ifError, refusal, retryableConflict } from '../../core/contracts/errors.ts'
-import type { ReadOptions, Store } from '../../core/contracts/store.ts'
+import type { Operation, ReadOptions, Store } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { randomId, shortText } from '../../core/block/names.ts'
@@ -120,30 +121,18 @@ export class CronOffice {
   }
 
   async notFound(name: string): Promise<AlthingError> {
-    const { kvs } = await this.#store.range({
-      ...prefixRange(schedulesPrefix),
-      keysOnly: true,
-      limit: 1_000,
-      skipCount: true,
-    })
-    return noSuchName(
-      'schedule',
-      name,
-      kvs.map(({ key }) => scheduleNameOf(key)),
-    )
+    const range = prefixRange(schedulesPrefix)
+    const { kvs } = await this.#store.range({ ...range, keysOnly: true, limit: 1_000, skipCount: true })
+    const names = kvs.map(({ key }) => scheduleNameOf(key))
+    return noSuchName('schedule', name, names)
   }
 
   async remove(name: string): Promise<boolean> {
-    const reply = await this.#store.txn({
-      then: [
-        { op: 'delete', key: scheduleKey(name) },
-        { op: 'delete', ...historyRange(name) },
-      ],
-    })
-    const [first] = reply.replies
-    return first?.op === 'delete' && first.deleted > 0
+    const then: Operation[] = [deleteKey(scheduleKey(name)), { op: 'delete', ...historyRange(name) }]
+    return hasDeleted(await this.#store.txn({ then }))
   }
 
+  /** Changes a schedule's state by compare-and-swap. After a lost race, `make` runs again on the new state. */
   async #change<T>(name: string, make: (change: CronChange) => T | Promise<T>): Promise<T> {
     const key = scheduleKey(name)
     for (let attempt = 0; attempt < maxAttempts; attempt++) {

@@ -150,14 +150,13 @@ export const operations = {
     show: ({ id, attempt }, { dryRun }) =>
       textLines([`${dryRun === true ? 'would queue' : 'queued'} attempt ${attempt} of run ${id}`]),
   }),
-  remove: operationsOn((context) => context).change({
+  remove: change({
     id: 'removeSchedule',
     http: 'DELETE /cron/{name}',
     summary: 'delete a schedule and its history, and stop it on all instances',
     input: { name },
     answer: z.object({ name: z.string(), removed: z.boolean() }),
-    run: async ({ store, world }, { name }) => {
-      const cron = new CronOffice(store, world)
+    run: async (cron, { name }) => {
       const removed = await cron.remove(name)
       if (!removed) throw await cron.notFound(name)
       return { name, removed }

@@ -76,6 +76,7 @@ export class CronParticipant {
   #seenRevision: number | undefined
   #running: Promise<void> = Promise.resolve()
   #seen: Seen | undefined
+  /** When this instance may try the change that follows this revision. See `#untilTurnMs`. */
   #turn: { readonly modRevision: number; readonly at: number; readonly atMs: number } | undefined
   #times: { readonly definition: string; readonly times: CronTimes } | undefined
 
@@ -109,7 +110,7 @@ export class CronParticipant {
   /** Replaces `start` in a serverless client, which works only during calls of `work()`. `read` refreshes the view. */
   async startInShifts(shifts: Shifts, read: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { signal } = this.#stopping
-    const look = async (): Promise<number> => {
+    const runDueSteps = async (): Promise<number> => {
       while (!signal.aborted && !shifts.isShort) {
         await read(signal)
         this.#actedOn = 0
@@ -125,7 +126,7 @@ export class CronParticipant {
       shifts.due(this.#untilNextMs(this.#state()?.state, this.#options.clock.nowMs()))
       await shifts.tell()
       const isBusy = (): boolean => runner.runningIds.length > 0
-      const remove = shifts.add({ look, isBusy, handOver: () => runner.handOver() })
+      const remove = shifts.add({ look: runDueSteps, isBusy, handOver: () => runner.handOver() })
       this.#installed.resolve()
       await this.#running.finally(remove)
     } catch (error) {
@@ -149,8 +150,7 @@ export class CronParticipant {
 
   /** Starts no more runs, and waits for those in flight. */
   async stop(reason = 'the schedule was stopped'): Promise<void> {
-    const error = refusal('closed', reason)
-    this.fail(error)
+    this.fail(refusal('closed', reason))
     await this.#running
   }
 
@@ -286,8 +286,7 @@ export class CronParticipant {
       if (this.#seen === undefined) return undefined
       const { world, name } = this.#options
       if (!this.#isRemovedHere) world.logger.log('warn', removedWarning, { name })
-      const problem = `schedule "${name}" was removed`
-      this.fail(refusal('closed', problem))
+      this.fail(refusal('closed', `schedule "${name}" was removed`))
       return undefined
     }
     const change = new CronChange(state)

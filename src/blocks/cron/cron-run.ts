@@ -122,10 +122,8 @@ async function givenUp(
   lost: AbortSignal,
   ended: AbortSignal,
 ): Promise<CronEnd> {
-  await new Promise<void>((resolve) => {
-    if (stop.aborted) resolve()
-    else stop.addEventListener('abort', () => resolve(), { once: true, signal: ended })
-  })
+  if (!stop.aborted)
+    await new Promise((resolve) => stop.addEventListener('abort', resolve, { once: true, signal: ended }))
   if (!lost.aborted) await pause(world, stopGraceMs, anySignal([lost, ended]))
   return { outcome: 'interrupted', error: `the handler kept running after ${shortText(stop.reason)}` }
 }

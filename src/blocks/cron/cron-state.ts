@@ -1,6 +1,7 @@
+import { isoSeconds } from '../../core/base/format-time.ts'
 import type { RetryHint } from '../../core/retries/retry-errors.ts'
 import { decideRetry } from '../../core/retries/retry-policy.ts'
-import { type CronTimes, timeText } from './cron-times.ts'
+import type { CronTimes } from './cron-times.ts'
 import type {
   CronActive,
   CronDefinition,
@@ -158,14 +159,15 @@ export class CronChange {
     this.#set({ definition })
   }
 
+  /** Applies the `missed` policy to the late occurrences. With `run-once`, a run that is on time covers them. */
   #decideMissed(late: readonly number[], onTime: readonly number[]): void {
     const { missed, missedMax } = this.#state.definition
     const last = late.at(-1)
     if (last === undefined) return
     if (missed === 'run-all') {
-      const tooMany = Math.max(0, late.length - missedMax)
-      this.#recordUnrun('missed', late.slice(0, tooMany))
-      for (const atMs of late.slice(tooMany)) this.#enqueue(pendingAt(atMs, 'missed', 0))
+      const droppedCount = Math.max(0, late.length - missedMax)
+      this.#recordUnrun('missed', late.slice(0, droppedCount))
+      for (const atMs of late.slice(droppedCount)) this.#enqueue(pendingAt(atMs, 'missed', 0))
     } else if (missed === 'skip') {
       this.#recordUnrun('missed', late)
     } else if (onTime.length === 0 && this.#state.waiting.every(({ attempt }) => attempt > 1)) {
@@ -175,6 +177,7 @@ export class CronChange {
     }
   }
 
+  /** Queues an occurrence that is on time. Returns false if the `overlap` policy skips it. */
   #admit(atMs: number, lateBefore: number): boolean {
     const { definition, waiting, running } = this.#state
     const { overlap, runsMax, missed, missedMax } = definition
@@ -215,7 +218,7 @@ export class CronChange {
     const last = times.at(-1)
     if (last === undefined) return
     const kind = outcome === 'missed' ? 'missed' : 'scheduled'
-    this.records.push({ id: timeText(last), kind, scheduledMs: last, outcome, count: times.length })
+    this.records.push({ id: isoSeconds(last), kind, scheduledMs: last, outcome, count: times.length })
     this.#isChanged = true
   }
 
@@ -242,7 +245,7 @@ function isSameTimes(a: CronDefinition, b: CronDefinition): boolean {
 }
 
 function pendingAt(scheduledMs: number, kind: CronRunKind, missed: number): CronPending {
-  return { id: timeText(scheduledMs), kind, scheduledMs, attempt: 1, missed }
+  return { id: isoSeconds(scheduledMs), kind, scheduledMs, attempt: 1, missed }
 }
 
 function recordOf(run: CronActive, end: CronEnd): CronRecord {

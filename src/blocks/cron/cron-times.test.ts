@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { cronTimes, intervalTimes, timeText } from './cron-times.ts'
+import { isoSeconds } from '../../core/base/format-time.ts'
+import { cronTimes, intervalTimes } from './cron-times.ts'
 
 const berlin = 'Europe/Berlin'
 
@@ -8,7 +9,7 @@ function ms(text: string): number {
 }
 
 function texts(times: readonly number[]): string[] {
-  return times.map(timeText)
+  return times.map(isoSeconds)
 }
 
 /** The next `count` occurrences after a moment. */

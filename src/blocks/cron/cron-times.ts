@@ -60,7 +60,7 @@ export function cronTimes(schedule: string, timeZone: string): CronTimes {
   }
 }
 
-/** The next occurrence in a time zone after `localMs`. Local times are milliseconds as if they were UTC. */
+/** The next occurrence after `afterMs`, across clock changes. Local times are milliseconds as if they were UTC. */
 function nextIn(zone: ZoneOffsets, calendar: Cron, isFixed: boolean, afterMs: number): number {
   let fromMs = afterMs
   let offsetMs = zone.at(fromMs)
@@ -86,7 +86,7 @@ function localTimeBeforeChange(zone: ZoneOffsets, ms: number): number {
 }
 
 function nextLocalMatch(calendar: Cron, localMs: number): number | undefined {
-  return calendar.nextRun(timeText(localMs))?.getTime()
+  return calendar.nextRun(isoSeconds(localMs))?.getTime()
 }
 
 /** Lists the occurrences up to `untilMs`. Returns `undefined` if there are more than `max`. */
@@ -118,7 +118,7 @@ function newest(
 ): readonly number[] {
   const offsetMs = zone.at(untilMs)
   for (let count = max; ; count *= 2) {
-    const first = calendar.previousRuns(count, timeText(untilMs + offsetMs + 1_000))[count - 1]
+    const first = calendar.previousRuns(count, isoSeconds(untilMs + offsetMs + 1_000))[count - 1]
     const fromMs = first === undefined ? afterMs : Math.max(afterMs, first.getTime() - offsetMs - 1)
     const times = upTo(next, fromMs, untilMs, Number.POSITIVE_INFINITY) ?? []
     if (times.length >= max || fromMs === afterMs) return times.slice(-max)
@@ -154,11 +154,6 @@ function zoneOf(timeZone: string): ZoneOffsets {
     // Its message adds nothing to the error below.
   }
   throw invalidArgument('timeZone', timeZone, "a time zone that this Node.js knows, such as 'Europe/Berlin'")
-}
-
-/** ISO 8601 in whole seconds, rounded down: `2030-01-01T03:00:00Z`. */
-export function timeText(wallMs: number): string {
-  return isoSeconds(wallMs)
 }
 
 export function timesText(times: {

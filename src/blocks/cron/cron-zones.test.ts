@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { cronTimes, timeText } from './cron-times.ts'
+import { isoSeconds } from '../../core/base/format-time.ts'
+import { cronTimes } from './cron-times.ts'
 
 const minuteMs = 60_000
 const hourMs = 60 * minuteMs
@@ -132,7 +133,7 @@ function differences(change: Change): string[] {
   return schedulesAround(change).flatMap((schedule) => {
     const times = cronTimes(schedule, change.timeZone)
     const expected = promised(schedule, minutes, fromMs)
-    const texts = (found: readonly number[]): string => found.map(timeText).join(' ')
+    const texts = (found: readonly number[]): string => found.map(isoSeconds).join(' ')
     const asked: [readonly number[], readonly number[]][] = [
       [times.between(fromMs - 1, untilMs, 10_000), expected],
       // Of too many the newest.

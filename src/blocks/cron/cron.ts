@@ -10,7 +10,7 @@ import {
   refuseFence,
   replaces,
 } from '../../core/contracts/known-options.ts'
-import { type KeyValue, type CallOptions } from '../../core/contracts/store.ts'
+import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
 import { abortedError, keepingAlive, pause, untilAborted } from '../../core/contracts/waiting.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { randomId, shortText } from '../../core/block/names.ts'
@@ -90,7 +90,9 @@ export class CronService extends Service {
     const { name, signal } = options
     const run = inHandlerContext(this.world, options.run)
     if (signal?.aborted === true) throw abortedError(signal)
-    for (let old; replaces(options) && (old = this.#participantIn(name)) !== undefined; ) {
+    while (replaces(options)) {
+      const old = this.#participantIn(name)
+      if (old === undefined) break
       // Stopping the old participant sooner would fail the call that is still registering it.
       await untilAborted(Promise.allSettled([old.installed]), signal)
       void old.stop()
@@ -247,14 +249,9 @@ export class CronService extends Service {
       try {
         await followRange({ store, world, range: cronRange, signal, onState })
       } catch (error) {
-        const delayMs = Math.max(
-          minRecheckMs,
-          reportFailure(
-            world,
-            'could not watch the cron schedules in the store; this process may miss runs until the error is fixed',
-            error,
-          ),
-        )
+        const message =
+          'could not watch the cron schedules in the store; this process may miss runs until the error is fixed'
+        const delayMs = Math.max(minRecheckMs, reportFailure(world, message, error))
         if (!isPermanent(error)) {
           for (const participant of this.#participants) participant.fail(error)
           return
@@ -268,10 +265,7 @@ export class CronService extends Service {
 }
 
 /** A serverless client has no watch, so each schedule reads cron's keys itself. */
-function readView(store: CronServiceOptions['store']): {
-  view: CronView
-  read: (signal: AbortSignal) => Promise<void>
-} {
+function readView(store: Store): { view: CronView; read: (signal: AbortSignal) => Promise<void> } {
   const view: { kvs: CronView['kvs'] } = { kvs: undefined }
   const read = async (signal: AbortSignal): Promise<void> => {
     const { kvs } = await readWholeRange(store, cronRange, { signal })

@@ -181,14 +181,8 @@ export function stuckSchedules(schedules: Schedules, nowMs: number): StuckWork[]
     const { title, list, remove } = schedules.describe(name)
     if (isOrphan) {
       const advice = 'start the process that has it; if its code is gone, remove it with this command'
-      return [
-        {
-          subject: `${title} (undeclared)`,
-          message: `no running process declares ${title}`,
-          advice,
-          command: remove,
-        },
-      ]
+      const message = `no running process declares ${title}`
+      return [{ subject: `${title} (undeclared)`, message, advice, command: remove }]
     }
     const each = [...kinds.values()]
       .slice(0, 3)

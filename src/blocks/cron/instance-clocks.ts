@@ -1,9 +1,10 @@
+import { putJson } from '../../core/block/key-operations.ts'
 import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { type ProcessRecord, version } from '../../core/base/version.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
-import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
 import type { Clock, World } from '../../core/contracts/world.ts'
@@ -105,6 +106,7 @@ export class AgreedClock {
     const nowMs = this.#clock.monotonicMs()
     const ownMs = this.#clock.wallMs()
     const times = [ownMs]
+    // Every live instance reports again when this one joins. One that has not done so by now has probably crashed.
     const overdueBefore = nowMs - this.#arrival.seenMs >= greetingMs ? this.#arrival.revision : 0
     for (const { baseMs, seenMs, isStored, modRevision } of this.#samples.values()) {
       if (nowMs - seenMs >= silentMs) continue
@@ -113,7 +115,7 @@ export class AgreedClock {
       times.push(isStored && ownMs - otherMs <= ageMs ? Math.max(ownMs, otherMs) : otherMs)
     }
     times.sort((a, b) => a - b)
-    return times[(times.length - 1) >> 1] as number
+    return times[Math.floor((times.length - 1) / 2)] as number
   }
 
   /** This instance's position, from 0, in the order in which instances try an occurrence. Each has its own order. */
@@ -149,22 +151,23 @@ export async function beaconClock(options: ClockBeaconOptions, signal: AbortSign
   })
 }
 
+/** When a report was made, on the monotonic clock, and how far the wall clock was ahead of that clock. */
+interface Report {
+  readonly atMs: number
+  readonly offsetMs: number
+}
+
 async function reportClock(
   { store, world, key, instance }: ClockBeaconOptions,
   lease: KeptLease,
-): Promise<{ readonly offsetMs: number; readonly atMs: number }> {
+): Promise<Report> {
   const entry: ClockEntry = { instance, wallMs: world.clock.wallMs(), greets: true, althing: version }
   const atMs = world.clock.monotonicMs()
-  const value = jsonBytes(entry)
-  await store.txn({ then: [{ op: 'put', key, value, lease: lease.id }] })
+  await store.txn({ then: [putJson(key, entry, lease.id)] })
   return { offsetMs: entry.wallMs - atMs, atMs }
 }
 
-async function untilStale(
-  world: World,
-  report: { readonly offsetMs: number; readonly atMs: number },
-  signal: AbortSignal,
-): Promise<void> {
+async function untilStale(world: World, report: Report, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     const nowMs = world.clock.monotonicMs()
     const steppedMs = Math.abs(world.clock.wallMs() - nowMs - report.offsetMs)

@@ -1,8 +1,9 @@
 // Bugs that users reported of other schedulers.
 import { expect, test } from 'vitest'
+import { isoSeconds } from '../../core/base/format-time.ts'
 import { settle, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { CronService } from './cron.ts'
-import { cronTimes, timeText } from './cron-times.ts'
+import { cronTimes } from './cron-times.ts'
 import type { CronSchedule } from './cron-types.ts'
 
 test.each([
@@ -21,7 +22,7 @@ test.each([
 ])('%s: %s comes at its times', (_, schedule, zone, from, expected) => {
   const times = cronTimes(schedule, zone)
   let atMs = Date.parse(from)
-  expect(expected.map(() => timeText((atMs = times.next(atMs))).slice(5, 16))).toEqual(expected)
+  expect(expected.map(() => isoSeconds((atMs = times.next(atMs))).slice(5, 16))).toEqual(expected)
 })
 
 // cron-parser#422

@@ -1,6 +1,6 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { Block } from '../declaration.ts'
 import type { ServerModule } from '../late-parts.ts'
-import { electionInventory } from './election-inventory.ts'
 import { electionRequirements, ElectionService } from './election.ts'
 
 export const elections = {
@@ -9,7 +9,7 @@ export const elections = {
     elections: { needs: () => electionRequirements, create: (parts) => new ElectionService(parts) },
   },
   permissions: { elections: { write: ['elections/NAME/'] } },
-  data: { elections: () => electionInventory },
+  data: { elections: (): BlockData => ({ keys: [{ prefix: '/althing/elections/', lifetime: 'process' }] }) },
   reserve: { elections: { upkeep: ['elections/'] } },
   operations: { elections: () => import('./election-operations.ts') },
   workloads: { election: () => import('./sim/election.ts') },

@@ -1,23 +1,22 @@
+import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { listenForAbort } from '../../core/base/listen-for-abort.ts'
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import { abortedError, pause, untilAborted } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { releaseQuietly } from '../../core/leases/release-quietly.ts'
 import {
   type ElectionEntry,
   type ElectionKeys,
   type ElectionView,
-  encodeElectionEntry,
   isTurnOf,
   takeSeat,
 } from './election-view.ts'
 import type { ElectionViews } from './election-views.ts'
 import { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 
 export interface CampaignRequest {
   readonly election: string
@@ -35,31 +34,20 @@ const retryMs = 500
  * nobody leads. If an outage ends its lease while it waits, it joins again at the back.
  */
 export class Campaign {
-  readonly #store: Store
-  readonly #world: World
-  readonly #keeper: LeaseKeeper
+  readonly #parts: LeaseParts
   readonly #views: ElectionViews
   readonly #request: CampaignRequest
   #hasJoined = false
 
-  constructor(
-    dependencies: {
-      readonly store: Store
-      readonly world: World
-      readonly keeper: LeaseKeeper
-      readonly views: ElectionViews
-    },
-    request: CampaignRequest,
-  ) {
-    this.#store = dependencies.store
-    this.#world = dependencies.world
-    this.#keeper = dependencies.keeper
-    this.#views = dependencies.views
+  constructor(parts: LeaseParts, views: ElectionViews, request: CampaignRequest) {
+    this.#parts = parts
+    this.#views = views
     this.#request = request
   }
 
   /** Resolves with the leadership. Rejects with `aborted`, `conflict`, or any error that a retry cannot fix. */
   async run(): Promise<ExclusiveHold> {
+    const { world } = this.#parts
     const { signal } = this.#request
     for (;;) {
       if (signal.aborted) throw abortedError(signal)
@@ -69,31 +57,31 @@ export class Campaign {
       } catch (error) {
         if (signal.aborted) throw abortedError(signal)
         if (!this.#isTransient(error)) throw error
-        reportFailure(this.#world, 'could not campaign in an election to become its leader; retrying', error)
+        reportFailure(world, 'could not campaign in an election to become its leader; retrying', error)
       }
-      await pause(this.#world, retryMs, signal)
+      await pause(world, retryMs, signal)
     }
   }
 
   /** Joins the wait queue once. Returns `undefined` if the candidacy was lost. */
   async #campaignOnce(): Promise<ExclusiveHold | undefined> {
     const { signal, ttlMs } = this.#request
-    const lease = await this.#keeper.keep(ttlMs, { signal })
+    const lease = await this.#parts.keeper.keep(ttlMs, { signal })
     let hold: ExclusiveHold | undefined
     try {
       const ownKv = await untilAborted(this.#enter(lease), signal)
       hold = await this.#waitForTurn(lease, ownKv)
       return hold
     } finally {
-      if (hold === undefined) await releaseQuietly(this.#world, lease)
+      if (hold === undefined) await releaseQuietly(this.#parts.world, lease)
     }
   }
 
   async #enter(lease: KeptLease): Promise<KeyValue> {
     const { keys, candidate } = this.#request
     const key = keys.candidate(candidate)
-    const value = encodeElectionEntry(this.#entry())
-    const reply = await this.#store.txn({
+    const value = jsonBytes(this.#entry())
+    const reply = await this.#parts.store.txn({
       compare: [{ target: 'createRevision', key, op: '=', value: 0 }],
       then: [{ op: 'put', key, value, lease: lease.id }],
     })
@@ -103,6 +91,7 @@ export class Campaign {
     return { key, value, createRevision: revision, modRevision: revision, version: 1, lease: lease.id }
   }
 
+  /** Watches the election until this candidate has become the leader. Returns `undefined` if its key is gone. */
   async #waitForTurn(lease: KeptLease, ownKv: KeyValue): Promise<ExclusiveHold | undefined> {
     const { keys, signal } = this.#request
     const following = new AbortController()
@@ -141,24 +130,18 @@ export class Campaign {
     ownKv: KeyValue,
   ): Promise<ExclusiveHold | 'wait' | undefined> {
     const { keys, election } = this.#request
-    const reply = await this.#store.txn(takeSeat(keys, view, ownKv, this.#entry()))
+    const reply = await this.#parts.store.txn(takeSeat(keys, view, ownKv, this.#entry()))
     // The view was stale. The watch will deliver what has happened since.
     if (!reply.succeeded) return 'wait'
     // By this process's clock, the lease may have expired during the transaction.
     if (!lease.isValid) return undefined
-    return new ExclusiveHold({
-      store: this.#store,
-      world: this.#world,
-      keeper: this.#keeper,
-      fence: { key: keys.leader, token: reply.revision },
-      lease,
-      what: `the leadership of "${election}"`,
-    })
+    const fence = { key: keys.leader, token: reply.revision }
+    return new ExclusiveHold({ ...this.#parts, fence, lease, what: `the leadership of "${election}"` })
   }
 
   #entry(): ElectionEntry {
     const { candidate, value } = this.#request
-    return { candidate, value, atMs: this.#world.clock.wallMs() }
+    return { candidate, value, atMs: this.#parts.world.clock.wallMs() }
   }
 
   #isTransient(error: unknown): boolean {

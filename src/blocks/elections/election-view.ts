@@ -1,6 +1,6 @@
 import { bytesFromText, type ByteString, prefixRange, type KeySpan } from '../../core/base/bytes.ts'
 import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
-import type { Compare, KeyValue, LeaseId, Operation } from '../../core/contracts/store.ts'
+import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
 import { deleteKey } from '../../core/block/key-operations.ts'
 import type { Candidate, Leader } from './election-types.ts'
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
@@ -71,7 +71,7 @@ export function takeSeat(
   entry: ElectionEntry,
 ): { readonly compare: readonly Compare[]; readonly then: readonly Operation[] } {
   const heirRevision = view.heir?.createRevision ?? 0
-  const put: Operation = { op: 'put', key: keys.leader, value: encodeElectionEntry(entry), lease: own.lease }
+  const put: Operation = { op: 'put', key: keys.leader, value: jsonBytes(entry), lease: own.lease }
   return {
     compare: [
       { target: 'createRevision', key: keys.leader, op: '=', value: 0 },
@@ -85,12 +85,7 @@ export function takeSeat(
 /** The transaction that ends a leadership and names its successor. Apply it under the leader's fence. */
 export function nameHeir(
   keys: ElectionKeys,
-  candidate: {
-    readonly key: ByteString
-    readonly createRevision: number
-    readonly lease: LeaseId
-    id: string
-  },
+  candidate: KeyValue & { readonly id: string },
 ): { readonly compare: readonly Compare[]; readonly then: readonly Operation[] } {
   return {
     compare: [{ target: 'createRevision', key: candidate.key, op: '=', value: candidate.createRevision }],
@@ -99,10 +94,6 @@ export function nameHeir(
       deleteKey(keys.leader),
     ],
   }
-}
-
-export function encodeElectionEntry(entry: ElectionEntry): Uint8Array {
-  return jsonBytes(entry)
 }
 
 /** Returns `undefined` if there is no leader, or if its value is malformed. */

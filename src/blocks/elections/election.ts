@@ -62,7 +62,7 @@ export class ElectionService extends Service {
       ttlMs: leaseTtlMs('ttl', options.ttl ?? electionDefaults.ttl),
     }
     const hold = await this.whileOpen(options.signal, (signal) =>
-      new Campaign({ store, world, keeper, views: this.#views }, { ...request, signal }).run(),
+      new Campaign({ store, world, keeper }, this.#views, { ...request, signal }).run(),
     )
     const leadership = new LeadershipHandle(
       { store, election: name, keys, candidate, electedAtMs: world.clock.wallMs() },

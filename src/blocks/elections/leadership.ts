@@ -1,8 +1,8 @@
-import { textFromBytes } from '../../core/base/bytes.ts'
+import { exactJson } from '../../core/base/exact-json.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { Leadership } from './election-types.ts'
-import { type ElectionKeys, encodeElectionEntry, nameHeir } from './election-view.ts'
+import { type ElectionEntry, type ElectionKeys, nameHeir } from './election-view.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { shortText } from '../../core/block/names.ts'
 import { RightHandle } from '../../core/block/right.ts'
@@ -49,7 +49,7 @@ export class LeadershipHandle extends RightHandle implements Leadership {
     const text = shortText('value', value, 65_536) ?? ''
     const { candidate, electedAtMs } = this.#details
     await this.#hold.setValue(
-      textFromBytes(encodeElectionEntry({ candidate, value: text, atMs: electedAtMs })),
+      exactJson({ candidate, value: text, atMs: electedAtMs } satisfies ElectionEntry),
     )
   }
 

@@ -1,6 +1,7 @@
+import { recordIn } from '../../core/block/key-operations.ts'
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { Block } from '../declaration.ts'
 import type { LateCommand } from '../late-parts.ts'
-import { idInventory } from './id-inventory.ts'
 import { idRequirements, IdService } from './id-service.ts'
 
 export const ids = {
@@ -12,7 +13,14 @@ export const ids = {
     },
   },
   permissions: { ids: { write: ['ids/'] } },
-  data: { ids: () => idInventory },
+  data: {
+    ids: (): BlockData => ({
+      keys: [
+        { prefix: '/althing/ids/', lifetime: 'durable', decode: recordIn },
+        { prefix: '/althing/ids/snowflake/*/held/', lifetime: 'process' },
+      ],
+    }),
+  },
   reserve: { ids: { start: ['ids/'] } },
   workloads: { ids: () => import('./sim/ids.ts') },
   commands: {

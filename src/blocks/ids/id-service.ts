@@ -86,21 +86,12 @@ export class IdService extends Service {
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? snowflakeDefaults.ttl)
     const label = shortText('label', options.label, 256) ?? this.#label
     const keys = new WorkerKeys(namespace)
-    const { store, world } = this
     return await this.#opened(async () => {
       const call = { signal: options.signal }
       await this.#agreeOnLayout(namespace, keys, layout, call)
       const workers = 2 ** layout.workerBits
-      const source = new LeasedWorkers({
-        store,
-        world,
-        keeper: this.keeper,
-        keys,
-        datacentre,
-        workers,
-        ttlMs,
-        label,
-      })
+      const { store, world, keeper } = this
+      const source = new LeasedWorkers({ store, world, keeper, keys, datacentre, workers, ttlMs, label })
       const onClose = (generator: SnowflakeGenerator): void => void this.held.delete(generator)
       return await TenuredGenerator.open({ world, source, layout, datacentre, timing, onClose }, call)
     })
@@ -156,7 +147,7 @@ export class IdService extends Service {
       this.held.set(generator, () => generator.close())
       if (this.closing.aborted) {
         await generator.close()
-        this.#admit()
+        this.assertOpen()
       }
       return generator
     } finally {

@@ -41,12 +41,8 @@ export class LeasedWorkers implements TenureSource {
     const lease = await this.#options.keeper.keep(this.#options.ttlMs, options)
     try {
       for (let tries = 0; tries < maxTries; tries++) {
-        const tenure = await this.#tryClaim(
-          lease,
-          this.#choose(await this.#free(options), request),
-          request,
-          options,
-        )
+        const candidate = this.#choose(await this.#free(options), request)
+        const tenure = await this.#tryClaim(lease, candidate, request, options)
         if (tenure !== undefined) return tenure
       }
       throw this.#noneFree()

@@ -13,6 +13,7 @@ import { keySegment } from '../../core/block/names.ts'
 import { snowflakeMax } from '../../protocols/snowflake/layout.ts'
 import { type Segment, SegmentBuffer, type SegmentSteps } from '../../protocols/snowflake/segment-buffer.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { corrupt } from './worker-records.ts'
 
 /** Options for `ids.segment`. */
 export interface SegmentOptions {
@@ -68,7 +69,7 @@ export class SegmentIds {
   #fetching: Promise<void> | undefined
   #failure: unknown
   /** The stored counter as this process last saw it. While it is current, a reservation takes one transaction. */
-  #known: { readonly revision: number; readonly next: bigint } = { revision: 0, next: 0n }
+  #known: { readonly revision: number; readonly next: bigint }
 
   constructor(parts: SegmentParts, tag: string, options: SegmentOptions = {}) {
     assertKnownOptions(options, Object.keys(segmentDefaults))
@@ -131,7 +132,7 @@ export class SegmentIds {
         const id = this.#buffer.next()
         if (this.#buffer.wantsMore) void this.#fetch()
         if (id !== undefined) return id
-        await untilAborted(this.#fetch(), limit.signal, (signal) => signal.reason)
+        await limit.race(this.#fetch())
         // Other callers may have used the block up. That is no reason to pause.
         if (this.#buffer.left > 0 || this.#failure === undefined) continue
         if (isAlthingError(this.#failure) && !this.#failure.retryable) throw this.#failure
@@ -238,9 +239,7 @@ function startOf(given: bigint | number): bigint {
 function nextIn(kv: KeyValue): bigint {
   const text = textFromBytes(kv.value)
   if (/^\d{1,19}$/.test(text)) return BigInt(text)
-  throw refusal('corrupt', `the value of ${kv.key} is damaged, or was written by an incompatible version`, {
-    key: kv.key,
-  })
+  throw corrupt(kv)
 }
 
 function timedOut(timeoutMs: number, cause: unknown): AlthingError {

@@ -8,7 +8,7 @@ import { errorText } from '../../core/base/error-text.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
-import { pause, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
+import { pause, WaitLimit } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { layoutBits, type SnowflakeLayout, snowflakeText } from '../../protocols/snowflake/layout.ts'
 import { SnowflakeSequence } from '../../protocols/snowflake/sequence.ts'
@@ -35,10 +35,14 @@ export interface GeneratorParts {
 const maxCredit = 31
 
 const retryBackoff = { minMs: 50, maxMs: 5_000 }
+const maxExtendRetryMs = 200
 /** A busy wait checks the monotonic clock after this many wall clock readings. In a simulation, both stand still. */
 const readingsPerCheck = 1_000
 
-/** The Snowflake generator. It keeps a worker ID and reserved timestamps (a `Tenure`) for {@link SnowflakeSequence}. */
+/**
+ * Generates Snowflake IDs. {@link SnowflakeSequence} computes them. This class supplies it with a `Tenure`: a worker
+ * ID and its reserved timestamps. It extends the reservation in the background, and replaces a lost worker ID.
+ */
 export class TenuredGenerator implements SnowflakeGenerator {
   readonly layout: SnowflakeLayout
   readonly #parts: GeneratorParts
@@ -89,14 +93,14 @@ export class TenuredGenerator implements SnowflakeGenerator {
       const id = this.#sequence.nextInTime()
       if (id !== undefined) return id
     }
-    if (this.#tenure?.isHeld === true) {
-      const id = this.#sequence.next(this.#now())
-      if (id !== undefined) {
-        this.#giveCredit()
-        return id
-      }
-    }
-    return this.#afterRefusal()
+    const id = this.#tryNext()
+    if (id === undefined) return this.#afterRefusal()
+    this.#giveCredit()
+    return id
+  }
+
+  #tryNext(): bigint | undefined {
+    return this.#tenure?.isHeld === true ? this.#sequence.next(this.#now()) : undefined
   }
 
   /** The credit ends with the next microtask, so code that awaits anything reads the clocks again. */
@@ -135,7 +139,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     try {
       for (;;) {
         limit.throwIfEnded()
-        const id = this.#tenure?.isHeld === true ? this.#sequence.next(this.#now()) : undefined
+        const id = this.#tryNext()
         if (id !== undefined) return id
         last = this.#refusal()
         const waitMs = last.details?.['retryAfterMs']
@@ -143,7 +147,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
           if (timing.onClockBack === 'throw' && last.details?.['cause'] === 'clock-back') throw last
           await pause(world, waitMs, limit.signal)
         } else if (!last.retryable) throw last
-        else await untilAborted(this.#progress.promise, limit.signal, (signal) => signal.reason)
+        else await limit.race(this.#progress.promise)
       }
     } finally {
       limit.dispose()
@@ -171,10 +175,8 @@ export class TenuredGenerator implements SnowflakeGenerator {
     const usedUntil = Math.max(this.#usedUntil(), this.#sequence.until)
     this.#tenure = undefined
     await tenure?.release(usedUntil)
-    this.#sequence = new SnowflakeSequence(
-      { ...this.#parts.timing, layout: this.layout },
-      this.#parts.datacentre,
-    )
+    const { timing, layout, datacentre } = this.#parts
+    this.#sequence = new SnowflakeSequence({ ...timing, layout }, datacentre)
     await this.#claim(options)
   }
 
@@ -225,7 +227,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
       if (typeof waitMs !== 'number' || !isAwaited) throw refusal
       const endMs = startMs + timing.maxSpinMs
       if (world.clock.monotonicMs() + waitMs > endMs || !this.#awaitTick(endMs)) throw refusal
-      const id = this.#tenure?.isHeld === true ? this.#sequence.next(this.#now()) : undefined
+      const id = this.#tryNext()
       if (id !== undefined) return id
     }
   }
@@ -311,23 +313,20 @@ export class TenuredGenerator implements SnowflakeGenerator {
   }
 
   async #claimUntilDone(): Promise<void> {
-    const backoff = new Backoff(this.#parts.world.random, retryBackoff)
-    while (!this.#closing.signal.aborted) {
+    const { world } = this.#parts
+    const { signal } = this.#closing
+    const backoff = new Backoff(world.random, retryBackoff)
+    while (!signal.aborted) {
       try {
-        await this.#claim({ signal: this.#closing.signal })
+        await this.#claim({ signal })
         return
       } catch (error) {
         this.#noWorkerCause = error
         if (isAlthingError(error, 'closed')) return
         this.#wakeWaiters()
-        await loopFailed(
-          this.#parts.world,
-          this.#closing.signal,
-          'could not lease a worker id for Snowflake IDs; retrying',
-          error,
-        )
+        await loopFailed(world, signal, 'could not lease a worker id for Snowflake IDs; retrying', error)
       }
-      await pause(this.#parts.world, backoff.nextMs(), this.#closing.signal)
+      await pause(world, backoff.nextMs(), signal)
     }
   }
 
@@ -359,7 +358,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
         // Waiters wake only after a success. After a failure they would retry at once, and could block the event loop.
         this.#wakeWaiters()
       } catch (error) {
-        retryMs = Math.min(retryMs, 200)
+        retryMs = Math.min(retryMs, maxExtendRetryMs)
         if (!this.#closing.signal.aborted && tenure.isHeld)
           retryMs += reportFailure(
             this.#parts.world,

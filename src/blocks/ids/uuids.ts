@@ -13,11 +13,6 @@ export interface UuidOptions {
   readonly onClockBack?: OnUuidClockBack
 }
 
-/** A lookup table with the text of each number below `count`. */
-function tableOf(count: number, text: (value: number) => string): readonly string[] {
-  return Array.from({ length: count }, (_, value) => text(value))
-}
-
 const hexOf = (digits: number) => (value: number) => value.toString(16).padStart(digits, '0')
 const crockford = '0123456789ABCDEFGHJKMNPQRSTVWXYZ'
 const pairOf = (value: number) => `${crockford[value >>> 5]}${crockford[value & 31]}`
@@ -31,7 +26,7 @@ interface Tables {
 
 let builtTables: Tables | undefined
 
-/** Fills its table on demand: all 65,536 strings would prolong every full garbage collection of a program that makes few IDs. */
+/** Fills its table on demand, since 65,536 unused strings would prolong every full garbage collection. */
 function cachedHex(): Tables['hex'] {
   const texts = Array.from<string | undefined>({ length: 65_536 })
   const textOf = hexOf(4)
@@ -40,7 +35,7 @@ function cachedHex(): Tables['hex'] {
 
 /** The tables are built on first use, since many applications never need them. */
 function tables(): Tables {
-  builtTables ??= { hex: cachedHex(), base32: tableOf(1_024, pairOf) }
+  builtTables ??= { hex: cachedHex(), base32: Array.from({ length: 1_024 }, (_, value) => pairOf(value)) }
   return builtTables
 }
 

@@ -7,25 +7,25 @@ import { layoutOf, type SnowflakeLayout } from '../../protocols/snowflake/layout
 /** How many former holders of a worker id are remembered. */
 export const maxHolders = 16
 
-/** The high-water mark of a worker id: every id given with it has a time below `until`. Kept for ever. */
+/** A worker ID's high-water mark, which is kept for ever. Every ID generated with it has a timestamp below `until`. */
 export interface WorkerMark {
-  /** Id time, exclusive. */
+  /** Milliseconds since the layout's epoch. */
   readonly until: number
-  /** Of the holder that wrote it. */
+  /** The fencing token of the holder that wrote the mark. */
   readonly token: number
-  /** Tells one write from another. */
+  /** A random text, by which a writer recognises its own write. */
   readonly nonce: string
 }
 
-/** Who had a worker id: all ids with a time in `from <= time < until`. */
+/** One holder of a worker ID. It generated all IDs with a timestamp in `from <= time < until`. */
 export interface WorkerTenure {
   readonly label: string
   readonly from: number
-  /** Absent for the last holder: as far as the mark. */
+  /** Absent for the last holder, whose time ends at the mark. */
   readonly until?: number
 }
 
-/** The keys of one namespace. */
+/** The store keys in which one Snowflake namespace records its layout, and who holds or has held each worker ID. */
 export class WorkerKeys {
   readonly #prefix: string
 
@@ -37,7 +37,7 @@ export class WorkerKeys {
     return `${this.#prefix}/layout`
   }
 
-  /** Exists, on a lease, exactly as long as the worker id is held. */
+  /** This key is attached to the holder's lease, so it exists exactly as long as the worker ID is held. */
   held(datacentre: number, worker: number): string {
     return `${this.heldPrefix(datacentre)}${digits(worker)}`
   }
@@ -63,7 +63,7 @@ function digits(index: number): string {
   return String(index).padStart(5, '0')
 }
 
-/** The worker of a key under {@link WorkerKeys.heldPrefix} or {@link WorkerKeys.markPrefix}. */
+/** Returns the worker ID in a key under {@link WorkerKeys.heldPrefix} or {@link WorkerKeys.markPrefix}. */
 export function workerOfKey(key: string): number {
   return Number(key.slice(-5))
 }
@@ -92,8 +92,8 @@ function parsed(kv: KeyValue): unknown {
   return value
 }
 
-/** Nothing may be given on the strength of a mark that cannot be read. */
-function corrupt(kv: KeyValue): AlthingError {
+/** An unreadable record must stop the generator, since a guess could produce duplicate IDs. */
+export function corrupt(kv: KeyValue): AlthingError {
   return refusal('corrupt', `the value of ${kv.key} is damaged, or was written by an incompatible version`, {
     key: kv.key,
   })

@@ -5,19 +5,13 @@ import { type LockEntry } from './lock-entry.ts'
 /** The write is delayed by this long, so that short holds of a busy lock never pay for it. */
 const announceAfterMs = 100
 
-/** Stores when a former waiter got its lock, for `explain`. The lock itself is held without this write. */
-export class Announcement {
-  readonly #timer: Timer | undefined
-
-  /** Does nothing for a holder that did not have to wait. `entry` is called at the time of the write. */
-  constructor(world: World, hold: ExclusiveHold, entry: () => LockEntry) {
-    if (entry().heldSinceMs === undefined) return
-    this.#timer = world.timers.after(announceAfterMs, () => void announce(world, hold, entry()))
-  }
-
-  cancel(): void {
-    this.#timer?.cancel()
-  }
+/**
+ * Stores when a former waiter got its lock, for `explain`. The lock itself is held without this write. A holder that
+ * did not have to wait needs none. `entry` is called at the time of the write.
+ */
+export function announceLater(world: World, hold: ExclusiveHold, entry: () => LockEntry): Timer | undefined {
+  if (entry().heldSinceMs === undefined) return undefined
+  return world.timers.after(announceAfterMs, () => void announce(world, hold, entry()))
 }
 
 async function announce(world: World, hold: ExclusiveHold, entry: LockEntry): Promise<void> {

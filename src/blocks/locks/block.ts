@@ -1,6 +1,7 @@
+import { recordIn } from '../../core/block/key-operations.ts'
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
-import { lockInventory } from './lock-inventory.ts'
 import { lockRequirements, LockService } from './lock.ts'
 
 export const locks = {
@@ -9,7 +10,14 @@ export const locks = {
     locks: { needs: () => lockRequirements, create: (parts) => new LockService(parts) },
   },
   permissions: { locks: { write: ['locks/NAME/', 'audit/locks/NAME/'] } },
-  data: { locks: () => lockInventory },
+  data: {
+    locks: (): BlockData => ({
+      keys: [
+        { prefix: '/althing/locks/', lifetime: 'process' },
+        { prefix: '/althing/audit/locks/', lifetime: 'expiring', decode: recordIn },
+      ],
+    }),
+  },
   reserve: { locks: { upkeep: ['locks/', 'audit/locks/'] } },
   operations: { locks: () => import('./lock-operations.ts') },
   workloads: {

@@ -55,14 +55,8 @@ export async function releaseByForce<P extends Party>(
   const { by, reason } = options
   const holder = chosenHolder(target, options.token)
   const token = holder.createRevision
-  const record = {
-    name: target.name,
-    token,
-    by,
-    reason,
-    atMs: world.clock.wallMs(),
-    holder: target.partyOf(holder),
-  }
+  const atMs = world.clock.wallMs()
+  const record = { name: target.name, token, by, reason, atMs, holder: target.partyOf(holder) }
   const entry = decodeLockEntry(holder.value) ?? { ttlMs: 0, queuedAtMs: 0 }
   const markedEntry = encodeLockEntry({ ...entry, forced: { by, reason } })
   const audit = await store.grantLease({ ttlMs: auditKeptMs })

@@ -1,8 +1,9 @@
 import { detached } from '../../core/base/async-context.ts'
 import type { ByteString, KeySpan } from '../../core/base/bytes.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { currentOperation } from '../../core/contracts/tracing.ts'
-import type { Timer, World } from '../../core/contracts/world.ts'
+import type { Timer } from '../../core/contracts/world.ts'
 import { decodeLockEntry, type LockEntry } from './lock-entry.ts'
 
 /** Keys sort roughly by arrival, so the holder is among this many first keys. */
@@ -14,7 +15,7 @@ const secondReadMs = 250
  * holder may be about to leave, so a long wait reads the holder a second time.
  */
 export function traceHolder(
-  { store, world }: { readonly store: Store; readonly world: World },
+  { store, world }: StoreParts,
   queue: KeySpan,
   ownKey: ByteString,
 ): Timer | undefined {
@@ -22,13 +23,13 @@ export function traceHolder(
   // Tracing must not cause reads unless a span is being recorded.
   if (operation?.context === undefined) return undefined
   const readHolder = () => detached(() => holderOf(store, queue, ownKey)).catch(() => undefined)
-  let named: LockEntry | undefined
+  let previous: LockEntry | undefined
   const nameInTrace = (entry: LockEntry | undefined): void => {
     if (entry === undefined) return
-    // An attribute cannot be removed, so that of an earlier holder is emptied.
-    const holder = entry.owner ?? entry.program ?? (named && '')
-    const traceId = entry.traceId ?? (named?.traceId && '')
-    named = entry
+    // An attribute cannot be removed. So if this holder lacks one that an earlier holder had, it is set to ''.
+    const holder = entry.owner ?? entry.program ?? (previous === undefined ? undefined : '')
+    const traceId = entry.traceId ?? (previous?.traceId === undefined ? undefined : '')
+    previous = entry
     operation.set({
       ...(holder === undefined ? {} : { 'althing.lock.holder': holder }),
       ...(traceId === undefined ? {} : { 'althing.lock.holder.trace_id': traceId }),

@@ -1,8 +1,8 @@
 import type { Duration } from '../../core/base/duration.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import type { FenceStamp } from '../../core/block/fencing.ts'
-import { Announcement } from './announcement.ts'
+import { announceLater } from './announcement.ts'
 import { type LockEntry } from './lock-entry.ts'
 import type { Lock, LockMode } from './lock-types.ts'
 import { leaseTtlMs } from '../../core/block/names.ts'
@@ -20,7 +20,7 @@ export class SharedHold {
   readonly mode: LockMode
   entry: LockEntry
   readonly #onEnd: () => void
-  readonly #announcement: Announcement
+  readonly #announcement: Timer | undefined
   #handles = 0
 
   constructor(world: World, { hold, mode, entry }: SharedHoldParts, onEnd: () => void) {
@@ -28,7 +28,7 @@ export class SharedHold {
     this.mode = mode
     this.entry = entry
     this.#onEnd = onEnd
-    this.#announcement = new Announcement(world, hold, () => this.entry)
+    this.#announcement = announceLater(world, hold, () => this.entry)
   }
 
   /** This is also false once the last handle has released the lock. */
@@ -43,7 +43,7 @@ export class SharedHold {
   letGo(): void {
     this.#handles -= 1
     if (this.#handles > 0) return
-    this.#announcement.cancel()
+    this.#announcement?.cancel()
     this.#onEnd()
   }
 
@@ -53,6 +53,7 @@ export class SharedHold {
   }
 }
 
+/** The handle that `locks.acquire` returns. See {@link Lock} for its members. */
 export class LockHandle extends RightHandle implements Lock {
   readonly name: string
   readonly #shared: SharedHold

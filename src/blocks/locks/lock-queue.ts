@@ -9,7 +9,7 @@ import {
 } from '../../core/contracts/errors.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { flattened } from '../../core/base/flattened.ts'
-import { WaitLimit, abortedError, pause, untilAborted } from '../../core/contracts/waiting.ts'
+import { WaitLimit, pause, untilAborted } from '../../core/contracts/waiting.ts'
 import { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { fenceCompare, type Fence } from '../../core/block/fencing.ts'
 import { isAbsent, kvsOf } from '../../core/block/key-operations.ts'
@@ -17,12 +17,12 @@ import { ArrivalIds } from './arrival-id.ts'
 import { AwakeWaiters } from './awake-waiters.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { FollowedView } from './followed-view.ts'
-import type { Awaited, WaitQueue, Standing } from './line.ts'
+import type { WakeCondition, WaitQueue, QueuePosition } from './line.ts'
 import { QueueReads } from './line-reads.ts'
 import { traceHolder } from './holder-trace.ts'
 import { decodeLockEntry, encodeLockEntry, type LockEntry } from './lock-entry.ts'
 import { lostError } from '../../core/leases/loss-cause.ts'
-import { entryReads, Place } from './place.ts'
+import { joinReads, Place } from './place.ts'
 
 export interface LockQueueOptions extends LeaseParts {
   /** A caller with more than this many turns before it fails with `overloaded`. */
@@ -45,7 +45,7 @@ export interface Turn {
   /** The value for this caller's keys. Its `heldSinceMs` may not be stored yet. */
   readonly entry: LockEntry
   /** The caller's position in the first wait queue, at revision `asOf`. */
-  readonly standing: Standing
+  readonly position: QueuePosition
   readonly asOf: number
 }
 
@@ -108,25 +108,28 @@ export class LockQueue {
     }
   }
 
+  /** Joins the queues, and takes the turn at once if it is free. Otherwise it waits. */
   async #waitFor(
     request: TurnRequest,
     lease: KeptLease,
     limit: WaitLimit,
     signal: AbortSignal | undefined,
   ): Promise<Turn> {
-    const places = await untilAborted(this.#enqueue(request, lease), signal, reasonOf(limit))
+    const joining = this.#enqueue(request, lease)
+    const places = await (signal === limit.signal ? limit.race(joining) : untilAborted(joining, signal))
     const [first] = places
     if (first === undefined) throw invalidArgument('lines', [], 'at least one lock to wait for')
-    const isFree = places.every(({ standing }) => standing.waitsFor === undefined)
-    const free = isFree ? await this.#takeFree(request.entry, places) : undefined
-    if (free === undefined) limit.endWith(lease.lost, ({ reason }) => placeLost(whatOf(request), reason))
-    const entry = free ?? (await this.#waitInQueues(request, places, limit))
+    const isFree = places.every(({ position }) => position.waitsFor === undefined)
+    const freeEntry = isFree ? await this.#takeFree(request.entry, places) : undefined
+    if (freeEntry === undefined)
+      limit.endWith(lease.lost, ({ reason }) => placeLost(describeQueues(request), reason))
+    const entry = freeEntry ?? (await this.#waitInQueues(request, places, limit))
     // The turn may have come after this caller's lease had expired.
-    if (!lease.isValid) throw placeLost(whatOf(request), lease.lost.reason)
+    if (!lease.isValid) throw placeLost(describeQueues(request), lease.lost.reason)
     return {
       holds: places.map(({ queue, fence }) => this.#newHold(queue, fence, lease, places.length > 1)),
       entry,
-      standing: first.standing,
+      position: first.position,
       asOf: first.revision,
     }
   }
@@ -136,7 +139,7 @@ export class LockQueue {
    * may be watching it. Returns `undefined` if a semaphore's limit has changed meanwhile.
    */
   async #takeFree(entry: LockEntry, places: readonly Place[]): Promise<LockEntry | undefined> {
-    if (places.every(({ queue, revision, fence }) => !queue.hasManyHolders || revision === fence.token))
+    if (places.every(({ queue, revision, fence }) => !queue.isSemaphore || revision === fence.token))
       return entry
     const held = { ...entry, heldSinceMs: this.#options.world.clock.wallMs() }
     return (await this.#confirm(held, places)) ? held : undefined
@@ -155,12 +158,14 @@ export class LockQueue {
 
   async #enqueue(request: TurnRequest, lease: KeptLease): Promise<readonly Place[]> {
     const [queue] = request.queues
-    if (queue?.room === undefined) return await this.#enter(request, lease, false)
+    if (queue?.expectedLimit === undefined) return await this.#enter(request, lease, { isInBurst: false })
     const { key } = queue.span
     const others = this.#entering.get(key) ?? 0
     this.#entering.set(key, others + 1)
     try {
-      return await this.#enter(request, lease, others > queue.room && others < maxBurst)
+      return await this.#enter(request, lease, {
+        isInBurst: others > queue.expectedLimit && others < maxBurst,
+      })
     } finally {
       const left = (this.#entering.get(key) as number) - 1
       if (left > 0) this.#entering.set(key, left)
@@ -168,11 +173,16 @@ export class LockQueue {
     }
   }
 
-  async #enter(request: TurnRequest, lease: KeptLease, isInBurst: boolean): Promise<readonly Place[]> {
+  /** Writes the caller's keys. Except in a burst, the same transaction reads the earlier callers. */
+  async #enter(
+    request: TurnRequest,
+    lease: KeptLease,
+    { isInBurst }: { isInBurst: boolean },
+  ): Promise<readonly Place[]> {
     const { store } = this.#options
     const value = encodeLockEntry(request.entry)
     const keys = request.queues.map((queue) => queue.keyOf(this.#ids.next()))
-    const reads = request.queues.map((queue) => (isInBurst ? [] : entryReads(queue)))
+    const reads = request.queues.map((queue) => (isInBurst ? [] : joinReads(queue)))
     const reply = await store.txn({
       compare: keys.map((key) => isAbsent(key)),
       then: [
@@ -183,33 +193,35 @@ export class LockQueue {
     if (!reply.succeeded) {
       throw refusal('internal', 'the randomly generated key for this lock request already exists; try again')
     }
-    let at = 0
+    const replies = [...reply.replies]
     const entering = request.queues.map(async (queue, i) => {
-      const found = reply.replies.slice(at, (at += reads[i]?.length ?? 0))
+      const queueReplies = replies.splice(0, reads[i]?.length)
       const fence = { key: keys[i] as ByteString, token: reply.revision }
       return isInBurst
-        ? await Place.enterUnread(store, queue, fence, await this.#reads.together(queue))
-        : await Place.enter(store, queue, fence, found)
+        ? await Place.enterInBurst(store, queue, fence, await this.#reads.together(queue))
+        : await Place.enter(store, queue, fence, queueReplies)
     })
     const places = await Promise.all(entering)
-    for (const { lastName } of places) if (lastName !== undefined) this.#ids.saw(lastName)
+    for (const { lastKeyOnArrival } of places)
+      if (lastKeyOnArrival !== undefined) this.#ids.saw(lastKeyOnArrival)
     return places
   }
 
+  /** Waits for the turn in every queue. Waiters of this process that get permits together return in arrival order. */
   async #waitInQueues(request: TurnRequest, places: readonly Place[], limit: WaitLimit): Promise<LockEntry> {
-    for (const place of places) await untilAborted(this.#assertRoom(place), limit.signal, reasonOf(limit))
+    for (const place of places) await limit.race(this.#assertRoom(place))
     if (request.waitTimeoutMs === 0) throw waitTimedOut(request)
-    const taken = places.find(({ standing }) => standing.waitsFor !== undefined)
-    const tracing = taken && traceHolder(this.#options, taken.queue.span, taken.fence.key)
+    const blocked = places.find(({ position }) => position.waitsFor !== undefined)
+    const tracing = blocked && traceHolder(this.#options, blocked.queue.span, blocked.fence.key)
     try {
       for (;;) {
         // A turn in one queue is kept while the caller waits in the others.
         for (const place of places) await this.#waitUntilTurn(place, limit)
         const entry = { ...request.entry, heldSinceMs: this.#options.world.clock.wallMs() }
-        const isSettled = places.every(({ standing }) => standing.compare.length === 0)
-        if (!isSettled && !(await this.#confirm(entry, places))) continue
+        const isUnconditional = places.every(({ position }) => position.compare.length === 0)
+        if (!isUnconditional && !(await this.#confirm(entry, places))) continue
         const earlier = places.flatMap((place) => this.#awake.before(place))
-        if (earlier.length > 0) await untilAborted(Promise.all(earlier), limit.signal, reasonOf(limit))
+        if (earlier.length > 0) await limit.race(Promise.all(earlier))
         return entry
       }
     } finally {
@@ -224,36 +236,36 @@ export class LockQueue {
     if (ahead > maxWaiters) throw tooManyWaiters(place.queue.what, ahead)
   }
 
+  /** Sleeps until a blocking key changes, and then checks the position again, with a read only if it needs one. */
   async #waitUntilTurn(place: Place, limit: WaitLimit): Promise<void> {
     for (;;) {
-      const { waitsFor } = place.standing
+      const { waitsFor } = place.position
       if (waitsFor === undefined) return
       const followed = place.follow()
       this.#awake.delete(place)
       const seen = await this.#waitUntilOver(waitsFor, place.revision + 1, limit.signal, followed)
       this.#awake.add(place)
-      const isOver = seen !== 'nothing'
       limit.throwIfEnded()
-      if (isOver && waitsFor.isLast === true) place.takeTurn()
-      else if (seen !== 'event' || followed === undefined || !place.judge(followed.sighting))
-        await untilAborted(this.#refresh(place), limit.signal, reasonOf(limit))
+      if (seen !== 'nothing' && waitsFor.grantsTurn === true) return place.takeTurn()
+      const isUpdated = seen === 'event' && followed !== undefined && place.updateFrom(followed.snapshot)
+      if (!isUpdated) await limit.race(this.#refresh(place))
     }
   }
 
   async #refresh(place: Place): Promise<void> {
-    await place.look(place.queue.hasManyHolders ? await this.#reads.together(place.queue) : undefined)
+    await place.refresh(place.queue.isSemaphore ? await this.#reads.together(place.queue) : undefined)
   }
 
   /** Resolves with what ended the wait: the awaited event, a resync without keys, or `nothing` reliable. */
   async #waitUntilOver(
-    awaited: Awaited,
+    awaited: WakeCondition,
     fromRevision: number,
     signal: AbortSignal,
     followed: FollowedView | undefined,
   ): Promise<'event' | 'no-keys' | 'nothing'> {
     const { store, world } = this.#options
     const { key, end, isOver } = awaited
-    const watch = store.watch({ key, ...(end === undefined ? {} : { end }), fromRevision, signal })
+    const watch = store.watch({ key, ...(end !== undefined && { end }), fromRevision, signal })
     try {
       for await (const batch of watch) {
         if (batch.kind === 'resync') return batch.kvs.length === 0 ? 'no-keys' : 'nothing'
@@ -279,7 +291,7 @@ export class LockQueue {
   async #confirm(entry: LockEntry, places: readonly Place[]): Promise<boolean> {
     const { store } = this.#options
     const value = encodeLockEntry(entry)
-    const conditions = places.flatMap(({ standing }) => standing.compare)
+    const conditions = places.flatMap(({ position }) => position.compare)
     const reply = await store.txn({
       compare: [...places.map(({ fence }) => fenceCompare(fence)), ...conditions],
       then: places.map(({ fence }) => ({ op: 'put', key: fence.key, value, lease: 'keep' })),
@@ -288,7 +300,7 @@ export class LockQueue {
     if (reply.succeeded) return true
     for (const [i, { queue, fence }] of places.entries())
       if (kvsOf(reply, i)[0]?.createRevision !== fence.token) throw placeLost(queue.what, undefined)
-    await Promise.all(places.map((place) => place.look()))
+    await Promise.all(places.map((place) => place.refresh()))
     return false
   }
 
@@ -308,13 +320,8 @@ export class LockQueue {
   }
 }
 
-function whatOf({ queues }: TurnRequest): string {
+function describeQueues({ queues }: Pick<TurnRequest, 'queues'>): string {
   return queues.map(({ what }) => what).join(', ')
-}
-
-/** The reasons of a {@link WaitLimit} are the errors to throw. */
-function reasonOf(limit: WaitLimit): (signal: AbortSignal) => unknown {
-  return (signal) => (signal === limit.signal ? signal.reason : abortedError(signal))
 }
 
 function forcedReason(value: Uint8Array): string | undefined {
@@ -330,7 +337,7 @@ export function waitTimedOut({
   const names = queues.map(({ name }) => name)
   return refusal(
     'timeout',
-    `${queues.map(({ what }) => what).join(', ')} ${queues.length > 1 ? 'were not all' : 'was not'} free within ${waitTimeoutMs} ms; ` +
+    `${describeQueues({ queues })} ${queues.length > 1 ? 'were not all' : 'was not'} free within ${waitTimeoutMs} ms; ` +
       `explain("${first?.name}") tells who holds it`,
     { name: first?.name, waitTimeoutMs, ...(names.length > 1 ? { names } : {}) },
   )

@@ -1,12 +1,11 @@
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { firstKeyOf } from '../../core/block/range-pages.ts'
-import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
+import { WaitLimit } from '../../core/contracts/waiting.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import type { ForceReleaseOptions } from './forced-release.ts'
 import type { WaitQueue } from './line.ts'
-import type { LockEntry } from './lock-entry.ts'
-import { LockHandle, SharedHold } from './lock-handle.ts'
+import { LockHandle, SharedHold, type SharedHoldParts } from './lock-handle.ts'
 import { lockWaitQueue } from './lock-line.ts'
 import { LockOverview } from './lock-overview.ts'
 import { type TurnRequest, waitTimedOut } from './lock-queue.ts'
@@ -42,7 +41,7 @@ export const lockRequirements: Requirements = {
 /** The default values of the options. */
 export const lockDefaults = turnDefaults
 
-const lockNames = [...turnNames, 'mode']
+const lockOptionNames = [...turnNames, 'mode']
 
 export type LockServiceOptions = TurnTakerOptions
 
@@ -55,7 +54,7 @@ export type LockServiceOptions = TurnTakerOptions
 export class LockService extends TurnTaker {
   readonly #overview: LockOverview
   /** The re-entrant locks that are held or being acquired, by mode, owner and name. */
-  readonly #shared = new Map<string, Promise<SharedHold>>()
+  readonly #reentrant = new Map<string, Promise<SharedHold>>()
 
   constructor(options: LockServiceOptions) {
     super('locks', lockRequirements, options, [LockHandle, MultiLockHandle])
@@ -74,9 +73,10 @@ export class LockService extends TurnTaker {
    * ```
    */
   async acquire(name: string, options: AcquireOptions = {}): Promise<Lock> {
-    assertKnownOptions(options, lockNames)
-    const request = this.request([lockWaitQueue(name, modeOf(options.mode))], options, waitOf(options))
-    return await this.#acquire(request, modeOf(options.mode), options.owner)
+    assertKnownOptions(options, lockOptionNames)
+    const mode = modeOf(options.mode)
+    const request = this.request([lockWaitQueue(name, mode)], options, waitOf(options))
+    return await this.#acquire(request, mode, options.owner)
   }
 
   /**
@@ -89,7 +89,7 @@ export class LockService extends TurnTaker {
    * ```
    */
   async tryAcquire(name: string, options: Omit<AcquireOptions, 'waitTimeout'> = {}): Promise<Lock | null> {
-    assertKnownOptions(options, lockNames)
+    assertKnownOptions(options, lockOptionNames)
     const mode = modeOf(options.mode)
     const request = this.request([lockWaitQueue(name, mode)], options, 0)
     return await orNullIfTaken(async () => {
@@ -183,6 +183,9 @@ export class LockService extends TurnTaker {
     })
   }
 
+  /**
+   * Checks with a read alone whether the caller would have to wait. `keeper.holders` first frees dead holders' locks.
+   */
   async #isTaken({ queues, signal }: TurnRequest): Promise<boolean> {
     if (this.keeper.holders !== undefined) await this.keeper.holders.start(signal)
     const then = queues.flatMap(({ ahead }) =>
@@ -193,10 +196,9 @@ export class LockService extends TurnTaker {
   }
 
   async #acquire(request: TurnRequest, mode: LockMode, owner: string | undefined): Promise<Lock> {
-    const [queue] = request.queues
-    const name = queue?.name ?? ''
-    if (owner !== undefined) return await this.#acquireShared(request, name, mode, owner)
-    const parts = { ...(await this.#takeTurn(request)), mode }
+    const name = request.queues[0]?.name ?? ''
+    if (owner !== undefined) return await this.#acquireReentrant(request, name, mode, owner)
+    const parts = await this.#takeTurn(request, mode)
     const shared = new SharedHold(this.world, parts, () => this.forget([parts.hold]))
     return new LockHandle(name, shared)
   }
@@ -208,70 +210,65 @@ export class LockService extends TurnTaker {
     return new MultiLockHandle(parts, () => this.forget(holds))
   }
 
-  async #acquireShared(request: TurnRequest, name: string, mode: LockMode, owner: string): Promise<Lock> {
+  /** Acquires a re-entrant lock: joins the hold that this owner has or is waiting for, or else creates one. */
+  async #acquireReentrant(request: TurnRequest, name: string, mode: LockMode, owner: string): Promise<Lock> {
     const startMs = this.world.clock.monotonicMs()
-    const ownKey = sharedKey(owner, name, mode)
-    const readKey = sharedKey(owner, name, 'read')
-    const writeKey = sharedKey(owner, name, 'write')
+    const ownKey = reentrantKey(owner, name, mode)
+    const readKey = reentrantKey(owner, name, 'read')
+    const writeKey = reentrantKey(owner, name, 'write')
     // Nothing may be awaited between finding no shared hold and creating one, or two calls would both join the queue.
     for (;;) {
-      if (mode === 'write' && this.#shared.has(readKey)) {
-        if ((await this.#joinShared(request, readKey)) !== undefined) throw noUpgrade(name, owner)
+      if (mode === 'write' && this.#reentrant.has(readKey)) {
+        if ((await this.#joinReentrant(request, readKey)) !== undefined) throw noUpgrade(name, owner)
         continue
       }
-      const key = this.#shared.has(writeKey) ? writeKey : ownKey
-      if (!this.#shared.has(key)) break
-      const shared = await this.#joinShared(request, key)
+      const key = this.#reentrant.has(writeKey) ? writeKey : ownKey
+      if (!this.#reentrant.has(key)) break
+      const shared = await this.#joinReentrant(request, key)
       // Its last handle may have released it meanwhile.
       if (shared?.isHeld === true) return new LockHandle(name, shared)
     }
     const waitedMs = this.world.clock.monotonicMs() - startMs
     const waitTimeoutMs = Math.max(0, request.waitTimeoutMs - waitedMs)
-    return await this.#makeShared({ ...request, waitTimeoutMs }, name, mode, ownKey)
+    return await this.#createReentrant({ ...request, waitTimeoutMs }, name, mode, ownKey)
   }
 
   /** Waits for the hold of another call with the same owner. Returns `undefined` if that call does not get it. */
-  async #joinShared(request: TurnRequest, key: string): Promise<SharedHold | undefined> {
+  async #joinReentrant(request: TurnRequest, key: string): Promise<SharedHold | undefined> {
     const limit = new WaitLimit()
       .endWith(request.signal)
       .endAfter(this.world, request.waitTimeoutMs, () => waitTimedOut(request))
     try {
-      const existing = this.#shared.get(key)
-      const shared = await untilAborted(
-        Promise.resolve(existing).catch(() => undefined),
-        limit.signal,
-        (signal) => signal.reason,
-      )
+      const existing = this.#reentrant.get(key)
+      const shared = await limit.race(Promise.resolve(existing).catch(() => undefined))
       if (shared?.isHeld === true) return shared
-      if (this.#shared.get(key) === existing) this.#shared.delete(key)
+      if (this.#reentrant.get(key) === existing) this.#reentrant.delete(key)
       return undefined
     } finally {
       limit.dispose()
     }
   }
 
-  async #makeShared(request: TurnRequest, name: string, mode: LockMode, key: string): Promise<Lock> {
-    const making = this.#takeTurn(request).then(
-      ({ hold, entry }) =>
-        new SharedHold(this.world, { hold, mode, entry }, () => {
-          this.forget([hold])
-          if (this.#shared.get(key) === making) this.#shared.delete(key)
+  async #createReentrant(request: TurnRequest, name: string, mode: LockMode, key: string): Promise<Lock> {
+    const making = this.#takeTurn(request, mode).then(
+      (parts) =>
+        new SharedHold(this.world, parts, () => {
+          this.forget([parts.hold])
+          if (this.#reentrant.get(key) === making) this.#reentrant.delete(key)
         }),
     )
-    this.#shared.set(key, making)
+    this.#reentrant.set(key, making)
     try {
       return new LockHandle(name, await making)
     } catch (error) {
-      if (this.#shared.get(key) === making) this.#shared.delete(key)
+      if (this.#reentrant.get(key) === making) this.#reentrant.delete(key)
       throw error
     }
   }
 
-  async #takeTurn(
-    request: TurnRequest,
-  ): Promise<{ readonly hold: ExclusiveHold; readonly entry: LockEntry }> {
+  async #takeTurn(request: TurnRequest, mode: LockMode): Promise<SharedHoldParts> {
     const { holds, entry } = await this.take(request)
-    return { hold: holds[0] as ExclusiveHold, entry }
+    return { hold: holds[0] as ExclusiveHold, mode, entry }
   }
 }
 
@@ -284,7 +281,7 @@ function queuesOf(names: readonly string[]): readonly WaitQueue[] {
   return namesWanted(names).map((name) => lockWaitQueue(name, 'write'))
 }
 
-function sharedKey(owner: string, name: string, mode: LockMode): string {
+function reentrantKey(owner: string, name: string, mode: LockMode): string {
   return `${mode}\u0000${owner}\u0000${name}`
 }
 

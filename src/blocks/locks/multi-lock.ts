@@ -2,11 +2,12 @@ import { anySignal } from '../../core/base/any-signal.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store, TxnReply, TxnRequest, Fence } from '../../core/contracts/store.ts'
+import type { Timer } from '../../core/contracts/world.ts'
 import { endTxn, userTxn, type EndWrites, assertSameStore } from '../../core/store/user-txn.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { type FenceStamp, fenceCompare, fencedTxn, staleToken } from '../../core/block/fencing.ts'
 import { keySegment } from '../../core/block/names.ts'
-import { Announcement } from './announcement.ts'
+import { announceLater } from './announcement.ts'
 import type { LockEntry } from './lock-entry.ts'
 import type { MultiLock } from './lock-types.ts'
 import { callOptions } from '../../core/contracts/known-options.ts'
@@ -33,12 +34,12 @@ export interface MultiLockParts extends StoreParts {
 /** The handle that `locks.acquireAll` returns. Its locks share one lease, and losing one means losing all. */
 export class MultiLockHandle implements MultiLock {
   readonly names: readonly string[]
-  readonly fences: readonly { readonly name: string; readonly key: string; readonly token: number }[]
+  readonly fences: MultiLock['fences']
   readonly lost: AbortSignal
   readonly stamp: FenceStamp
   readonly #store: Store
   readonly #holds: readonly ExclusiveHold[]
-  readonly #announcements: readonly Announcement[]
+  readonly #announcements: readonly (Timer | undefined)[]
   readonly #onEnd: () => void
   #isReleased = false
 
@@ -49,7 +50,7 @@ export class MultiLockHandle implements MultiLock {
     this.stamp = { token: this.token }
     this.#store = store
     this.#holds = holds
-    this.#announcements = holds.map((hold) => new Announcement(world, hold, () => entry))
+    this.#announcements = holds.map((hold) => announceLater(world, hold, () => entry))
     this.#onEnd = onEnd
   }
 
@@ -85,7 +86,7 @@ export class MultiLockHandle implements MultiLock {
 
   async release(): Promise<void> {
     this.#isReleased = true
-    for (const announcement of this.#announcements) announcement.cancel()
+    for (const announcement of this.#announcements) announcement?.cancel()
     this.#onEnd()
     await Promise.all(this.#holds.map((hold) => hold.release()))
   }

@@ -7,7 +7,7 @@ import { lockQueueRange } from './lock-entry.ts'
 import { lockWaitQueue } from './lock-line.ts'
 import type { LockMode } from './lock-types.ts'
 import { LockService } from './lock.ts'
-import { entryReads, Place } from './place.ts'
+import { joinReads, Place } from './place.ts'
 
 const value = new Uint8Array()
 const { key: prefix } = lockQueueRange('orders')
@@ -15,7 +15,7 @@ const { key: prefix } = lockQueueRange('orders')
 async function enter(store: Store, mode: LockMode, id: string): Promise<Place> {
   const queue = lockWaitQueue('orders', mode)
   const key = queue.keyOf(id)
-  const { revision, replies } = await store.txn({ then: [...entryReads(queue), { op: 'put', key, value }] })
+  const { revision, replies } = await store.txn({ then: [...joinReads(queue), { op: 'put', key, value }] })
   return await Place.enter(store, queue, { key, token: revision }, replies.slice(0, -1))
 }
 
@@ -48,15 +48,15 @@ describe('a place in a line', () => {
             .map(({ key }) => key)
             .filter((key) => mode === 'write' || !key.startsWith(`${prefix}r-`))
         for (let left = await before(); ; left = await before()) {
-          const { waitsFor } = place.standing
+          const { waitsFor } = place.position
           if (left.length === 0) expect(waitsFor).toBeUndefined()
           else expect(left).toContain(waitsFor?.key)
-          if (waitsFor?.isLast === true) expect(left).toHaveLength(1)
+          if (waitsFor?.grantsTurn === true) expect(left).toHaveLength(1)
           if (left.length === 0) break
           const leaver = left[random.integer(0, left.length - 1)] as string
           await store.txn({ then: [{ op: 'delete', key: leaver }] })
           for (let i = random.integer(0, 2); i > 0; i--) await join()
-          await place.look()
+          await place.refresh()
         }
         await store.txn({ then: [{ op: 'delete', ...lockQueueRange('orders') }] })
       }

@@ -3,8 +3,8 @@ import { flattened } from '../../core/base/flattened.ts'
 import type { KeyValue, Operation, OperationReply, Store, TxnReply } from '../../core/contracts/store.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
-import { FollowedView, type Sighting } from './followed-view.ts'
-import type { WaitQueue, QueueView, Standing } from './line.ts'
+import { FollowedView, type ViewAtRevision } from './followed-view.ts'
+import type { WaitQueue, QueueView, QueuePosition } from './line.ts'
 import { readQueue, type WholeQueue } from './line-reads.ts'
 
 type RangeReply = Extract<OperationReply, { readonly op: 'range' }>
@@ -12,19 +12,19 @@ type RangeReply = Extract<OperationReply, { readonly op: 'range' }>
 /** Extra keys to read, because a few later parties may sort among the earlier ones. */
 const extraKeys = 2
 const maxPage = 1_000
-const hasTurn: Standing = { waitsFor: undefined, turnsAhead: 0, compare: [] }
+const hasTurn: QueuePosition = { waitsFor: undefined, turnsAhead: 0, compare: [] }
 
 /** The reads of the transaction that joins a wait queue. They precede its write, so they show only earlier parties. */
-export function entryReads(queue: WaitQueue): readonly Operation[] {
+export function joinReads(queue: WaitQueue): readonly Operation[] {
   return [
-    ...queue.ahead.map((span) => lastOf(queue, span, queue.nearest)),
+    ...queue.ahead.map((span) => lastKeysOf(queue, span, queue.nearestCount)),
     ...(queue.beside === undefined ? [] : [{ op: 'range', ...queue.beside, countOnly: true } as const]),
-    ...settingRead(queue),
+    ...limitRead(queue),
   ]
 }
 
-/** The wait queue as the replies to {@link entryReads} show it. */
-export function entryView(queue: WaitQueue, replies: readonly OperationReply[]): QueueView {
+/** The wait queue as the replies to {@link joinReads} show it. */
+export function joinView(queue: WaitQueue, replies: readonly OperationReply[]): QueueView {
   const ranges = replies as readonly RangeReply[]
   const parties = ranges.slice(0, queue.ahead.length)
   return {
@@ -32,44 +32,47 @@ export function entryView(queue: WaitQueue, replies: readonly OperationReply[]):
     hasAllBefore: parties.every(({ more }) => !more),
     counts: parties.map(({ count }) => count),
     later: [],
-    setting: settingIn(queue, ranges),
+    storedLimit: storedLimitIn(queue, ranges),
   }
 }
 
 /**
- * One party's place in one wait queue. It reads the queue to find the party's position. Earlier parties sort no later
- * than the last key at its arrival, so its reads end there, however many parties join afterwards.
+ * One caller's place in the wait queue of a lock or semaphore. A "party" is any holder or waiter, and its `position`
+ * is its position. Earlier parties sort no later than the last key at this party's arrival, so its reads end there,
+ * however many parties join afterwards.
  */
 export class Place {
   readonly queue: WaitQueue
   readonly fence: Fence
-  /** The last key in the queue when this party arrived. */
-  readonly lastName: string | undefined
+  /** The key that sorted last in the queue when this party arrived. */
+  readonly lastKeyOnArrival: string | undefined
   readonly #store: Store
-  readonly #spans: readonly KeySpan[]
+  /** The key ranges that contain all earlier parties. */
+  readonly #earlierSpans: readonly KeySpan[]
   readonly #counts: readonly number[]
   /** How many keys the queue had when this party arrived. */
   readonly #queueLength: number
-  #standing: Standing = hasTurn
+  #position: QueuePosition = hasTurn
   #revision: number
-  #followable: Sighting | undefined
+  /** The last view, if a watch can keep it current. See {@link follow}. */
+  #followable: ViewAtRevision | undefined
 
-  /** Creates the place from the replies to {@link entryReads}. Rejects if the caller may not join this queue. */
+  /** Creates the place from the replies to {@link joinReads}. Rejects if the caller may not join this queue. */
   static async enter(
     store: Store,
     queue: WaitQueue,
     fence: Fence,
     replies: readonly OperationReply[],
   ): Promise<Place> {
-    const view = entryView(queue, replies)
+    const view = joinView(queue, replies)
     queue.admit?.(view)
     const place = new Place(store, queue, fence, replies as readonly RangeReply[])
-    if (!place.judge({ view, revision: fence.token })) await place.look()
+    if (!place.updateFrom({ view, revision: fence.token })) await place.refresh()
     return place
   }
 
-  /** Creates a place without {@link entryReads}, in a queue of one range. `shared` was read after the party's write. */
-  static async enterUnread(
+  /** Creates a place without {@link joinReads}, in a queue of one range. `shared` was read after the party's write. */
+  static async enterInBurst(
     store: Store,
     queue: WaitQueue,
     fence: Fence,
@@ -77,21 +80,15 @@ export class Place {
   ): Promise<Place> {
     const whole = shared ?? (await readQueue(store, queue))
     const count = countBefore(whole, fence)
-    let [last] = count === 0 ? [] : whole.kvs
-    for (let i = 1; i < count; i++)
-      if ((whole.kvs[i] as KeyValue).key > (last as KeyValue).key) last = whole.kvs[i]
-    const place = new Place(store, queue, fence, [
-      { op: 'range', kvs: last ? [last] : [], count, more: false },
-    ])
-    const first = whole.kvs.slice(0, Math.min(count, 1))
-    queue.admit?.({
-      before: first,
-      hasAllBefore: count <= 1,
-      counts: [count],
-      later: [],
-      setting: whole.setting,
-    })
-    await place.look(whole)
+    let last: KeyValue | undefined
+    for (const kv of whole.kvs.slice(0, count)) if (last === undefined || kv.key > last.key) last = kv
+    // Stands in for the reply that `joinReads` would have had.
+    const reply = { op: 'range', kvs: last ? [last] : [], count, more: false } as const
+    const place = new Place(store, queue, fence, [reply])
+    const before = whole.kvs.slice(0, Math.min(count, 1))
+    const { storedLimit } = whole
+    queue.admit?.({ before, hasAllBefore: count <= 1, counts: [count], later: [], storedLimit })
+    await place.refresh(whole)
     return place
   }
 
@@ -99,9 +96,9 @@ export class Place {
     const last = queue.ahead.map((_, i) => ranges[i]?.kvs[0]?.key)
     this.queue = queue
     this.fence = fence
-    this.lastName = last.find((key) => key !== undefined)
+    this.lastKeyOnArrival = last.find((key) => key !== undefined)
     this.#store = store
-    this.#spans = queue.ahead.flatMap(({ key }, i) =>
+    this.#earlierSpans = queue.ahead.flatMap(({ key }, i) =>
       last[i] === undefined ? [] : [{ key, end: `${last[i]}\u0000` }],
     )
     this.#counts = ranges.slice(0, queue.ahead.length).map(({ count }) => count)
@@ -109,38 +106,38 @@ export class Place {
     this.#revision = fence.token
   }
 
-  get standing(): Standing {
-    return this.#standing
+  get position(): QueuePosition {
+    return this.#position
   }
 
-  /** The revision at which `standing` was determined. */
+  /** The revision at which `position` was determined. */
   get revision(): number {
     return this.#revision
   }
 
   /** Call it when the only party that this one waited for has left. */
   takeTurn(): void {
-    this.#standing = hasTurn
+    this.#position = hasTurn
   }
 
   /** Determines the position again, from `whole` or from as small a read as possible. */
-  async look(whole?: WholeQueue): Promise<void> {
+  async refresh(whole?: WholeQueue): Promise<void> {
     const nearest =
       whole === undefined
         ? await this.#readNearest()
         : { view: this.#nearestOf(whole), revision: whole.revision }
-    if (!this.judge(nearest)) this.judge(await this.#readAll(whole))
+    if (!this.updateFrom(nearest)) this.updateFrom(await this.#readAll(whole))
   }
 
   /** Determines the position from this view. Returns false, and changes nothing, if the view is too small. */
-  judge(sighting: Sighting): boolean {
-    const standing = this.queue.standing(sighting.view, this.fence)
-    if (standing === undefined) return false
-    const { span, hasManyHolders } = this.queue
-    const hearsAll = standing.waitsFor?.key === span.key && standing.waitsFor.end === span.end
-    this.#standing = standing
-    this.#revision = sighting.revision
-    this.#followable = hasManyHolders && hearsAll && sighting.view.hasAllBefore ? sighting : undefined
+  updateFrom(snapshot: ViewAtRevision): boolean {
+    const position = this.queue.position(snapshot.view, this.fence)
+    if (position === undefined) return false
+    const { span, isSemaphore } = this.queue
+    const watchesWholeQueue = position.waitsFor?.key === span.key && position.waitsFor.end === span.end
+    this.#position = position
+    this.#revision = snapshot.revision
+    this.#followable = isSemaphore && watchesWholeQueue && snapshot.view.hasAllBefore ? snapshot : undefined
     return true
   }
 
@@ -151,22 +148,22 @@ export class Place {
 
   /** How many turns come before this party's. It reads the whole queue only if the number may exceed `max`. */
   async turnsAhead(max: number): Promise<number> {
-    const { turnsAhead } = this.#standing
+    const { turnsAhead } = this.#position
     if (turnsAhead > max || this.#queueLength <= max) return turnsAhead
     const { view } = await this.#readAll()
-    return (this.queue.standing(view, this.fence) as Standing).turnsAhead
+    return (this.queue.position(view, this.fence) as QueuePosition).turnsAhead
   }
 
-  async #readAll(whole?: WholeQueue): Promise<Sighting> {
-    const { span, hasManyHolders, setting } = this.queue
+  async #readAll(whole?: WholeQueue): Promise<ViewAtRevision> {
+    const { span, isSemaphore, limitKey } = this.queue
     const { revision, kvs } =
-      whole ?? (await readWholeRange(this.#store, { ...span, keysOnly: !hasManyHolders }))
+      whole ?? (await readWholeRange(this.#store, { ...span, keysOnly: !isSemaphore }))
     const view = {
       before: byCreation(kvs.filter((kv) => this.#isBefore(kv))),
       hasAllBefore: true,
       counts: this.#counts,
       later: kvs.filter((kv) => !this.#isBefore(kv)),
-      setting: kvs.find(({ key }) => key === setting),
+      storedLimit: kvs.find(({ key }) => key === limitKey),
     }
     return { view, revision }
   }
@@ -175,43 +172,43 @@ export class Place {
   #nearestOf(whole: WholeQueue): QueueView {
     const { kvs } = whole
     const count = countBefore(whole, this.fence)
-    const hasAllBefore = count <= this.queue.nearest
+    const hasAllBefore = count <= this.queue.nearestCount
     return {
-      before: kvs.slice(Math.max(0, count - this.queue.nearest), count),
+      before: kvs.slice(Math.max(0, count - this.queue.nearestCount), count),
       hasAllBefore,
       counts: this.#counts,
       later: hasAllBefore ? kvs.slice(count) : undefined,
-      setting: whole.setting,
+      storedLimit: whole.storedLimit,
       whole: hasAllBefore ? kvs : undefined,
     }
   }
 
   /** Reads the closest earlier parties. For a semaphore, it also reads the first later ones. */
-  async #readNearest(): Promise<Sighting> {
+  async #readNearest(): Promise<ViewAtRevision> {
     const { queue } = this
-    const limit = queue.nearest + extraKeys
-    const behind = { key: this.#spans.at(-1)?.end ?? queue.span.key, end: queue.span.end }
+    const limit = queue.nearestCount + extraKeys
+    const laterSpan = { key: this.#earlierSpans.at(-1)?.end ?? queue.span.key, end: queue.span.end }
     const { revision, replies } = await this.#read([
-      ...this.#spans.map((span) => ({ ...lastOf(queue, span, limit), skipCount: true })),
-      ...(queue.hasManyHolders ? [{ op: 'range', ...behind, limit, skipCount: true } as const] : []),
-      ...settingRead(queue),
+      ...this.#earlierSpans.map((span) => ({ ...lastKeysOf(queue, span, limit), skipCount: true })),
+      ...(queue.isSemaphore ? [{ op: 'range', ...laterSpan, limit, skipCount: true } as const] : []),
+      ...limitRead(queue),
     ])
     const ranges = replies as readonly RangeReply[]
     const parts = await Promise.all(
-      this.#spans.map((span, i) => this.#nearestIn(span, ranges[i] as RangeReply)),
+      this.#earlierSpans.map((span, i) => this.#nearestIn(span, ranges[i] as RangeReply)),
     )
-    const read = parts.flatMap(({ kvs }) => kvs)
-    const next = queue.hasManyHolders ? ranges[this.#spans.length] : undefined
+    const nearestKvs = parts.flatMap(({ kvs }) => kvs)
+    const laterKeys = queue.isSemaphore ? ranges[this.#earlierSpans.length] : undefined
     const hasAllBefore = parts.every(({ isAll }) => isAll)
     const view = {
-      before: byCreation(read.filter((kv) => this.#isBefore(kv))),
+      before: byCreation(nearestKvs.filter((kv) => this.#isBefore(kv))),
       hasAllBefore,
       counts: this.#counts,
       later:
-        hasAllBefore && next?.more === false
-          ? [...read, ...next.kvs].filter((kv) => !this.#isBefore(kv))
+        hasAllBefore && laterKeys?.more === false
+          ? [...nearestKvs, ...laterKeys.kvs].filter((kv) => !this.#isBefore(kv))
           : undefined,
-      setting: settingIn(queue, ranges),
+      storedLimit: storedLimitIn(queue, ranges),
     }
     return { view, revision }
   }
@@ -229,8 +226,13 @@ export class Place {
   ): Promise<{ readonly kvs: readonly KeyValue[]; readonly isAll: boolean }> {
     const kvs = [...first.kvs]
     for (let { more } = first; more; ) {
-      if (kvs.filter((kv) => this.#isBefore(kv)).length >= this.queue.nearest) return { kvs, isAll: false }
-      const { op: _, ...next } = lastOf(this.queue, { key: span.key, end: kvs.at(-1)?.key ?? '' }, maxPage)
+      if (kvs.filter((kv) => this.#isBefore(kv)).length >= this.queue.nearestCount)
+        return { kvs, isAll: false }
+      const { op: _, ...next } = lastKeysOf(
+        this.queue,
+        { key: span.key, end: kvs.at(-1)?.key ?? '' },
+        maxPage,
+      )
       const page = await this.#store.range({ ...next, skipCount: true })
       kvs.push(...page.kvs)
       more = page.more
@@ -247,14 +249,14 @@ function countBefore({ kvs }: WholeQueue, { token }: Fence): number {
   return kvs.findLastIndex(({ createRevision }) => createRevision < token) + 1
 }
 
-function lastOf({ hasManyHolders }: WaitQueue, span: KeySpan, limit: number) {
-  return { op: 'range', ...span, order: 'descending', limit, keysOnly: !hasManyHolders } as const
+function lastKeysOf({ isSemaphore }: WaitQueue, span: KeySpan, limit: number) {
+  return { op: 'range', ...span, order: 'descending', limit, keysOnly: !isSemaphore } as const
 }
 
-function settingRead({ setting }: WaitQueue): readonly Operation[] {
-  return setting === undefined ? [] : [{ op: 'range', key: setting }]
+function limitRead({ limitKey }: WaitQueue): readonly Operation[] {
+  return limitKey === undefined ? [] : [{ op: 'range', key: limitKey }]
 }
 
-function settingIn({ setting }: WaitQueue, ranges: readonly RangeReply[]): KeyValue | undefined {
-  return setting === undefined ? undefined : ranges.at(-1)?.kvs[0]
+function storedLimitIn({ limitKey }: WaitQueue, ranges: readonly RangeReply[]): KeyValue | undefined {
+  return limitKey === undefined ? undefined : ranges.at(-1)?.kvs[0]
 }

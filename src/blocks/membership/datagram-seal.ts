@@ -1,4 +1,4 @@
-import { createCipheriv, createHash, hkdfSync } from 'node:crypto'
+import { createHash, hkdfSync } from 'node:crypto'
 import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
 import { secretsLongEnough } from '../../core/contracts/secret-text.ts'
 import type { Random } from '../../core/contracts/world.ts'
@@ -82,9 +82,7 @@ export class SealedDatagrams implements DatagramSeal {
     head.set(this.#mark, 1)
     head.set(this.#salt, 1 + markBytes)
     head.writeBigUInt64BE(this.#counter++, headBytes - counterBytes)
-    const cipher = createCipheriv('aes-256-gcm', this.#key, nonceOf(head), { authTagLength: tagBytes })
-    cipher.setAAD(head)
-    return Buffer.concat([head, cipher.update(message), cipher.final(), cipher.getAuthTag()])
+    return Buffer.concat([head, new NodeAesGcm().seal(this.#key, nonceOf(head), message, head)])
   }
 
   open(packet: Uint8Array): Uint8Array | undefined {

@@ -220,10 +220,7 @@ export class Membership {
       this.#pendingJoins.add(settle)
       this.#runner.step({ type: 'join', addresses: others })
     })
-    if (failure === undefined) {
-      if (this.#closing !== undefined) throw this.#closedError()
-      return
-    }
+    if (failure === undefined) return this.#assertOpen()
     if (this.#pendingJoins.size === 0) this.#runner.step({ type: 'join', addresses: [] })
     throw failure
   }
@@ -317,12 +314,10 @@ export class Membership {
   }
 
   #closedError(): AlthingError {
-    return this.#lost.signal.aborted ? (this.#lost.signal.reason as AlthingError) : membershipClosed()
+    return this.#lost.signal.aborted
+      ? (this.#lost.signal.reason as AlthingError)
+      : refusal('closed', 'the membership is closed')
   }
-}
-
-function membershipClosed(): AlthingError {
-  return refusal('closed', 'the membership is closed')
 }
 
 function joinFailure(code: 'timeout' | 'aborted', addresses: readonly string[]): AlthingError {

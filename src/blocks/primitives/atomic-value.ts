@@ -4,7 +4,7 @@ import { equalBytes, bytesFromText, textFromBytes } from '../../core/base/bytes.
 import { AlthingError, isAlthingError, refusal, retryableConflict } from '../../core/contracts/errors.ts'
 import type { KeyValue, Operation, ReadOptions, Store } from '../../core/contracts/store.ts'
 import { type Codec, jsonCodec } from '../../core/store/codecs.ts'
-import { compareAndWrite, type WriteOptions } from '../../core/block/compare-and-write.ts'
+import { type Change, compareAndWrite, type WriteOptions } from '../../core/block/compare-and-write.ts'
 import { assertKnownOptions, callOptions, readNames, writeNames } from '../../core/contracts/known-options.ts'
 
 /** A validator that implements Standard Schema 1 (https://standardschema.dev), such as Zod, Valibot or ArkType. */
@@ -148,16 +148,12 @@ export class AtomicValue<T> {
    */
   async *changes(options: { readonly signal?: AbortSignal } = {}): AsyncIterable<AtomicState<T> | undefined> {
     assertKnownOptions(options, ['signal'])
-    for await (const kv of this.#context.follow((found) => ({ found }), options.signal)) {
-      const { found } = kv
-      yield found === undefined
-        ? undefined
-        : { value: await this.#decode(found), revision: found.modRevision }
-    }
+    for await (const { kv } of this.#context.follow((kv) => ({ kv }), options.signal))
+      yield kv && { value: await this.#decode(kv), revision: kv.modRevision }
   }
 
   async #change<R>(
-    change: (found: KeyValue | undefined) => { readonly write?: Operation; readonly result: R },
+    change: Change<R>,
     options: WriteOptions = {},
   ): Promise<{ readonly result: R; readonly revision: number }> {
     options = callOptions(options, writeNames)

@@ -1,21 +1,16 @@
+import { recordIn } from '../../core/block/key-operations.ts'
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { Block } from '../declaration.ts'
-import { atomicInventory } from './atomic-inventory.ts'
 import { atomicRequirements, Atomics } from './atomics.ts'
-import { barrierInventory } from './barrier-inventory.ts'
 import { barrierRequirements, Barriers } from './barriers.ts'
-import { counterInventory } from './counter-inventory.ts'
 import { counterRequirements, Counters } from './counters.ts'
-import { latchInventory } from './latch-inventory.ts'
 import { Latches, latchRequirements } from './latches.ts'
 
 export const primitives = {
   services: {
     barriers: { needs: () => barrierRequirements, create: (parts) => new Barriers(parts) },
     latches: { needs: () => latchRequirements, create: (parts) => new Latches(parts) },
-    counters: {
-      needs: () => counterRequirements,
-      create: (parts) => new Counters(parts),
-    },
+    counters: { needs: () => counterRequirements, create: (parts) => new Counters(parts) },
     atomics: { needs: () => atomicRequirements, create: (parts) => new Atomics(parts) },
   },
   permissions: {
@@ -25,10 +20,17 @@ export const primitives = {
     atomics: { write: ['atomics/NAME'] },
   },
   data: {
-    atomics: () => atomicInventory,
-    barriers: () => barrierInventory,
-    counters: () => counterInventory,
-    latches: () => latchInventory,
+    atomics: (): BlockData => ({ keys: [{ prefix: '/althing/atomics/', lifetime: 'durable' }] }),
+    barriers: (): BlockData => ({
+      keys: [
+        { prefix: '/althing/barriers/', lifetime: 'process' },
+        { prefix: '/althing/double-barriers/', lifetime: 'process' },
+      ],
+    }),
+    counters: (): BlockData => ({
+      keys: [{ prefix: '/althing/counters/', lifetime: 'durable', decode: recordIn }],
+    }),
+    latches: (): BlockData => ({ keys: [{ prefix: '/althing/latches/', lifetime: 'expiring' }] }),
   },
   workloads: { barriers: () => import('./sim/barriers.ts'), counters: () => import('./sim/counters.ts') },
 } satisfies Block

@@ -1,6 +1,7 @@
 import { detached } from '../../core/base/async-context.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { deleteKey, hasDeleted } from '../../core/block/key-operations.ts'
 import { AlthingError, asAlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { KeyValue, Operation, ReadOptions } from '../../core/contracts/store.ts'
@@ -81,7 +82,7 @@ export class Counters extends Service {
   async set(name: string, value: bigint | number, options: WriteOptions = {}): Promise<bigint> {
     options = callOptions(options, writeNames)
     const key = counterKey(name)
-    const next = inRange('value', integer('value', value))
+    const next = int64('value', value)
     this.assertOpen()
     const change = (found: KeyValue | undefined) => ({ write: put(key, next), result: valueOf(found) })
     return (await compareAndWrite(this.store, key, change, options)).result
@@ -96,8 +97,8 @@ export class Counters extends Service {
   ): Promise<boolean> {
     options = callOptions(options, writeNames)
     const key = counterKey(name)
-    const from = inRange('expected', integer('expected', expected))
-    const to = inRange('next', integer('next', next))
+    const from = int64('expected', expected)
+    const to = int64('next', next)
     this.assertOpen()
     const change = (found: KeyValue | undefined) =>
       valueOf(found) === from ? { write: put(key, to), result: true } : { result: false }
@@ -109,9 +110,7 @@ export class Counters extends Service {
     options = callOptions(options, writeNames)
     const key = counterKey(name)
     this.assertOpen()
-    const reply = await writeTxn(this.store, { then: [{ op: 'delete', key }] }, options)
-    const [first] = reply.replies
-    return first?.op === 'delete' && first.deleted > 0
+    return hasDeleted(await writeTxn(this.store, { then: [deleteKey(key)] }, options))
   }
 
   /**
@@ -186,12 +185,8 @@ function counterKey(name: string): string {
   return `/althing/counters/${keySegment('name', name)}`
 }
 
-function added(
-  key: string,
-  found: KeyValue | undefined,
-  delta: bigint,
-): { write: Operation; result: bigint } {
-  const result = valueOf(found) + delta
+function added(key: string, kv: KeyValue | undefined, delta: bigint): { write: Operation; result: bigint } {
+  const result = valueOf(kv) + delta
   if (!isInRange(result)) throw outOfRange(delta)
   return { write: put(key, result), result }
 }
@@ -221,7 +216,8 @@ function isInRange(value: bigint): boolean {
   return value >= counterMin && value <= counterMax
 }
 
-function inRange(field: string, value: bigint): bigint {
+function int64(field: string, given: bigint | number): bigint {
+  const value = integer(field, given)
   if (isInRange(value)) return value
   throw invalidArgument(field, value, 'a signed 64-bit integer')
 }

@@ -6,7 +6,7 @@ import { isAsRead, kvsOf, writtenAt } from '../../core/block/key-operations.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
-import { pause, untilAborted, type WaitLimit } from '../../core/contracts/waiting.ts'
+import { pause, type WaitLimit } from '../../core/contracts/waiting.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import { lostError } from '../../core/leases/loss-cause.ts'
 import { randomId } from '../../core/block/names.ts'
@@ -67,15 +67,11 @@ export class Gathering {
     const { lease, isDouble } = this.#options
     limit.endWith(lease.lost, (signal) => placeLost(this.#options.what, signal.reason))
     try {
-      await untilAborted(this.#arrive(), limit.signal, (signal) => signal.reason)
+      await limit.race(this.#arrive())
       this.#follow()
-      const passage = await untilAborted(
-        this.#untilPassed(limit.signal),
-        limit.signal,
-        (signal) => signal.reason,
-      )
+      const passage = await limit.race(this.#untilPassed(limit.signal))
       // After a stall, the lease may have expired before its timer has fired, and the next generation may be inside.
-      if (isDouble && !lease.isValid) return await untilAborted(never(), limit.signal, ({ reason }) => reason)
+      if (isDouble && !lease.isValid) return await limit.race(new Promise<never>(() => {}))
       return passage
     } catch (error) {
       const passed = await this.#withdraw()
@@ -91,7 +87,7 @@ export class Gathering {
     const wait = async (): Promise<void> => {
       while (this.#kvs === undefined || isAnyoneInside()) await this.#nextChange()
     }
-    await untilAborted(wait(), limit.signal, (signal) => signal.reason)
+    await limit.race(wait())
   }
 
   /** Stops watching the other parties. */
@@ -131,6 +127,7 @@ export class Gathering {
     })
   }
 
+  /** Watches the other parties until this one's key is marked as passed. It opens the barrier if it can. */
   async #untilPassed(signal: AbortSignal): Promise<Passage> {
     let openAtMs: number | undefined
     for (;;) {
@@ -229,10 +226,6 @@ export class Gathering {
     if (this.#changed === changed) this.#changed = createDeferred()
     this.#throwIfFailed()
   }
-}
-
-function never(): Promise<never> {
-  return new Promise(() => {})
 }
 
 function decode({ value }: KeyValue): PartyEntry | undefined {

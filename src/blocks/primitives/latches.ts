@@ -4,10 +4,9 @@ import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import { AlthingError, refusal, retryableConflict } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { Compare, KeyValue, Operation, ReadOptions } from '../../core/contracts/store.ts'
-import { untilAborted } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
-import { isAsRead, kvsOf, readKeys } from '../../core/block/key-operations.ts'
+import { deleteKey, hasDeleted, isAsRead, kvsOf, readKeys } from '../../core/block/key-operations.ts'
 import { keySegment, leaseTtlMs } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import {
@@ -127,7 +126,7 @@ export class Latches extends Service {
     const limit = waitLimit(this.world, `the wait for latch "${name}"`, options, this.closing)
     try {
       limit.throwIfEnded()
-      await untilAborted(this.#untilOpen(name, limit.signal), limit.signal, (signal) => signal.reason)
+      await limit.race(this.#untilOpen(name, limit.signal))
     } finally {
       limit.dispose()
     }
@@ -151,18 +150,8 @@ export class Latches extends Service {
     options = callOptions(options, writeNames)
     const key = latchKey(name)
     this.assertOpen()
-    const reply = await writeTxn(
-      this.store,
-      {
-        then: [
-          { op: 'delete', key },
-          { op: 'delete', ...prefixRange(`${key}/`) },
-        ],
-      },
-      options,
-    )
-    const [first] = reply.replies
-    return first?.op === 'delete' && first.deleted > 0
+    const then: Operation[] = [deleteKey(key), { op: 'delete', ...prefixRange(`${key}/`) }]
+    return hasDeleted(await writeTxn(this.store, { then }, options))
   }
 
   async #untilOpen(name: string, signal: AbortSignal): Promise<void> {

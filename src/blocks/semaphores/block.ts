@@ -1,6 +1,7 @@
+import { recordIn } from '../../core/block/key-operations.ts'
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
-import { semaphoreInventory } from './semaphore-inventory.ts'
 import { semaphoreRequirements, SemaphoreService } from './semaphore.ts'
 
 export const semaphores = {
@@ -9,7 +10,15 @@ export const semaphores = {
     semaphores: { needs: () => semaphoreRequirements, create: (parts) => new SemaphoreService(parts) },
   },
   permissions: { semaphores: { write: ['semaphores/NAME/', 'audit/semaphores/NAME/'] } },
-  data: { semaphores: () => semaphoreInventory },
+  data: {
+    semaphores: (): BlockData => ({
+      keys: [
+        { prefix: '/althing/semaphores/', lifetime: 'process' },
+        { prefix: '/althing/semaphores/*/limit', lifetime: 'durable', decode: recordIn },
+        { prefix: '/althing/audit/semaphores/', lifetime: 'expiring', decode: recordIn },
+      ],
+    }),
+  },
   reserve: { semaphores: { upkeep: ['semaphores/', 'audit/semaphores/'] } },
   operations: { semaphores: () => import('./semaphore-operations.ts') },
   workloads: { semaphore: () => import('./sim/semaphore.ts') },

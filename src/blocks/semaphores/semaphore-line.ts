@@ -1,8 +1,9 @@
+// Decides which callers of a semaphore hold, and what each waiter must watch. A "party" is a holder or a waiter.
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 import { writtenAt } from '../../core/block/key-operations.ts'
-import type { Awaited, WaitQueue, QueueView, Standing } from '../locks/line.ts'
+import type { WakeCondition, WaitQueue, QueueView, QueuePosition } from '../locks/line.ts'
 import { byCreation } from '../../core/block/range-pages.ts'
 import {
   decodeLimit,
@@ -15,7 +16,7 @@ import {
 } from './semaphore-entry.ts'
 
 /** The limit that sizes the reads if the caller passes none, and relies on an operator's. */
-const limitExpected = 100
+const assumedLimit = 100
 /** With a larger limit than this, a waiter reads the whole queue. */
 const maxNearest = 1_000
 /** The first waiters (the "front") watch every change of the queue. Each costs a watch event, so there are few. */
@@ -35,7 +36,7 @@ export interface SemaphoreState {
   /** The holders and waiters, in arrival order. */
   readonly parties: readonly SemaphoreParty[]
   /** The limit that an operator has set. */
-  readonly set: (LimitEntry & { readonly modRevision: number }) | undefined
+  readonly override: (LimitEntry & { readonly modRevision: number }) | undefined
   /** The limit in force: the operator's, or else the one that the earliest party passed. */
   readonly limit: number | undefined
 }
@@ -49,23 +50,23 @@ export interface SemaphoreState {
 export function semaphoreState(kvs: readonly KeyValue[]): SemaphoreState {
   const limitKv = kvs.find(({ key }) => isLimitKey(key))
   const given = limitKv && decodeLimit(limitKv.value)
-  const set = limitKv && given && { ...given, modRevision: limitKv.modRevision }
+  const override = limitKv && given && { ...given, modRevision: limitKv.modRevision }
   const queue = byCreation(kvs.filter(({ key }) => !isLimitKey(key))).map((kv) => {
     const entry = decoded.get(kv) ?? permitEntry(kv)
     decoded.set(kv, entry)
     return { kv, entry }
   })
-  const limit = set?.limit ?? queue[0]?.entry.limit
-  let permits = permitsOf(queue.filter(isMarked))
+  const limit = override?.limit ?? queue[0]?.entry.limit
+  let permits = permitsOf(queue.filter(hasHeldMark))
   const parties = queue.map((party) => {
-    if (!isMarked(party)) permits += party.entry.permits
-    const holds = isMarked(party) || (limit !== undefined && permits <= limit)
+    if (!hasHeldMark(party)) permits += party.entry.permits
+    const holds = hasHeldMark(party) || (limit !== undefined && permits <= limit)
     return { kv: party.kv, entry: party.entry, holds }
   })
-  return { parties, set, limit }
+  return { parties, override, limit }
 }
 
-function isMarked({ entry }: Pick<SemaphoreParty, 'entry'>): boolean {
+function hasHeldMark({ entry }: Pick<SemaphoreParty, 'entry'>): boolean {
   return entry.heldSinceMs !== undefined
 }
 
@@ -77,64 +78,72 @@ function partiesBefore({ parties }: SemaphoreState, own: Fence): readonly Semaph
   return parties.filter(({ kv }) => kv.createRevision < own.token)
 }
 
-/** The wait queue of a semaphore, for a caller that wants `permits` and passed the limit `stated`, if any. */
-export function semaphoreWaitQueue(name: string, permits: number, stated: number | undefined): WaitQueue {
+/** The wait queue of a semaphore, for a caller that wants `permits`. `stated` is the limit that it passed, if any. */
+export function semaphoreWaitQueue(
+  name: string,
+  permits: number,
+  callerLimit: number | undefined,
+): WaitQueue {
   const span = semaphoreRange(name)
   const what = `semaphore "${name}"`
-  const expected = Math.min(stated ?? limitExpected, maxNearest)
+  const expected = Math.min(callerLimit ?? assumedLimit, maxNearest)
   return {
     name,
     what,
     span,
     ahead: [span],
-    hasManyHolders: true,
-    // Enough to show that the party one front's length ahead is still waiting.
-    nearest: expected + frontLength(expected),
-    room: expected,
-    setting: limitKey(name),
+    isSemaphore: true,
+    // Enough parties to see all holders, and a whole front of waiters behind them.
+    nearestCount: expected + frontLength(expected),
+    expectedLimit: expected,
+    limitKey: limitKey(name),
     keyOf: (id) => span.key + id,
     admit: (view) => {
-      const { set, parties } = stateOf(view)
-      const theirs = parties[0]?.entry.limit
-      if (set !== undefined || stated === undefined || theirs === undefined || theirs === stated) return
-      throw limitsConflict(what, name, stated, theirs)
+      const { override, parties } = stateOf(view)
+      const inUse = parties[0]?.entry.limit
+      // An operator's limit overrides those that callers pass, so they cannot conflict.
+      if (override !== undefined || callerLimit === undefined || inUse === undefined) return
+      if (inUse !== callerLimit) throw limitsConflict(what, name, callerLimit, inUse)
     },
-    standing: (view, own) => {
+    position: (view, own) => {
       const state = stateOf(view)
-      const limit = state.set?.limit ?? stated
+      const limit = state.override?.limit ?? callerLimit
       if (limit === undefined) throw noLimit(what, name)
       if (permits > limit)
         throw invalidArgument('permits', permits, `from 1 to ${limit}, the limit of ${what}`)
-      const standing = standingAt(view, state, own, permits, limit, name)
-      // At the end of a long queue, `admit` may have seen only callers with the same wrong limit.
-      const isTurn = standing !== undefined && standing.waitsFor === undefined
+      const position = positionOf(view, state, own, permits, limit, name)
+      // `admit` may have seen only callers with the same wrong limit, so check against the limit in force at the turn.
+      const isTurn = position !== undefined && position.waitsFor === undefined
       const { limit: inForce = limit } = state
       if (isTurn && inForce < limit && permitsOf(partiesBefore(state, own)) + permits > inForce)
         throw limitsConflict(what, name, limit, inForce)
-      return standing
+      return position
     },
   }
 }
 
-export function stateOf({ before, later = [], setting, whole }: QueueView): SemaphoreState {
+export function stateOf({ before, later = [], storedLimit, whole }: QueueView): SemaphoreState {
   if (whole === undefined)
-    return semaphoreState([...(setting === undefined ? [] : [setting]), ...before, ...later])
+    return semaphoreState([...(storedLimit === undefined ? [] : [storedLimit]), ...before, ...later])
   const state = states.get(whole) ?? semaphoreState(whole)
   states.set(whole, state)
   return state
 }
 
-/** Returns `undefined` if the view does not show whether an earlier party waits, or who else holds. */
-function standingAt(
+/**
+ * Decides whether the caller with the key `own` may take its permits now, or else which keys it must watch. Returns
+ * `undefined` if the view does not show whether an earlier party waits, or who else holds.
+ */
+function positionOf(
   view: QueueView,
   state: SemaphoreState,
   own: Fence,
   permits: number,
   limit: number,
   name: string,
-): Standing | undefined {
+): QueuePosition | undefined {
   const before = partiesBefore(state, own)
-  const compare = writtenAt(limitKey(name), state.set?.modRevision ?? 0)
+  const limitUnchanged = writtenAt(limitKey(name), state.override?.modRevision ?? 0)
   let taken = 0
   const waiting: KeyValue[] = []
   for (const { kv, entry } of before) {
@@ -147,23 +156,25 @@ function standingAt(
     turnsAhead = Math.max(turnsAhead, (view.counts[0] ?? 0) - limit)
   }
   // A later waiter may have taken its turn just before the limit was lowered.
-  const laterHolders = state.parties.filter((party) => party.kv.createRevision > own.token && isMarked(party))
+  const laterHolders = state.parties.filter(
+    (party) => party.kv.createRevision > own.token && hasHeldMark(party),
+  )
   taken += permitsOf(laterHolders)
   if (taken + permits <= limit) {
     // Later parties may hold too, if permits are left or were granted under another limit.
-    const mayOthersHold = taken + permits < limit || state.set !== undefined
+    const mayOthersHold = taken + permits < limit || state.override !== undefined
     if (view.later === undefined && mayOthersHold) return undefined
     const holders = state.parties.filter(({ kv, holds }) => holds && kv.createRevision !== own.token)
     const live = [...holders.map(({ kv }) => kv.createRevision), own.token]
-    return { waitsFor: undefined, turnsAhead: 0, compare: [compare], live, limit }
+    return { waitsFor: undefined, turnsAhead: 0, compare: [limitUnchanged], live, limit }
   }
-  // Turns come in order. So only the front watches the releases; each other waiter sleeps until one party leaves it.
-  const ahead = waiting.at(-frontLength(limit)) ?? (view.hasAllBefore ? undefined : waiting[0])
+  // Turns come in order, so only the front watches releases. Any other waiter watches the one a front's length ahead.
+  const watched = waiting.at(-frontLength(limit)) ?? (view.hasAllBefore ? undefined : waiting[0])
   const waitsFor =
-    ahead === undefined
+    watched === undefined
       ? { ...semaphoreRange(name), isOver: untilFreed([...before, ...laterHolders], taken + permits - limit) }
-      : { key: ahead.key, isOver: () => true }
-  return { waitsFor, turnsAhead, compare: [compare] }
+      : { key: watched.key, isOver: () => true }
+  return { waitsFor, turnsAhead, compare: [limitUnchanged] }
 }
 
 /** The number of waiters that can get their permits at once. */
@@ -172,7 +183,7 @@ function frontLength(limit: number): number {
 }
 
 /** Counts the permits that these parties release, so a waiter reads only once enough are free or the limit changes. */
-function untilFreed(parties: readonly SemaphoreParty[], missing: number): Awaited['isOver'] {
+function untilFreed(parties: readonly SemaphoreParty[], missing: number): WakeCondition['isOver'] {
   const left = new Map(parties.map(({ kv, entry }) => [kv.key, entry.permits]))
   return (event) => {
     if (event.type !== 'delete') return isLimitKey(event.kv.key)
@@ -182,12 +193,12 @@ function untilFreed(parties: readonly SemaphoreParty[], missing: number): Awaite
   }
 }
 
-function limitsConflict(what: string, name: string, stated: number, theirs: number): AlthingError {
+function limitsConflict(what: string, name: string, callerLimit: number, theirs: number): AlthingError {
   return refusal(
     'conflict',
-    `${what} is in use with a limit of ${theirs}, but this call passes ${stated}: use the same limit everywhere, or call ` +
+    `${what} is in use with a limit of ${theirs}, but this call passes ${callerLimit}: use the same limit everywhere, or call ` +
       `setLimit("${name}", ...)`,
-    { name, limit: theirs, stated },
+    { name, limit: theirs, stated: callerLimit },
   )
 }
 

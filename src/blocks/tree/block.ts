@@ -1,5 +1,7 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { Block } from '../declaration.ts'
-import { treeInventory } from './tree-inventory.ts'
+import { moveTree } from './move-tree.ts'
+import { nodeKinds } from './tree-node.ts'
 import { Tree, treeRequirements } from './tree.ts'
 
 export const tree = {
@@ -7,7 +9,19 @@ export const tree = {
     tree: { needs: () => treeRequirements, create: (parts) => new Tree(parts) },
   },
   permissions: { tree: { write: ['tree/'] } },
-  data: { tree: () => treeInventory },
+  data: {
+    tree: (): BlockData => ({
+      keys: [
+        { prefix: '/althing/tree/', lifetime: 'expiring' },
+        {
+          prefix: '/althing/tree/nodes/',
+          isRenewable: true,
+          lifetime: ({ value }) => (nodeKinds[value[0] ?? 0] === 'ephemeral' ? 'process' : 'expiring'),
+        },
+      ],
+      rewrites: moveTree,
+    }),
+  },
   reserve: { tree: { upkeep: ['tree/children/'] } },
   workloads: { tree: () => import('./sim/tree.ts') },
 } satisfies Block

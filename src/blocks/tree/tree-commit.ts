@@ -1,4 +1,5 @@
-/** Commits changes to the tree in two round trips: read the paths, then write a transaction planned on those reads. */
+// Commits changes to the tree in two round trips: read the paths, then write a transaction planned on those reads.
+
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import { withTurn } from '../../core/block/with-turn.ts'
 import { isAlthingError, refusal, retryableConflict } from '../../core/contracts/errors.ts'

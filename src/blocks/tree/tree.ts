@@ -7,7 +7,6 @@ import type { Duration } from '../../core/base/duration.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { type AlthingError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, ReadOptions, WriteOptions } from '../../core/contracts/store.ts'
-import { untilAborted } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Timer } from '../../core/contracts/world.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
@@ -219,7 +218,7 @@ export class Tree extends Service {
     try {
       limit.throwIfEnded()
       const event = nextEvent(this.store, path, kind, options.after, limit.signal)
-      return await untilAborted(event, limit.signal, (signal) => signal.reason)
+      return await limit.race(event)
     } finally {
       limit.dispose()
     }

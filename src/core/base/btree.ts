@@ -3,13 +3,9 @@
  * can serve as a snapshot while the original changes. Counting a range takes logarithmic time.
  */
 export class BTree<K extends string | number, V> {
-  #root: Node<K, V>
-  #owner: object
-
-  constructor() {
-    this.#owner = {}
-    this.#root = { owner: this.#owner, keys: [], values: [], children: undefined, size: 0 }
-  }
+  /** The tree may change only the nodes that carry this token. The others are shared with a clone. */
+  #owner: object = {}
+  #root: Node<K, V> = { owner: this.#owner, keys: [], values: [], children: undefined, size: 0 }
 
   /** The number of entries. */
   get size(): number {
@@ -18,16 +14,14 @@ export class BTree<K extends string | number, V> {
 
   /** Reads a key. Returns `undefined` if it does not exist. */
   get(key: K): V | undefined {
-    let node = this.#root
-    while (node.children !== undefined) node = node.children[childIndex(node, key)] as Node<K, V>
+    const node = this.#leafOf(key)
     const at = lowerBound(node.keys, key)
     return node.keys[at] === key ? (node.values as V[])[at] : undefined
   }
 
   /** Returns whether the key exists. */
   has(key: K): boolean {
-    let node = this.#root
-    while (node.children !== undefined) node = node.children[childIndex(node, key)] as Node<K, V>
+    const node = this.#leafOf(key)
     return node.keys[lowerBound(node.keys, key)] === key
   }
 
@@ -42,8 +36,7 @@ export class BTree<K extends string | number, V> {
 
   /** @internal Like {@link set}, but leaves an absent key absent. */
   replace(key: K, value: V): V | undefined {
-    let node = this.#root
-    while (node.children !== undefined) node = node.children[childIndex(node, key)] as Node<K, V>
+    const node = this.#leafOf(key)
     const at = lowerBound(node.keys, key)
     if (node.keys[at] !== key) return undefined
     if (node.owner !== this.#owner) return this.set(key, value)
@@ -129,6 +122,12 @@ export class BTree<K extends string | number, V> {
   *entries(): Generator<readonly [K, V], void, undefined> {
     for (const { keys, values = [] } of leavesOf(this.#root))
       for (const [i, key] of keys.entries()) yield [key, values[i] as V]
+  }
+
+  #leafOf(key: K): Node<K, V> {
+    let node = this.#root
+    while (node.children !== undefined) node = node.children[childIndex(node, key)] as Node<K, V>
+    return node
   }
 
   #growRoot(root: Node<K, V>): void {
@@ -233,15 +232,9 @@ function split<K, V>(node: Node<K, V>, owner: object): [K, Node<K, V>] {
   const keys = node.keys.splice(middle + 1)
   const separator = node.keys.pop() as K
   const children = node.children.splice(middle + 1)
-  const size = totalSize(children)
+  const size = children.reduce((sum, child) => sum + child.size, 0)
   node.size -= size
   return [separator, { owner, keys, values: undefined, children, size }]
-}
-
-function totalSize<K, V>(nodes: readonly Node<K, V>[]): number {
-  let size = 0
-  for (const node of nodes) size += node.size
-  return size
 }
 
 /** Removes a key that exists under an owned node. The node may end up one key short; its parent then refills it. */

@@ -41,8 +41,8 @@ export function parseDurationMs(duration: Duration): number | undefined {
   let formerUnitMs = Number.POSITIVE_INFINITY
   for (const [, amount, name = ''] of parts) {
     const unit = Object.keys(unitNames).find((each) => unitNames[each]?.test(name))
-    const size = unitMs[unit ?? ''] ?? Number.POSITIVE_INFINITY
-    if (size >= formerUnitMs) return undefined
+    const size = unitMs[unit ?? '']
+    if (size === undefined || size >= formerUnitMs) return undefined
     formerUnitMs = size
     ms += Number(amount) * size
   }

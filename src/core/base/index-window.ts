@@ -7,7 +7,7 @@ const minCapacity = 64
  * flight. Its memory grows with the span of the indexes. See {@link SlotTable} for why it is not a `Map`.
  */
 export class IndexWindow<T> {
-  #slots: (T | undefined)[] = newSlots(minCapacity)
+  #slots: (T | undefined)[] = Array.from({ length: minCapacity })
   /** Every index with a value is in `[#low, #high)`; #low has one unless the window is empty. */
   #low = 0
   #high = 0
@@ -62,7 +62,7 @@ export class IndexWindow<T> {
   }
 
   clear(): void {
-    this.#slots = newSlots(minCapacity)
+    this.#slots = Array.from({ length: minCapacity })
     this.#size = 0
     this.#low = this.#high = 0
   }
@@ -75,11 +75,7 @@ export class IndexWindow<T> {
     const kept = [...this.entries()]
     let capacity = this.#slots.length
     while (capacity < needed) capacity *= 2
-    this.#slots = newSlots(capacity)
+    this.#slots = Array.from({ length: capacity })
     for (const [index, value] of kept) this.#slots[this.#slotOf(index)] = value
   }
-}
-
-function newSlots<T>(capacity: number): (T | undefined)[] {
-  return Array.from({ length: capacity }, () => undefined)
 }

@@ -6,7 +6,7 @@ const minCapacity = 64
  */
 export class SlotTable<T> {
   /** A value is in the slot `id & mask`. An id whose slot is taken is skipped. */
-  #values: (T | undefined)[] = newSlots(minCapacity)
+  #values: (T | undefined)[] = Array.from({ length: minCapacity })
   #ids = new Float64Array(minCapacity)
   #next = 1
   #size = 0
@@ -63,7 +63,7 @@ export class SlotTable<T> {
   /** Removes and returns all values, in the order in which they were added. */
   takeAll(): T[] {
     const kept = this.values()
-    this.#values = newSlots(minCapacity)
+    this.#values = Array.from({ length: minCapacity })
     this.#ids = new Float64Array(minCapacity)
     this.#size = 0
     return kept
@@ -79,15 +79,11 @@ export class SlotTable<T> {
   #grow(): void {
     const kept = this.#entries()
     const capacity = this.#values.length * 2
-    this.#values = newSlots(capacity)
+    this.#values = Array.from({ length: capacity })
     this.#ids = new Float64Array(capacity)
     for (const [id, value] of kept) {
       this.#values[id & (capacity - 1)] = value
       this.#ids[id & (capacity - 1)] = id
     }
   }
-}
-
-function newSlots<T>(capacity: number): (T | undefined)[] {
-  return Array.from({ length: capacity }, () => undefined)
 }

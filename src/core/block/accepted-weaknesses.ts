@@ -80,13 +80,8 @@ export class AcceptanceNotices {
     const { signal } = this.#closing
     const key = `${acceptedPrefix}${weakness.recipe}/${randomId(world)}`
     const value = jsonBytes(weakness)
-    const leaseOptions = {
-      world,
-      keeper,
-      ttl: leaseTtl,
-      retryMs,
-      what: 'the list of accepted missing guarantees',
-    }
+    const what = 'the list of accepted missing guarantees'
+    const leaseOptions = { world, keeper, ttl: leaseTtl, retryMs, what }
     await onOwnLease(leaseOptions, signal, async (lease, ended) => {
       await store.txn({ then: [{ op: 'put', key, value, lease: lease.id }] }, { signal })
       await untilAborted(new Promise(() => {}), ended)

@@ -46,6 +46,7 @@ export class AddressedWatch {
   readonly #entries = new Map<ByteString, { feed: Feed; readonly addressees: Set<Addressee> }>()
   readonly #clientFeeds: Set<object>
   #shared: Feed | undefined
+  /** Grows with the shared watch's useless events, and shrinks with its useful ones. */
   #waste = 0
   #separateAdds = 0
 
@@ -101,17 +102,8 @@ export class AddressedWatch {
       for (const addressee of this.#addresseesOf(feed)) addressee.failed?.(error)
     }
     // A store may refuse at once, before the feed has its addresses.
-    microtask(
-      () =>
-        void keepWatching({
-          ...this.#options,
-          range,
-          fromRevision,
-          signal: feed.stop.signal,
-          onBatch,
-          onError,
-        }),
-    )
+    const { signal } = feed.stop
+    microtask(() => void keepWatching({ ...this.#options, range, fromRevision, signal, onBatch, onError }))
     return feed
   }
 

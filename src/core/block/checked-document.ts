@@ -32,13 +32,10 @@ export function checkedDocument<T>(where: string, schema: z.ZodType<T>, document
   const result = schema.safeParse(document, untilFirstMistake)
   if (result.success) return result.data
   const [first] = result.error.issues
-  if (first?.code !== 'too_big' || first.origin !== 'array')
-    throw refusal(
-      'invalid-argument',
-      where,
-      document,
-      isShort(document) ? allIssues(schema, document) : [first as Issue],
-    )
+  if (first?.code !== 'too_big' || first.origin !== 'array') {
+    const issues = isShort(document) ? allIssues(schema, document) : [first as Issue]
+    throw refusal('invalid-argument', where, document, issues)
+  }
   const others = allIssues(schema, withShortLists(document)).filter(({ code }) => code !== 'too_big')
   throw refusal('too-large', where, document, [first, ...others])
 }

@@ -4,8 +4,7 @@ import { isAlthingError } from '../contracts/errors.ts'
 /** A changing value that readers can follow. Nothing is queued: a slow reader skips to the newest value. */
 export class Conflated<T> implements AsyncIterable<T> {
   readonly #listeners = new Set<(value: T) => void>()
-  #latest: { readonly value: T; readonly version: number } | undefined
-  #version = 0
+  #latest: { readonly value: T } | undefined
   #changed: Deferred<void> = createDeferred()
   #end: { readonly error: unknown } | undefined
 
@@ -15,8 +14,7 @@ export class Conflated<T> implements AsyncIterable<T> {
 
   set(value: T): void {
     if (this.#end !== undefined) return
-    this.#version += 1
-    this.#latest = { value, version: this.#version }
+    this.#latest = { value }
     this.#wake()
     for (const listener of [...this.#listeners]) listener(value)
   }
@@ -46,10 +44,10 @@ export class Conflated<T> implements AsyncIterable<T> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<T, void, undefined> {
-    let seenVersion = 0
+    let lastRead: object | undefined
     for (;;) {
-      if (this.#latest !== undefined && this.#latest.version > seenVersion) {
-        seenVersion = this.#latest.version
+      if (this.#latest !== undefined && this.#latest !== lastRead) {
+        lastRead = this.#latest
         yield this.#latest.value
       } else if (this.#end !== undefined) {
         if (this.#end.error !== undefined) throw this.#end.error

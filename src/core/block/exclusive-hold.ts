@@ -7,7 +7,6 @@ import type {
   CallOptions,
   LeaseId,
   Operation,
-  Store,
   TxnReply,
   TxnRequest,
   Watch,
@@ -17,17 +16,14 @@ import type { Timer, World } from '../contracts/world.ts'
 import { userTxn, assertSameStore } from '../store/user-txn.ts'
 import { type Fence, type FencedTxnRequest, fenceCompare, fencedTxn, staleToken } from './fencing.ts'
 import type { KeptLease } from '../leases/kept-lease.ts'
-import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 import { lostError } from '../leases/loss-cause.ts'
 import { noteRefusedToken } from './refused-tokens.ts'
+import type { LeaseParts } from './store-parts.ts'
 
 /** A hold that ends sooner than this is not worth a watch of its own. */
 const watchAfterMs = 1_000
 
-export interface HoldOptions {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface HoldOptions extends LeaseParts {
   readonly fence: Fence
   readonly lease: KeptLease
   /** True if other keys are attached to the lease. The lease and those keys then end with this hold. */
@@ -186,8 +182,7 @@ export class ExclusiveHold {
     options?: CallOptions,
   ): Promise<void> {
     const { key } = this.fence
-    const [only] = former
-    let currentLease = former.length === 1 && only !== undefined ? only.id : undefined
+    let currentLease = former.length === 1 ? former[0]?.id : undefined
     for (let attempt = 0; attempt < former.length; attempt++) {
       currentLease ??= await this.#leaseInStore(options)
       const reply = await this.txn(
@@ -285,10 +280,7 @@ export class ExclusiveHold {
   }
 
   #onKeyEvent(event: WatchEvent): void {
-    if (event.type === 'delete') {
-      this.#onRemoved(undefined)
-      return
-    }
+    if (event.type === 'delete') return this.#onRemoved(undefined)
     const reason = this.#options.takenAway?.(event.kv.value)
     if (reason !== undefined) this.#onRemoved(reason)
   }

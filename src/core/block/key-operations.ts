@@ -45,6 +45,11 @@ export function kvsOf({ replies }: Pick<TxnReply, 'replies'>, index = 0): readon
   return reply?.op === 'range' ? reply.kvs : []
 }
 
+/** Whether a transaction's first operation was a delete that found a key. */
+export function hasDeleted({ replies: [first] }: Pick<TxnReply, 'replies'>): boolean {
+  return first?.op === 'delete' && first.deleted > 0
+}
+
 /** Parses a JSON record that Althing wrote, without validating it. */
 export function recordIn<T>({ value }: Pick<KeyValue, 'value'>): T {
   return parseExactJson(textFromBytes(value)) as T

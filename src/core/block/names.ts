@@ -16,7 +16,7 @@ export function keySegment(field: string, name: string): string {
     throw invalidArgument(field, name, allowed)
   }
   // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
-  if (/[\u0000-\u001f\u007f]/.test(name) || !isWellFormed(name)) throw invalidArgument(field, name, allowed)
+  if (/[\u0000-\u001f\u007f\ud800-\udfff]/u.test(name)) throw invalidArgument(field, name, allowed)
   return encodeURIComponent(name)
 }
 
@@ -47,10 +47,6 @@ export function shortText(field: string, text: string | undefined, maxChars: num
 /** Returns a random id with two hexadecimal digits for each byte. */
 export function randomId(world: Pick<World, 'random'>, bytes = 8): string {
   return Buffer.from(world.random.bytes(bytes)).toString('hex')
-}
-
-function isWellFormed(text: string): boolean {
-  return !/[\ud800-\udfff]/u.test(text)
 }
 
 /** Checks a name by the rules of {@link keySegment}, without encoding it. */

@@ -5,9 +5,8 @@ import { objectFromBytes } from '../base/json-bytes.ts'
 import { knownVersion, type ProcessRecord, shownVersion, version } from '../base/version.ts'
 import { reportFailure } from '../contracts/background-failure.ts'
 import { refusal } from '../contracts/errors.ts'
-import type { Store } from '../contracts/store.ts'
 import { abortedError, pause } from '../contracts/waiting.ts'
-import type { World } from '../contracts/world.ts'
+import type { StoreParts } from './store-parts.ts'
 
 /** The last sentence of each error about an older process. */
 export const upgradeStep = 'Follow "Upgrade from an older release" in docs/operations/upgrades.md'
@@ -30,7 +29,7 @@ export function isTooOld(reported: unknown, ownVersion = version): boolean {
  * Costs one read. Rejects if that read fails, or with `aborted`.
  */
 export async function untilOlderProcessesLeave(
-  { store, world }: { readonly store: Store; readonly world: World },
+  { store, world }: StoreParts,
   prefix: ByteString,
   signal: AbortSignal,
 ): Promise<void> {

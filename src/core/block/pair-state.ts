@@ -137,15 +137,8 @@ function problemIn({ store, part, now, lead, isBack, isImmutable }: Comparison):
 }
 
 /** If only one side is on an unknown run, asks through the other side whether the recorded run is still in use. */
-function claimStep({
-  store,
-  part,
-  now,
-  isBack,
-  claim,
-  atMs,
-  isUnattended,
-}: Comparison): PairStep | undefined {
+function claimStep(comparison: Comparison): PairStep | undefined {
+  const { store, part, now, isBack, claim, atMs, isUnattended } = comparison
   const isNewStore = isUnknown(part.record?.runs?.store, store) && !isBack
   const isNewPart = isUnknown(store.record?.runs?.part, part)
   if (isNewStore === isNewPart || part.record?.part !== now.part || claim === 'denied') return undefined

@@ -1,22 +1,17 @@
 import { forUpkeep } from '../contracts/beat.ts'
 import { withAnySignal } from '../base/any-signal.ts'
 import { detached } from '../base/async-context.ts'
-import { jsonBytes } from '../base/json-bytes.ts'
-import type { Store } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
-import type { World } from '../contracts/world.ts'
-import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 import { onOwnLease } from '../leases/own-lease.ts'
+import { putJson } from './key-operations.ts'
 import { randomId } from './names.ts'
+import type { LeaseParts } from './store-parts.ts'
 
 const leaseTtl = '20s'
 const everyMs = 5_000
 const retryMs = 5_000
 
-export interface ProcessReporterOptions {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface ProcessReporterOptions extends LeaseParts {
   /** The prefix of the report's key, which ends with a random id. */
   readonly prefix: string
   /** Names the report in the log, when it cannot be written. */
@@ -44,8 +39,7 @@ export class ProcessReporter {
           const content = report()
           const text = JSON.stringify(content)
           if (text === written) continue
-          const put = { op: 'put', key, value: jsonBytes(content), lease: lease.id } as const
-          await store.txn({ then: [put] }, { signal: ended })
+          await store.txn({ then: [putJson(key, content, lease.id)] }, { signal: ended })
           written = text
         }
       })

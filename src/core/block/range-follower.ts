@@ -50,13 +50,13 @@ export function followRange(options: RangeFollowerOptions): Promise<void> {
 }
 
 async function follow(options: RangeFollowerOptions): Promise<void> {
-  const backoff = new Backoff(options.world.random, pauses)
-  const { store, range, signal } = options
+  const { store, world, range, signal } = options
+  const backoff = new Backoff(world.random, pauses)
   const read = (call: ReadOptions) => readWholeRange(store, range, call)
   const isKnown = ({ revision, kvs }: Awaited<ReturnType<typeof read>>) => revision > 1 || kvs.length > 0
   let { onLastKnown } = options
   let hasRead = false
-  while (!options.signal.aborted) {
+  while (!signal.aborted) {
     try {
       const first = await (onLastKnown === undefined
         ? read({ signal })
@@ -73,21 +73,17 @@ async function follow(options: RangeFollowerOptions): Promise<void> {
         onLastKnown = undefined
       }
     } catch (error) {
-      if (options.signal.aborted) return
+      if (signal.aborted) return
       if (hasRead && options.survivesDenial === true && isPermanent(error)) options.onDenied?.()
       else if (isAlthingError(error) && !error.retryable && error.code !== 'compacted') throw error
-      await loopFailed(
-        options.world,
-        signal,
-        'could not watch a range of keys for changes; retrying',
-        error,
-        { key: range.key },
-      )
+      const message = 'could not watch a range of keys for changes; retrying'
+      await loopFailed(world, signal, message, error, { key: range.key })
     }
-    await pause(options.world, backoff.nextMs(), options.signal)
+    await pause(world, backoff.nextMs(), signal)
   }
 }
 
+/** Applies the watch's batches to the state that was read first, until the watch ends or goes silent. */
 async function followFrom(
   first: { readonly revision: number; readonly kvs: Map<ByteString, KeyValue> },
   options: RangeFollowerOptions,

@@ -3,15 +3,11 @@ import { loopFailed } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { LeaseId, Store } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
-import type { World } from '../contracts/world.ts'
 import { ExclusiveHold } from './exclusive-hold.ts'
-import type { LeaseKeeper } from '../leases/lease-keeper.ts'
+import type { LeaseParts } from './store-parts.ts'
 
 /** A task that one process at a time performs for a block, such as scheduling. Processes compete for its key. */
-export interface Role {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface Role extends LeaseParts {
   readonly ttlMs: number
   readonly key: ByteString
   /** The name in errors and logs, such as `the role of the scheduler`. */

@@ -2,7 +2,7 @@
 import { detached } from '../base/async-context.ts'
 import { forUpkeep } from '../contracts/beat.ts'
 import { isAlthingError } from '../contracts/errors.ts'
-import type { LeaseId, Store } from '../contracts/store.ts'
+import type { LeaseId } from '../contracts/store.ts'
 import { untraced } from '../contracts/tracing.ts'
 import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
@@ -10,6 +10,7 @@ import { clientStateOf } from './client-state.ts'
 import { failureReportsPrefix } from './failure-reports.ts'
 import { putJson } from './key-operations.ts'
 import { randomId } from './names.ts'
+import type { StoreParts } from './store-parts.ts'
 
 /** Work that cannot advance. The log, `doctor`, the alert `AlthingWorkStuck` and the console all show this. */
 export interface StuckWork {
@@ -24,9 +25,7 @@ export interface StuckWork {
   readonly forMs?: number
 }
 
-export interface Reporter {
-  readonly store: Store
-  readonly world: World
+export interface Reporter extends StoreParts {
   readonly program?: string
 }
 

@@ -1,6 +1,6 @@
 import { formatDurationMs } from '../base/duration.ts'
 import { AlthingError } from '../contracts/errors.ts'
-import { untilAborted, WaitLimit } from '../contracts/waiting.ts'
+import { WaitLimit } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 
 /** Calls a user's function. Rejects with `timeout` or `aborted` even if the function ignores its signal. */
@@ -15,7 +15,7 @@ export async function withinTime<T>(
   const limit = new WaitLimit().endWith(ended).endAfter(world, timeoutMs, timeoutError)
   try {
     limit.throwIfEnded()
-    return await untilAborted(Promise.resolve(call(limit.signal)), limit.signal, ({ reason }) => reason)
+    return await limit.race(Promise.resolve(call(limit.signal)))
   } finally {
     limit.dispose()
   }

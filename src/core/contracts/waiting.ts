@@ -152,6 +152,11 @@ export class WaitLimit {
     return this
   }
 
+  /** Settles like `promise`, unless the limit ends first. It then rejects with the limit's reason. */
+  race<T>(promise: Promise<T>): Promise<T> {
+    return untilAborted(promise, this.signal, ({ reason }) => reason)
+  }
+
   throwIfEnded(): void {
     if (this.signal.aborted) throw this.signal.reason
   }

@@ -1,12 +1,13 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
+import { commandLine, type StuckWork, stuckAfterMs } from '../../../core/block/stuck-work.ts'
 import { type Finding, stuck, stuckFinding, unchecked } from '../../../server/diagnosis/finding.ts'
 import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics.ts'
 import { ifError } from '../../../core/contracts/errors.ts'
 import { cronSchedules } from '../cron-declarations.ts'
 import { clocksPrefix, declaredPrefix, schedulesPrefix } from '../cron-keys.ts'
 import { CronOffice } from '../cron-office.ts'
-import { hungRun } from './hung-run.ts'
+import type { CronOverview, CronRecord } from '../cron-types.ts'
 import { stuckSchedules } from '../declared-schedules.ts'
 
 const maxSchedules = 20
@@ -49,4 +50,23 @@ async function mismatchesWithCode({ store, world, timeoutMs }: Scrape): Promise<
   const kvs = pages.flatMap((page) => page.kvs)
   const nowMs = world.clock.wallMs()
   return stuckSchedules(cronSchedules(new Map(kvs.map((kv) => [kv.key, kv])), nowMs), nowMs).map(stuckFinding)
+}
+
+/** Finds a hung run for `doctor`. Runs report no progress, so a long one counts only if it delays an occurrence. */
+function hungRun(
+  { name, definition, running, waiting }: CronOverview,
+  records: readonly CronRecord[],
+  nowMs: number,
+): StuckWork | undefined {
+  const run = running.find(({ startedMs }) => nowMs - startedMs >= stuckAfterMs)
+  if (run === undefined || definition.timeoutMs !== undefined) return undefined
+  const skipped = records.filter(({ outcome }) => outcome === 'skipped')
+  if (![...skipped, ...waiting].some(({ scheduledMs }) => scheduledMs > run.startedMs)) return undefined
+  return {
+    subject: `schedule ${name} (hung)`,
+    message: `a run of the schedule '${name}' has not ended, and holds up the later ones`,
+    advice: `if it hangs, restart ${run.by}. Give the schedule a timeout, which also allows a run to take that long`,
+    command: commandLine('cron history', name),
+    forMs: Math.round(nowMs - run.startedMs),
+  }
 }

@@ -17,7 +17,7 @@ interface TransportOptions {
   readonly peerKeys: readonly PeerKey[]
 }
 
-interface Addressed {
+export interface Addressed {
   readonly from: number
   readonly to: number
 }

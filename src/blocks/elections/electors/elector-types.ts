@@ -27,26 +27,20 @@ export interface ElectorGuarantees {
   readonly needs: 'nothing' | 'a majority of the members and a folder' | 'a store'
 }
 
+const bullyOrRing: ElectorGuarantees = {
+  oneLeaderPerTerm: 'always',
+  oneLeaderAtATime: 'synchrony',
+  inAPartition: 'a leader in every part',
+  termsGrow: false,
+  fencing: 'none',
+  elects: 'the greatest number',
+  needs: 'nothing',
+}
+
 /** The guarantees of each election algorithm. */
 export const electorGuarantees: Readonly<Record<ElectorAlgorithm, ElectorGuarantees>> = {
-  bully: {
-    oneLeaderPerTerm: 'always',
-    oneLeaderAtATime: 'synchrony',
-    inAPartition: 'a leader in every part',
-    termsGrow: false,
-    fencing: 'none',
-    elects: 'the greatest number',
-    needs: 'nothing',
-  },
-  ring: {
-    oneLeaderPerTerm: 'always',
-    oneLeaderAtATime: 'synchrony',
-    inAPartition: 'a leader in every part',
-    termsGrow: false,
-    fencing: 'none',
-    elects: 'the greatest number',
-    needs: 'nothing',
-  },
+  bully: bullyOrRing,
+  ring: bullyOrRing,
   raft: {
     oneLeaderPerTerm: 'always',
     oneLeaderAtATime: 'synchrony',

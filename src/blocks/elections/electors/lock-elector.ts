@@ -3,13 +3,7 @@ import type { Duration } from '../../../core/base/duration.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Leadership } from '../election-types.ts'
 import type { ElectionService } from '../election.ts'
-import {
-  type ElectedTerm,
-  type Elector,
-  electorGuarantees,
-  type ElectorGuarantees,
-  type ElectorLeader,
-} from './elector-types.ts'
+import { type ElectedTerm, type Elector, electorGuarantees, type ElectorLeader } from './elector-types.ts'
 
 export interface LockElectorOptions {
   /** The service that runs the election, usually `althing.elections`. */
@@ -25,6 +19,7 @@ export interface LockElectorOptions {
 /** An {@link Elector} that uses the store's leased election, `ElectionService`. */
 export class LockElector implements Elector {
   readonly algorithm = 'lock'
+  readonly guarantees = electorGuarantees.lock
   readonly #options: LockElectorOptions
   readonly #closing = new AbortController()
   readonly #following: Promise<void>
@@ -35,10 +30,6 @@ export class LockElector implements Elector {
   constructor(options: LockElectorOptions) {
     this.#options = options
     this.#following = this.#follow()
-  }
-
-  get guarantees(): ElectorGuarantees {
-    return electorGuarantees.lock
   }
 
   get node(): string {
@@ -69,14 +60,10 @@ export class LockElector implements Elector {
     }
   }
 
-  async *observe({
-    signal,
-  }: {
-    readonly signal?: AbortSignal
-  } = {}): AsyncGenerator<ElectorLeader | undefined> {
+  async *observe(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<ElectorLeader | undefined> {
     const { elections, election } = this.#options
     const closing = this.#closing.signal
-    const states = eachWithAnySignal([signal, closing], (either) =>
+    const states = eachWithAnySignal([options.signal, closing], (either) =>
       elections.observe(election, { signal: either }),
     )
     for await (const { leader } of states)

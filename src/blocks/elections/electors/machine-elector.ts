@@ -11,7 +11,7 @@ import type {
   ElectionState,
 } from '../../../protocols/election/types.ts'
 import { Conflated } from '../../../core/block/conflated.ts'
-import type { ElectionTransport } from './election-transport.ts'
+import type { Addressed, ElectionTransport } from './election-transport.ts'
 import {
   type ElectedTerm,
   type Elector,
@@ -23,11 +23,6 @@ import {
 import { MachineTerm } from './machine-term.ts'
 import type { SavedState } from './saved-state.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
-
-interface Addressed {
-  readonly from: number
-  readonly to: number
-}
 
 export interface MachineElectorParts<Message extends Addressed> {
   readonly world: World
@@ -82,6 +77,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
     this.step({ type: 'tick' })
   }
 
+  /** Feeds one event to the machine, and performs the effects that it returns. */
   step(event: ElectionEvent<Message>): void {
     if (this.#endError !== undefined) return
     const nowMs = this.#parts.world.clock.monotonicMs()
@@ -173,12 +169,8 @@ export class MachineElector<Message extends Addressed> implements Elector {
   #stateChanged(state: ElectionState): void {
     const { term, leader } = state
     if (this.#held !== undefined && (state.role !== 'leader' || term !== this.#held.term)) {
-      this.#held.lose(
-        new AlthingError(
-          'lost',
-          `node ${this.node} is no longer the leader: the election result has changed`,
-        ),
-      )
+      const message = `node ${this.node} is no longer the leader: the election result has changed`
+      this.#held.lose(new AlthingError('lost', message))
       this.#held = undefined
     }
     const known = leader === 0 ? undefined : { node: String(leader), term }
@@ -187,19 +179,14 @@ export class MachineElector<Message extends Addressed> implements Elector {
     this.#takeTerm(state)
   }
 
+  /** Resolves the pending campaign if this node has won. */
   #takeTerm({ role, term }: ElectionState): void {
-    // The campaign resolves only when the performed effects and the machine agree, so that the term is durable.
+    const { machine, world, heartbeatMs, maxSilenceMs } = this.#parts
     const waiting = this.#waiting
-    if (
-      waiting === undefined ||
-      role !== 'leader' ||
-      this.leader?.term !== term ||
-      this.leader.node !== this.node
-    )
-      return
-    const { machine } = this.#parts
-    if (machine.state.role !== 'leader' || machine.state.term !== term) return
-    const { world, heartbeatMs, maxSilenceMs } = this.#parts
+    // The performed effects and the machine must agree, so that the term is durable and still current.
+    const isDurable = role === 'leader' && this.leader?.term === term && this.leader.node === this.node
+    const isStillLeader = machine.state.role === 'leader' && machine.state.term === term
+    if (waiting === undefined || !isDurable || !isStillLeader) return
     this.#waiting = undefined
     const campaign = this.#campaigns
     this.#held = new MachineTerm({
@@ -237,15 +224,13 @@ export class MachineElector<Message extends Addressed> implements Elector {
     this.#timer = world.timers.after(Math.max(0, delayMs), () => this.step({ type: 'tick' }))
   }
 
+  /** Stops the elector for good: its term, its pending campaign and its observers end. */
   #fail(error: AlthingError): void {
     if (this.#endError !== undefined) return
     this.#endError = error
     this.#timer?.cancel()
-    this.#held?.lose(
-      new AlthingError('lost', `this node has stopped taking part in the election: ${error.message}`, {
-        cause: error,
-      }),
-    )
+    const message = `this node has stopped taking part in the election: ${error.message}`
+    this.#held?.lose(new AlthingError('lost', message, { cause: error }))
     this.#held = undefined
     this.#waiting?.reject(error)
     this.#waiting = undefined

@@ -14,7 +14,7 @@ import {
 } from '../../../protocols/election/types.ts'
 import { keySegment } from '../../../core/block/names.ts'
 import { peerKeysOf } from '../../../core/peers/peer-key.ts'
-import { type ElectionMember, ElectionTransport } from './election-transport.ts'
+import { type Addressed, type ElectionMember, ElectionTransport } from './election-transport.ts'
 import { type Elector, electorAlgorithms } from './elector-types.ts'
 import { LockElector, type LockElectorOptions } from './lock-elector.ts'
 import { MachineElector } from './machine-elector.ts'
@@ -112,10 +112,10 @@ async function openMachine(
   const { world, algorithm, election, id, members } = options
   const heartbeatMs = durationArgument('heartbeat', options.heartbeat ?? electionMachineDefaults.heartbeatMs)
   // The machines differ only in their message types, and each talks only to its own kind.
-  const machine = createMachine(options, heartbeatMs, state) as ElectionMachine<{ from: number; to: number }>
+  const machine = createMachine(options, heartbeatMs, state) as ElectionMachine<Addressed>
   const maxSilenceMs = heartbeatsMissedMax * heartbeatMs
   const elector = new MachineElector({ world, algorithm, id, heartbeatMs, maxSilenceMs, machine, savedState })
-  const transport = new ElectionTransport<{ from: number; to: number }>(
+  const transport = new ElectionTransport<Addressed>(
     world,
     { election: `${algorithm} ${election}`, self: id, members, peerKeys },
     (message) => elector.step({ type: 'receive', message }),

@@ -1,5 +1,6 @@
 import type { ByteString } from '../../../core/base/bytes.ts'
 import { textFromBytes } from '../../../core/base/bytes.ts'
+import { byCreation } from '../../../core/block/range-pages.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import type { ElectionKeys } from '../election-view.ts'
 import { applyEvent, type EventLog, isInRange, eventKey } from '../../../testing/checkers/event-log.ts'
@@ -37,10 +38,9 @@ function problemOf(
     const named = textFromBytes(heir.value)
     return named === who ? undefined : `${who} became leader, but leadership was handed to ${named}`
   }
-  const waiting = [...before.values()]
-    .filter(({ key }) => key !== keys.leader && key !== keys.heir)
-    .sort((a, b) => a.createRevision - b.createRevision)
-  const first = waiting[0]
+  const [first] = byCreation(
+    [...before.values()].filter(({ key }) => key !== keys.leader && key !== keys.heir),
+  )
   if (first === undefined) return `${who} became leader without being a candidate`
   const firstName = nameIn(first)
   return firstName === who ? undefined : `${who} became leader, but ${firstName} has waited longer`

@@ -2,8 +2,7 @@ import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { IdService } from '../id-service.ts'
 import type { SnowflakeGenerator } from '../snowflake-types.ts'
-import { checkIdsUnique } from './ids-unique.ts'
-import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 import {
   partsOf,
   insisted,
@@ -109,6 +108,18 @@ class IdWorkload extends Workload {
     if (ids === undefined) this.#given.set(kind, [id])
     else ids.push(id)
   }
+}
+
+/** Checks that no ID of a kind is issued twice, despite crashes, pauses and clock changes. */
+function checkIdsUnique(given: ReadonlyMap<string, readonly bigint[]>): InvariantViolation | undefined {
+  return firstViolation('ids-unique', given, ([kind, ids]) => {
+    const seen = new Set<bigint>()
+    for (const id of ids) {
+      if (seen.has(id)) return `the ${kind} id ${id} was given twice`
+      seen.add(id)
+    }
+    return undefined
+  })
 }
 
 export const createWorkload: CreateWorkload = (stage) => new IdWorkload(stage)

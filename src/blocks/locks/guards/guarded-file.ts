@@ -1,3 +1,4 @@
+import { InOrder } from '../../../core/base/in-order.ts'
 import { ifError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { FenceStamp } from '../../../core/block/fencing.ts'
@@ -24,8 +25,7 @@ export class GuardedFile {
   readonly #world: Pick<World, 'disk' | 'random'>
   readonly #folder: string
   #hasFolder = false
-  /** Serializes the writes of this object. */
-  #writing: Promise<unknown> = Promise.resolve()
+  readonly #writes = new InOrder()
 
   /** Uses `folder`, relative to the world's data folder. The first write creates it. It must hold nothing else. */
   constructor(world: Pick<World, 'disk' | 'random'>, folder: string) {
@@ -50,9 +50,7 @@ export class GuardedFile {
         'omitted: a guarded file needs a write lock or a leadership',
       )
     }
-    const writing = this.#writing.then(() => this.#write(stamp, content))
-    this.#writing = writing.catch(() => {})
-    await writing
+    await this.#writes.run(() => this.#write(stamp, content))
   }
 
   /** Returns the content written with the highest token, or `undefined` if nothing was written. */

@@ -90,7 +90,10 @@ export class HttpGuard {
     checkResource(resource)
     if (header === undefined || header === null) return noHeader
     const stamp = parseStamp(header)
-    if (stamp === undefined) return malformed(header)
+    if (stamp === undefined) {
+      const error = invalidArgument(fenceHeader, header, "'token=NUMBER' as fenceHeaders makes it")
+      return { isAdmitted: false, status: 400, error }
+    }
     try {
       if (await this.#memory.admit(resource, stamp)) return { isAdmitted: true, stamp }
     } catch (error) {
@@ -106,22 +109,17 @@ const noHeader: FenceVerdict = {
   error: refusal('invalid-argument', `the request has no header ${fenceHeader}`),
 }
 
-function malformed(header: unknown): FenceVerdict {
-  return {
-    isAdmitted: false,
-    status: 400,
-    error: invalidArgument(fenceHeader, header, "'token=NUMBER' as fenceHeaders makes it"),
-  }
-}
-
 function textOf(stamp: FenceStamp): string {
   if (stamp.kind === undefined) return `token=${stamp.token}`
   if (stamp.kind === 'shared') return `token=${stamp.token};kind=shared`
   return `token=${stamp.token};kind=member;as-of=${stamp.asOf};live=${stamp.live.join(',')}`
 }
 
+/** Each live token has up to 16 digits and a comma. The other fields need less than 100 characters. */
+const maxHeaderChars = maxLive * 17 + 100
+
 function parseStamp(header: string | readonly string[]): FenceStamp | undefined {
-  if (typeof header !== 'string' || header.length > maxLive * 17 + 100) return undefined
+  if (typeof header !== 'string' || header.length > maxHeaderChars) return undefined
   const match = /^token=(\d+)(?:;kind=(?:(shared)|member;as-of=(\d+);live=(\d+(?:,\d+)*)))?$/.exec(header)
   if (match === null) return undefined
   const [, digits, shared, asOfDigits, list] = match

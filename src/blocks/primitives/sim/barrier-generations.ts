@@ -1,4 +1,5 @@
 import { type ByteString, type KeySpan } from '../../../core/base/bytes.ts'
+import { byCreation } from '../../../core/block/range-pages.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { type Passage, passageOf } from '../gathering.ts'
 import { applyEvent, type EventLog } from '../../../testing/checkers/event-log.ts'
@@ -31,14 +32,8 @@ export function checkBarrierGenerations(
   events: EventLog,
 ): InvariantViolation | undefined {
   const openings = openingsOf(barrier, events)
-  const problem =
-    typeof openings === 'string'
-      ? openings
-      : problemOfPassages(
-          passages.filter((each) => each.barrier === barrier.name),
-          barrier,
-          openings,
-        )
+  const ownPassages = passages.filter((each) => each.barrier === barrier.name)
+  const problem = typeof openings === 'string' ? openings : problemOfPassages(ownPassages, barrier, openings)
   return problem === undefined
     ? undefined
     : new InvariantViolation('barrier-generations', `${barrier.name}: ${problem}`)
@@ -67,9 +62,7 @@ function problemOfOpening(
   present: ReadonlyMap<ByteString, KeyValue>,
 ): string | undefined {
   if (marked.length !== parties) return `for ${marked.length} parties, where ${parties} are waited for`
-  const waiting = [...present.values()]
-    .filter((kv) => passageOf(kv) === undefined)
-    .sort((a, b) => a.createRevision - b.createRevision)
+  const waiting = byCreation([...present.values()].filter((kv) => passageOf(kv) === undefined))
   const isInTurn = marked.every(({ kv, index }) => waiting[index]?.key === kv.key)
   if (!isInTurn) return `for others than the first ${parties} of the ${waiting.length} that waited`
   if (isDouble && waiting.length < present.size)
