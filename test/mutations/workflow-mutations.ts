@@ -324,7 +324,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-step-draws-in-functions-turn',
     file: 'blocks/workflows/engine/activity.ts',
-    find: 'isOpen() && !scheduler.isFunctionIdle',
+    find: 'this.#isOpen() && !scheduler.isFunctionIdle',
     replace: 'false',
     source: 'a replay gives the values of the first run',
     test: 'blocks/workflows/outcomes.test.ts',

@@ -123,7 +123,7 @@ test('a replay that changes the stored state is logged once, unless it only adds
     const history = await loans.history('b')
     await repay('bc', { balance: 340 })
     expect(lines).toEqual([expect.stringContaining("warn: a replay has changed a workflow's stored state")])
-    const definition = { body: loanOf({ balance: 340 }), options: { parkAfter: 1 }, isChecked: true }
+    const definition = { body: loanOf({ balance: 340 }), options: { parkAfter: 1 }, isUserFunction: true }
     expect(
       await dryReplayOf(app.world, definition)('loan/b', recordOf(history), new AbortController().signal),
     ).toEqual({

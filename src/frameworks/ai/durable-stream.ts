@@ -1,12 +1,12 @@
 // Sends the application's own UI stream to the page (docs/decisions/0203-the-applications-stream-is-the-pages.md).
 // A "pass" is one call of the workflow's function. A crash or a retry starts another, which makes the stream again.
 import type { UIMessage, UIMessageChunk } from 'ai'
-import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import { digestOf } from '../../core/block/digest.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
+import { requiredPass } from '../agents/tool-step.ts'
 import { checkBudget, checkOptions, modelStepOf } from './durable-options.ts'
 import { type SdkSettings, telemetryOf } from './durable-settings.ts'
 import { PageStream } from './page-stream.ts'
@@ -54,7 +54,7 @@ export async function streamToPage(
   const pass = checkedPass(workflow, options, answer)
   const page = new PageStream(pass, options.live, options.onError)
   // The engine then tells the page of retries and failures, and waits for its writes.
-  pass.watchers.set(options.live.name, page)
+  pass.outputStreams.set(options.live.name, page)
   // The error of a model step that has failed for good. The SDK turns it into a chunk or an error of its own.
   let modelFailure: unknown
   const events = {
@@ -65,17 +65,13 @@ export async function streamToPage(
   try {
     await page.load()
     const stream = await answer(durableIn(workflow, { pass, ...events }, options.budget))
-    if (!(Symbol.asyncIterator in Object(stream)))
-      throw invalidArgument(
-        'answer',
-        typeof stream,
-        'a function that returns a UI message stream, such as result.toUIMessageStream()',
-      )
+    const expected = 'a function that returns a UI message stream, such as result.toUIMessageStream()'
+    if (!(Symbol.asyncIterator in Object(stream))) throw invalidArgument('answer', typeof stream, expected)
     const messageId = messageIdOf(workflow.id, options.messages)
     for await (const chunk of stream) page.take(chunk, messageId)
   } catch (error) {
     pass.noteFailure(error)
-    // A step's error fails the run anyway. Any other would pause it for an operator, while the page is waiting.
+    // The function has thrown. By default that parks the run for an operator, but a page is waiting, so it fails.
     pass.failRunOn((thrown) => thrown === error)
     throw modelFailure ?? error
   }
@@ -93,7 +89,7 @@ function durableIn(
 ): MakeDurable {
   const { pass } = pipe
   return (given: object, limits: CallLimits = {}) => {
-    const settings = (given ?? {}) as unknown as SdkSettings & { readonly maxRetries?: number }
+    const settings = (given ?? {}) as SdkSettings
     assertKnownOptions(limits, ['budget', 'modelStep', 'toolSteps'])
     checkOptions(limits, settings.tools)
     // From the second SDK call on, step names get a prefix, so that parallel calls cannot clash.
@@ -112,16 +108,15 @@ function checkedPass(
   options: DurableStreamOptions,
   answer: unknown,
 ): Pipe['pass'] {
-  const pass = passOf(Object(workflow))
-  if (pass === undefined)
-    throw invalidArgument('workflow', typeof workflow, "the first argument of a workflow's function")
+  const pass = requiredPass(workflow)
   assertKnownOptions(options, ['live', 'messages', 'budget', 'onError'])
   checkBudget(options?.budget)
   if (typeof options?.live?.produce !== 'function')
     throw invalidArgument('live', typeof options?.live, 'a stream from althing.bus.live')
-  for (const [field, value] of Object.entries({ answer, onError: options.onError ?? answer }))
-    if (typeof value !== 'function') throw invalidArgument(field, typeof value, 'a function')
-  if (pass.watchers.has(options.live.name))
+  if (typeof answer !== 'function') throw invalidArgument('answer', typeof answer, 'a function')
+  if (typeof (options.onError ?? answer) !== 'function')
+    throw invalidArgument('onError', typeof options.onError, 'a function')
+  if (pass.outputStreams.has(options.live.name))
     throw refusal(
       'invalid-argument',
       'a live stream takes one durableStream; merge the answers with createUIMessageStream',

@@ -10,7 +10,7 @@ import {
 } from '@openai/agents'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
 import type { Budget } from '../../blocks/resilience/budgets/budget.ts'
-import { type FunctionPass, passOf } from '../../blocks/workflows/engine/function-pass.ts'
+import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
 import type {
   RunningStep,
   WorkflowContext,
@@ -20,7 +20,7 @@ import type { Duration } from '../../core/base/duration.ts'
 import { ifError, invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { ReplayedOutput } from '../agents/replayed-output.ts'
-import { nameOf } from '../agents/tool-step.ts'
+import { nameOf, requiredPass } from '../agents/tool-step.ts'
 import { type AnyAgent, durableAgent, durableGuardrails, durableSession, emitOnce } from './durable-agent.ts'
 import { durableModel } from './durable-model.ts'
 import { current, isNew } from './turn.ts'
@@ -67,15 +67,13 @@ export interface DurableRunner {
  * ```
  */
 export function durable(workflow: WorkflowContext, options: DurableRunnerOptions = {}): DurableRunner {
-  const pass = passOf(Object(workflow))
-  if (pass === undefined)
-    throw invalidArgument('workflow', typeof workflow, "the first argument of a workflow's function")
+  const pass = requiredPass(workflow)
   assertKnownOptions(options, ['runner', 'live', 'budget', 'modelStep', 'approvalTimeout'])
   const { runner = new Runner(), live, budget, modelStep, approvalTimeout = '1d' } = options
   if (runner?.config === undefined) throw invalidArgument('runner', typeof runner, 'a Runner')
   const page = pageOf(pass, live as LiveStream<unknown> | undefined)
   const { config } = runner
-  pass.failRunOn(isVerdict)
+  pass.failRunOn(failsRun)
   // Limit the attempts only if a page is waiting. Otherwise a step outlasts an outage.
   const attempts = live && pass.attempts
 
@@ -84,14 +82,11 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
     input: string,
     given: { context?: unknown; session?: Session } = {},
   ) => {
+    // All replays of a run share one trace. An input that is a resumed `RunState` already has its own.
+    const isResumed = typeof input !== 'string' && !Array.isArray(input)
     const durableRunner = new Runner({
       ...config,
-      // All replays of a run share one trace. A resumed state already has its own.
-      traceId:
-        config.traceId ??
-        (typeof input === 'string' || Array.isArray(input)
-          ? `trace_${workflow.uuid().replaceAll('-', '')}`
-          : undefined),
+      traceId: config.traceId ?? (isResumed ? undefined : `trace_${workflow.uuid().replaceAll('-', '')}`),
       model: typeof config.model === 'object' ? durableModel(config.model) : config.model,
       modelProvider: { getModel: async (name) => durableModel(await config.modelProvider.getModel(name)) },
       inputGuardrails: durableGuardrails(config.inputGuardrails),
@@ -99,10 +94,9 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
     })
     durableRunner.emit = emitOnce(runner, 'runner')
     const givenContext = (input as { _context?: object })._context ?? given.context
-    const context: unknown =
-      givenContext !== undefined && 'isToolApproved' in Object(givenContext)
-        ? Reflect.get(givenContext as object, 'context')
-        : givenContext
+    // The SDK's `RunContext` wraps the application's own context.
+    const isRunContext = 'isToolApproved' in Object(givenContext)
+    const context: unknown = isRunContext ? Reflect.get(givenContext as object, 'context') : givenContext
     const turn = { workflow, pass, budget, attempts, modelStep, context, onAttempt: page.cut }
     const session = given.session && durableSession(given.session)
     return await current.run({ turn }, () =>
@@ -112,10 +106,8 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
 
   const approvals: DurableRunner['approvals'] = async ({ interruptions, state }, ask) => {
     const answers = interruptions.map(async (call) => {
-      const name = nameOf({
-        toolName: call.name ?? 'tool',
-        toolCallId: Reflect.get(call.rawItem, 'callId') ?? '',
-      })
+      const toolCallId = Reflect.get(call.rawItem, 'callId') ?? ''
+      const name = nameOf({ toolName: call.name ?? 'tool', toolCallId })
       const { token, wait } = await workflow.createToken(`approval of ${name}`, { timeout: approvalTimeout })
       await workflow.step(`ask for ${name}`, async (step) => void (await ask(token, call, step)))
       const isApproved = (await wait().catch(ifError('timeout'))) === true
@@ -128,15 +120,16 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
 }
 
 /** Errors that fail the run, such as a guardrail's tripwire or `maxTurns`. A `UserError` is a bug, which parks it. */
-const isVerdict = (error: unknown): boolean => error instanceof AgentsError && !(error instanceof UserError)
+const failsRun = (error: unknown): boolean => error instanceof AgentsError && !(error instanceof UserError)
 
 /** Implements `show`. A replay yields the chunks of stored calls again, so those are only compared with `live`. */
 function pageOf(pass: FunctionPass, live: LiveStream<unknown> | undefined) {
   const output = live && new ReplayedOutput(pass, live, () => undefined)
   if (output !== undefined)
-    pass.watchers.set(live?.name ?? '', { stepEnding: async () => {}, resting: () => output.close() })
+    pass.outputStreams.set(live?.name ?? '', { stepEnding: async () => {}, resting: () => output.close() })
   let kept = undefined as readonly unknown[] | undefined
   let position = 0
+  // Drops what earlier passes wrote beyond this pass's position, since a new model call may answer differently.
   const cut = (): void => {
     if (kept !== undefined && position < kept.length) output?.revise((kept = kept.slice(0, position)))
   }

@@ -113,13 +113,13 @@ export class WorkflowEngine {
     place: RunPlace,
     body: WorkflowDefinition['body'],
     options: WorkflowOptions,
-    isChecked = false,
+    isUserFunction = false,
   ): () => Promise<void> {
     this.#owner.assertOpen()
     checkedName('name', place.name)
     // `open` has already checked the options of a user's workflow, which may include schemas.
-    if (!isChecked) assertKnownOptions(options, workflowOptionNames)
-    const stop = this.driver.drive(place, { body, isChecked }, options)
+    if (!isUserFunction) assertKnownOptions(options, workflowOptionNames)
+    const stop = this.driver.drive(place, { body, isUserFunction }, options)
     for (const swept of this.#sweeps) this.keepSwept(swept)
     return stop
   }

@@ -1,4 +1,11 @@
-import type { InboxEntry, InboxReader, RunChange, StoredSignal, UpdateReply } from '../storage/run-store.ts'
+import type {
+  EndRun,
+  InboxEntry,
+  InboxReader,
+  RunChange,
+  StoredSignal,
+  UpdateReply,
+} from '../storage/run-store.ts'
 import type { Lifecycle } from '../model/lifecycle.ts'
 import type { RunRecord } from '../model/run-record.ts'
 import type { RunParts } from './run-parts.ts'
@@ -53,6 +60,17 @@ export class RunInbox {
   /** The unread signals, without updates and the ends of children. */
   get unread(): InboxEntry[] {
     return [...this].filter(([, { signal }]) => signal?.startsWith(updatePrefix) === false)
+  }
+
+  /** Adds `unread` to a map by id. A signal that is stored by name has no id, so it gets a key that no id can be. */
+  addUnreadTo(entries: Map<string, InboxEntry>): void {
+    for (const [id, entry] of this.unread) entries.set(id || `name ${entry.signal}`, [id, entry])
+  }
+
+  /** What the run's end must do with the stored inbox. */
+  fateAtEnd(hasNextRun: boolean): EndRun['inbox'] {
+    if (hasNextRun) return 'pass-on'
+    return this.reader.exists ? 'clear' : 'empty'
   }
 
   /** Reads the signals that have arrived. Calls must not overlap. */

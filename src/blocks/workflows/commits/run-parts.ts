@@ -19,7 +19,7 @@ export interface RunParts {
   readonly isInMemory: boolean
   /** The number of this process's callers that wait for each run, by path. */
   readonly awaited: Map<string, number>
-  /** Begins a user's store transaction, which commits with a step as its `RunCommit.passenger`. */
+  /** Begins a user's store transaction, which commits with a step as its `RunCommit.userWrites`. */
   newStoreChanges(this: void): StoreChanges
   heldLock(this: void, key: string, options?: CallOptions): Promise<HeldLock | undefined>
 }

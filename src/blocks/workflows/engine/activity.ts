@@ -3,6 +3,7 @@
 //
 // `work` holds the retry state: it is the step's record, or its `undo` for a compensation. Open work has no outcome
 // yet. `scheduler.halt()` never settles: it leaves the work to a later workflow task.
+// Two marks on an error change what follows: `reject` ends the retries, and `limitError` parks the run.
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { staleToken } from '../../../core/block/fencing.ts'
 import { crashReason, maxCrashes } from '../../../core/block/interrupted-work.ts'
@@ -51,31 +52,26 @@ export class Activity {
     this.isCompensation = work !== step
   }
 
-  /** Resolves once the work has its outcome. */
+  /** Resolves once the work has its outcome. A step can lose a race at any `await`, and is then no longer open. */
   async run(): Promise<void> {
     const { journal, scheduler, task } = this.#deps
     const { lifecycle, record, world } = journal
     const { step, work } = this
-    const isOpen = (): boolean => work.state === 'open'
-    const mayStart = (): boolean => this.isCompensation || task.mayContinue()
-    while (isOpen()) {
+    while (this.#isOpen()) {
       if (work.dueMs !== undefined && work.dueMs > world.clock.wallMs()) await this.#backOff(work.dueMs)
-      // The step has lost a race during its backoff.
-      if (!isOpen()) return
-      if (!mayStart() || task.yieldIfNeeded()) await scheduler.halt()
+      if (!this.#isOpen()) return
+      if (!this.#mayStart() || task.yieldIfNeeded()) await scheduler.halt()
+
+      // Store the attempt's start. An atomic step has no effect until it commits, so it needs that only to count crashes.
       const withdrawAttempt = lifecycle.startAttempt(step, work, this.options.isAtomic)
-      // An atomic step has no effect until it commits, so its start matters only for counting crashes.
-      const mustStoreStart = !this.options.isAtomic || journal.isRedelivered
       if (this.#mayDeferStoringStart()) scheduler.saveSoon()
-      else if (mustStoreStart) await scheduler.save()
-      if (isOpen() && !scheduler.isFunctionIdle) await scheduler.untilFunctionIdle()
-      // Meanwhile the step may have lost a race, or the run may have stopped. A run that a bug has suspended
-      // continues later, so its step runs: the start is stored, and the step must keep its compensation.
-      const isCalledOff = !isOpen() || (!mayStart() && lifecycle.phase !== 'suspended')
-      if (isCalledOff) {
+      else if (!this.options.isAtomic || journal.isRedelivered) await scheduler.save()
+      // The step's code must not run in a turn of the workflow's function, whose random values it could disturb.
+      if (this.#isOpen() && !scheduler.isFunctionIdle) await scheduler.untilFunctionIdle()
+
+      if (this.#isCalledOff()) {
         withdrawAttempt()
-        if (isOpen()) await scheduler.halt()
-        return
+        return this.#isOpen() ? await scheduler.halt() : undefined
       }
       // If the job was lost, another worker may have repeated this step, and gone on to newer ones.
       if (journal.job.isHeld?.() === false) {
@@ -83,8 +79,24 @@ export class Activity {
         return await scheduler.halt()
       }
       await scheduler.track(this.#attempt())
-      if (record.status.parked !== undefined && isOpen()) await scheduler.halt()
+      if (record.status.parked !== undefined && this.#isOpen()) await scheduler.halt()
     }
+  }
+
+  #isOpen(): boolean {
+    return this.work.state === 'open'
+  }
+
+  #mayStart(): boolean {
+    return this.isCompensation || this.#deps.task.mayContinue()
+  }
+
+  /**
+   * Whether the step has lost a race, or the run has stopped, since the start was stored. A run that a bug has
+   * suspended continues later, so its step runs: it must keep its compensation.
+   */
+  #isCalledOff(): boolean {
+    return !this.#isOpen() || (!this.#mayStart() && this.#deps.journal.lifecycle.phase !== 'suspended')
   }
 
   /** Ends the current backoff or attempt, because the step has lost a race. */
@@ -105,29 +117,30 @@ export class Activity {
   #mayDeferStoringStart(): boolean {
     const { isFresh, isRedelivered, lifecycle, record } = this.#deps.journal
     const isRunAsStarted =
-      isFresh && !isRedelivered && !lifecycle.hasNews && record.replay.patches === undefined
+      isFresh && !isRedelivered && !lifecycle.hasUnsavedChanges && record.replay.patches === undefined
     return isRunAsStarted && this.step.undo === undefined && this.options.isRepeatable === true
   }
 
   /** Runs one attempt, and records its success or failure. If the step has lost a race meanwhile, neither counts. */
   async #attempt(): Promise<void> {
     const { journal, scheduler } = this.#deps
-    const { run, isAtomic, isRepeatable, fenceOff } = this.options
+    const { run, isAtomic, isRepeatable } = this.options
+    const isSqlStep = this.options.fenceOff !== undefined
     this.#attemptStartMs = journal.world.clock.wallMs()
     try {
       this.#assertNoCrashLoop()
       if (isAtomic === true) return await this.#commitAtomically()
       const result = await this.#invoke((context) => run(context, undefined as never))
-      if (this.work.state !== 'open') return
+      if (!this.#isOpen()) return
       const isNotFound = this.#mayFindNothing && isClientResponse(result) && statusIn(result) === 404
       if (isNotFound) this.#succeedWithNothingToUndo()
       else this.#succeed(unlessFailedResponse(result))
     } catch (error) {
       // Losing the job is no failure of the step.
       scheduler.throwIfTaskOver()
-      if (this.work.state !== 'open') return
+      if (!this.#isOpen()) return
       if (this.#mayFindNothing && this.#isNotFoundError(error)) this.#succeedWithNothingToUndo()
-      else await this.#fail(error, fenceOff === undefined ? undefined : 'unchecked')
+      else await this.#fail(error, isSqlStep ? 'unchecked' : undefined)
     } finally {
       journal.lifecycle.endAttempt(this.step, this.work, isRepeatable)
     }
@@ -151,11 +164,11 @@ export class Activity {
         ? undefined
         : textWithin('its result', value, payloadBytesMax, dialect)
       const complete = (): (() => void) => lifecycle.complete(this.step, result, this.work)
-      const writes = { passenger: data, changes: this.options.changes?.() }
-      const saved = await scheduler.track(journal.saveWith(writes, complete))
-      if (saved instanceof Error) throw reject(limitError(saved))
+      const writes = { userWrites: data, changes: this.options.changes?.() }
+      const { isStored, error } = await scheduler.track(journal.saveWith(writes, complete))
+      if (error !== undefined) throw reject(limitError(error))
       const isDroppedByRollback = !this.isCompensation && record.status.state !== 'running'
-      if (saved || isDroppedByRollback) return
+      if (isStored || isDroppedByRollback) return
       await pause(world, backoffMs(world.random, conflictBackoff, conflicts), scheduler.taskOver.signal)
       scheduler.throwIfTaskOver()
     }
@@ -202,15 +215,19 @@ export class Activity {
     return !hasOwnHint && !this.options.isAtomic && judgeFailure(error).status === 404
   }
 
-  /** The 404 may be a proxy's. So the step stays listed as unresolved, unless its only attempt was refused. */
+  /** The 404 may be a proxy's. So the step stays listed as unresolved, unless its only attempt was declined. */
   #succeedWithNothingToUndo(): void {
     const { step } = this
-    const wasRefused = step.isDeclined ?? ['fail', 'doubt'].includes(judgeFailure(step.cause).action)
-    if (!wasRefused || step.attempts > 1) this.#deps.journal.lifecycle.noteStep(step, { isAbandoned: true })
+    // Either the step's own code rejected it, or the service answered with an error of the caller, such as a 403.
+    const wasDeclined = step.isDeclined ?? ['fail', 'doubt'].includes(judgeFailure(step.cause).action)
+    if (!wasDeclined || step.attempts > 1) this.#deps.journal.lifecycle.noteStep(step, { isAbandoned: true })
     this.#succeed(undefined)
   }
 
-  /** Records a failed attempt, and does what the table in `after-failure.ts` decides. */
+  /**
+   * Records a failed attempt, and does what the table in `after-failure.ts` decides. A SQL step may still commit after
+   * its error. `lateCommit` is `unchecked` at first; before the step fails, this checks it and decides again.
+   */
   async #fail(error: unknown, lateCommit: FailureFacts['lateCommit']): Promise<void> {
     const { journal, definition, scheduler, failures } = this.#deps
     const { step, work, options } = this

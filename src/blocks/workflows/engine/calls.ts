@@ -4,6 +4,7 @@
 //
 //   make -> replay.hold -> plan.begin -> call.finish -> outcomes.deliver -> the function's promise settles
 //
+// `awaited` tracks which of those promises the function still awaits, so that an abandoned wait takes no signal.
 // An open step has no outcome yet. `scheduler.halt()` never settles: it stops that branch of the function.
 import type { Deferred } from '../../../core/base/deferred.ts'
 import type { StepTraits } from '../model/lifecycle.ts'
@@ -103,13 +104,16 @@ export class Calls {
   /** Finds the call's step in the history. An ended step gives its outcome, and any other begins after the replay. */
   #make(givenName: string, plan: CallPlan, original?: CallState): CallState {
     const { journal, scheduler, replay, draws, pass, outcomes, awaited } = this.#deps
+    // A new step stores whether it was called from inside another step, or after the function's own I/O.
     const origin = pass.originOfCall(givenName)
     outcomes.noteCall()
     const stepName = replay.reach(givenName)
+    // It also stores how many random values the function has drawn, which each replay must match.
     const drawn = draws.takeRecent()
     const recorded = journal.history.get(stepName)
     const needsWork = recorded === undefined || recorded.state === 'open'
-    const outcome = awaited.newOutcome(needsWork && plan.kind === 'wait')
+    const isOpenWait = needsWork && plan.kind === 'wait'
+    const outcome = awaited.newOutcome(isOpenWait)
     const state: CallState = { givenName, stepName, plan, outcome, step: recorded }
     this.#states.set(outcome.promise, state)
     if (recorded !== undefined && !replay.fits(recorded, plan.kind, drawn)) {
@@ -127,16 +131,11 @@ export class Calls {
 
   /** Adds the call's step to the history if it is new, and starts its work. A run that must stop halts here. */
   #begin(state: CallState, traits: StepTraits, startMs: number | undefined): void {
-    const { journal, scheduler, task, outcomes, awaited } = this.#deps
+    const { journal, scheduler, outcomes, awaited } = this.#deps
     const { stepName, plan, outcome, step: recorded } = state
     const runsCode = plan.kind === 'step'
-    const mayContinue = task.mayContinue()
-    if (mayContinue && runsCode) task.yieldIfNeeded()
-    // A task that has yielded adds no step to the history: it leaves that to the next task.
-    const mayBegin = mayContinue && !(task.hasYielded && recorded === undefined)
-    // But a step that an earlier delivery may have run must be in the history, even if it cannot begin now.
-    const mustRecord = mayBegin || (runsCode && task.mayHaveUnstoredAttempts)
-    if (!mustRecord) return void scheduler.halt()
+    const decision = this.#decide(runsCode, recorded === undefined)
+    if (decision === 'halt') return void scheduler.halt()
     const step =
       recorded ?? journal.lifecycle.schedule(stepName, plan.kind, { ...plan.traits, ...traits }, startMs)
     let isFinished = false
@@ -149,18 +148,30 @@ export class Calls {
     state.call = { step, finish, interest: () => awaited.interestIn(outcome) }
     state.step = step
     if (recorded === undefined) this.#applyPlan(plan, step)
-    if (!mayBegin) void scheduler.halt()
+    if (decision === 'record-and-halt') void scheduler.halt()
     else if (state.areRacesOver === true) this.endRaces(state, false)
     else plan.begin(state.call)
+  }
+
+  #decide(runsCode: boolean, isNew: boolean): 'begin' | 'record-and-halt' | 'halt' {
+    const { task } = this.#deps
+    if (task.mayContinue()) {
+      if (runsCode) task.yieldIfNeeded()
+      // A task that has yielded leaves new steps to the next task.
+      if (!(task.hasYielded && isNew)) return 'begin'
+    }
+    // An earlier delivery of the job may have run this step. The history must have it, so that a rollback undoes it.
+    return runsCode && task.mayHaveUnstoredAttempts ? 'record-and-halt' : 'halt'
   }
 
   /** Brings a step's record in line with the current code. Every replay that reaches the step does this. */
   #applyPlan({ kind, undo, isUnstoppable, traits }: CallPlan, step: StepRecord): void {
     const { journal, task, compensations } = this.#deps
     const { lifecycle } = journal
-    // The stored step of a commit protocol may lack this mark.
+    // A branch is a step that calls a participant of a distributed transaction. Older releases did not store that.
     if (traits?.isBranch === true && step.isBranch !== true) lifecycle.noteStep(step, { isBranch: true })
-    // A step with a compensation would have stored its start. But a deploy may have added that compensation since.
+    // An earlier delivery of the job may have run this step without storing that. Assume that it did, so that a
+    // rollback runs its compensation, even one that a deploy has added since.
     if (task.mayHaveUnstoredAttempts && kind === 'step' && isUnstoppable !== true)
       lifecycle.assumeAttempt(step)
     compensations.declare(step, kind, undo)

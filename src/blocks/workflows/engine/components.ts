@@ -61,10 +61,11 @@ export function createComponents(
     pass.endTask()
     for (const attempt of attempts.keys()) attempt.end(reason)
   })
-  const replay = new Replay(journal, definition.isChecked, () => {
+  const replay = new Replay(journal, definition.isUserFunction, () => {
     // A held call may be the last thing that the function does, so the scheduler must look at it. But if the history
     // does not mark late calls, the function may still be on its way to a recorded step.
-    if (journal.record.quirks?.hasUnmarkedLateCalls !== true || pass.watchers.size > 0) scheduler.notify()
+    if (journal.record.quirks?.hasUnmarkedLateCalls !== true || pass.outputStreams.size > 0)
+      scheduler.notify()
   })
   const pass: FunctionPass = new FunctionPass({ journal, definition, scheduler, replay, failures }, isDry)
   const task = new TaskControl({ journal, scheduler, pass }, isDry)

@@ -7,7 +7,7 @@ import type { StatedOptions } from './shared-options.ts'
 export interface WorkflowDefinition {
   body(workflow: RunContext, input: unknown): unknown
   /** True if the function is the user's, and a replay must reach every step of its history. */
-  readonly isChecked: boolean
+  readonly isUserFunction: boolean
   /** Merged from all running workers. `SharedOptions` replaces them when a worker joins or leaves. */
   options: StatedOptions
   /** The schema of the input. */

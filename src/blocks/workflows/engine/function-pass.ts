@@ -47,7 +47,7 @@ const markChars = 8
 export class FunctionPass {
   readonly world: World
   readonly isDry: boolean
-  readonly watchers = new Map<string, PassWatcher>()
+  readonly outputStreams = new Map<string, PassWatcher>()
   /** True once the code of one of the application's steps has run. */
   hasRunSteps = false
   /** How often each event has happened in this pass. A replay counts alike, so the numbers name steps and callbacks. */
@@ -118,7 +118,7 @@ export class FunctionPass {
   inStep(step: string, isLeaf: boolean, run: () => unknown): unknown {
     this.hasRunSteps ||= !isLeaf
     const scoped = isLeaf ? run : () => this.#inScope({ step }, run)
-    return this.watchers.size === 0 ? scoped() : this.#watched(scoped, isLeaf)
+    return this.outputStreams.size === 0 ? scoped() : this.#watched(scoped, isLeaf)
   }
 
   /**
@@ -141,7 +141,10 @@ export class FunctionPass {
   /** Resolves once every outcome that the function has got is stored. */
   stored(): Promise<void> {
     const { journal, scheduler } = this.#deps
-    return untilAborted(journal.lifecycle.hasNews ? scheduler.save() : scheduler.latestSave, this.over)
+    return untilAborted(
+      journal.lifecycle.hasUnsavedChanges ? scheduler.save() : scheduler.latestSave,
+      this.over,
+    )
   }
 
   /** Keeps the task open, because the function is still producing output. */
@@ -192,9 +195,9 @@ export class FunctionPass {
     this.#deps.journal.lifecycle.note({ output: { trace } })
   }
 
-  async rest(): Promise<void> {
+  async flushOutput(): Promise<void> {
     const trouble = this.#trouble()
-    await Promise.all([...this.watchers.values()].map((watcher) => watcher.resting(trouble)))
+    await Promise.all([...this.outputStreams.values()].map((watcher) => watcher.resting(trouble)))
   }
 
   /** Closes all scopes. A step or callback may never settle, and its calls after the task's end do nothing. */
@@ -234,7 +237,7 @@ export class FunctionPass {
       this.noteFailure(error)
       throw error
     } finally {
-      if (!isLeaf) for (const watcher of this.watchers.values()) await watcher.stepEnding()
+      if (!isLeaf) for (const watcher of this.outputStreams.values()) await watcher.stepEnding()
     }
   }
 

@@ -77,7 +77,7 @@ export class FunctionRunner {
   /** The name of a step that the rollback has yet to undo, and for which the code has no compensation. */
   get stepWithoutCompensation(): string | undefined {
     const { definition, compensations } = this.components
-    return definition.isChecked ? compensations.firstUndeclared()?.name : undefined
+    return definition.isUserFunction ? compensations.firstUndeclared()?.name : undefined
   }
 
   /** A dry runner of the same function, for another history of this run. It changes the record that it is given. */

@@ -51,7 +51,7 @@ export class JobHandler {
       journal.beginTask(job)
       await this.#runTask(new WorkflowRun(journal, definition))
     } finally {
-      job.mustCount = !journal.hasWritten
+      job.mustCount = journal.isUntouched
       this.#deps.fresh.remove(fresh, journal.ended)
     }
   }

@@ -3,6 +3,7 @@
 //
 // Writes go one at a time. Each requires that nobody else has changed the run, and that nobody has cancelled it.
 // A write that finds a cancellation begins the rollback. After a write has thrown, all later ones do.
+// The inbox holds the run's unread signals. Each write also deletes those that the function has taken.
 import { staleToken } from '../../../core/block/fencing.ts'
 import { throughOutage } from '../../../core/block/outages.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
@@ -19,6 +20,7 @@ import { endedRecord, type RunRecord, type RunUpdate, type UnresolvedEffect } fr
 import { alarmingOf, warnOfUnresolved } from '../model/unresolved.ts'
 import type { RunJob } from '../storage/run-jobs.ts'
 import type {
+  EndRun,
   InboxEntry,
   RunChange,
   RunCommit,
@@ -32,6 +34,8 @@ import type { CancelReason } from '../model/run-status.ts'
 
 /** `refused`: the run is unchanged, but another condition of the commit did not hold. */
 type CommitOutcome = 'written' | 'refused' | 'cancelled'
+
+type Dispatch = RunRecord['dispatch']
 
 /** With these codes the store refuses the user's own writes, and would do so again. */
 const userErrorCodes: readonly string[] = [
@@ -54,15 +58,13 @@ export class Journal {
   job!: RunJob
   /** The ended record, once that is stored. */
   ended: RunRecord | undefined
-  /** True if this task's last commit has saved the run, which is still open. */
+  /** True if this task's last commit has saved the open run. The worker may then keep the run in memory. */
   isSaved = false
-  /** False only in the first task of the process that started the run, until its first commit. */
-  hasWritten = true
-  /** True if no worker has written the record yet. */
+  /** True until a task has stored its progress. The run's first steps may then have run without a record. */
   isUntouched: boolean
-  /** True if an earlier delivery of this job may have crashed its process. */
+  /** True if an earlier delivery of this job may have crashed its process. Each start of a step is then stored. */
   isRedelivered = false
-  /** True if this process has just started the run, and has neither read nor begun to write it since. */
+  /** True from this process's start of the run until its first write. The first step need not wait for a write. */
   isFresh = false
   readonly #reportsParked: boolean
   /** The signals whose waits have timed out since the last write. */
@@ -80,7 +82,8 @@ export class Journal {
     this.path = run.path
     this.record = run.record
     this.history = new History(run)
-    this.isUntouched = this.record.replay.checkedFrom === undefined && this.record.steps.length === 0
+    const wasReplayed = this.record.replay.checkedFrom !== undefined
+    this.isUntouched = !wasReplayed && this.record.steps.length === 0
     this.lifecycle = new Lifecycle(this.history, parts.world)
     this.inbox = new RunInbox(parts, run.path, this)
     this.#reportsParked = reportsParked
@@ -95,10 +98,9 @@ export class Journal {
   beginTask(job: RunJob, start?: TaskStart): void {
     this.job = job
     this.isFresh = start === undefined
-    this.hasWritten = !this.isFresh
     this.lifecycle.note({ dispatch: { job: job.id } })
-    if (this.record.dispatch.timer === firstIdOf(job))
-      this.lifecycle.note({ dispatch: { timer: undefined, timerMs: undefined } })
+    const isTimerJob = this.record.dispatch.timer === firstIdOf(job)
+    if (isTimerJob) this.lifecycle.note({ dispatch: { timer: undefined, timerMs: undefined } })
     this.isRedelivered = job.attempt > 1 && !this.isSaved
     this.isSaved = false
     this.#isStoredAsRunning = this.record.status.state === 'running'
@@ -126,32 +128,34 @@ export class Journal {
 
   /**
    * Applies `change` to the record, and stores that together with `writes`, or neither. `change` returns a function
-   * that reverts it. Resolves with whether both are stored, or with the error for which the store refuses `writes`.
+   * that reverts it. The result has an `error` if the store refuses `writes`, and would do so again.
    */
-  saveWith(writes: RunCommit, change: () => () => void): Promise<boolean | Error> {
+  saveWith(writes: RunCommit, change: () => () => void): Promise<{ isStored: boolean; error?: Error }> {
     return this.#enqueue(async () => {
-      const { hasNews } = this.lifecycle
+      const { hasUnsavedChanges } = this.lifecycle
       const revert = change()
       // This write stores the change, so it needs no further save.
-      this.lifecycle.hasNews = hasNews
-      const outcome = await this.#commit(this.#saveChange(), writes).catch((error: unknown) =>
-        isAlthingError(error) && userErrorCodes.includes(error.code) ? error : Promise.reject(error),
-      )
-      if (outcome === 'written') return true
-      revert()
-      return outcome instanceof Error ? outcome : false
+      this.lifecycle.hasUnsavedChanges = hasUnsavedChanges
+      try {
+        const isStored = (await this.#commit(this.#saveChange(), writes)) === 'written'
+        if (!isStored) revert()
+        return { isStored }
+      } catch (error) {
+        if (!isAlthingError(error) || !userErrorCodes.includes(error.code)) throw error
+        revert()
+        return { isStored: false, error }
+      }
     })
   }
 
-  /** Ends the task, and schedules a job for the wall time `dueMs`. At `Infinity`, only an event wakes the run. */
-  endTask(
-    dueMs: number,
-    queue = this.record.dispatch.queue,
-    worker?: string,
-    turn = this.record.dispatch.turn,
-  ): Promise<void> {
+  /**
+   * Ends the task, and schedules a job for the wall time `dueMs`. At `Infinity`, only an event wakes the run.
+   * `next` says where the next task runs, and whether the run keeps its place within its key's concurrency limit.
+   */
+  endTask(dueMs: number, next: Partial<Pick<Dispatch, 'queue' | 'worker' | 'turn'>> = {}): Promise<void> {
     const { record, path, world } = this
     const { priority } = record.dispatch
+    const { queue = record.dispatch.queue, worker, turn = record.dispatch.turn } = next
     return this.#enqueue(async () => {
       const keepsTimer = record.dispatch.timerMs === dueMs && record.dispatch.queue === queue
       const needsTimer = !keepsTimer && dueMs !== Infinity
@@ -170,41 +174,40 @@ export class Journal {
   /** Ends the run, unless a cancellation overtakes that. If a signal arrives meanwhile, it tries again. */
   endRun(state: 'completed' | 'aborted', result?: string): Promise<void> {
     const { parts, path, run, record, inbox } = this
-    const { reader } = inbox
     return this.#enqueue(async () => {
-      // A run that has rolled back keeps its unread signals for a resume. Those stored by name have no id.
+      // A run that has rolled back keeps its unread signals for a resume.
       const unread = new Map<string, InboxEntry>()
       for (let isFirstTry = true; ; isFirstTry = false) {
-        const mustRead = !isFirstTry || reader.hasUnread
+        // The usual first try saves two reads: it assumes that no signal has come, and that the parent is still open.
+        const mustRead = !isFirstTry || inbox.reader.hasUnread
         if (mustRead) await inbox.read()
         if (mustRead && state === 'completed') this.#assertNoAwaitedSignal()
-        if (state === 'aborted')
-          for (const [id, entry] of inbox.unread) unread.set(id || ` ${entry.signal}`, [id, entry])
+        if (state === 'aborted') inbox.addUnreadTo(unread)
+        // An unread `signalWithStart` starts the next run of this id.
         const hasNextRun = await settleUnreadSignals(this, () => this.#saveNow())
         const isOvertakenByCancel = state === 'completed' && record.status.state !== 'running'
         if (isOvertakenByCancel) return
-        // To save a read, the usual first try assumes that the parent is still open.
         const tellsParent = !mustRead || (await this.throughOutage(() => hasOpenParent(parts, record)))
+
         const end = this.lifecycle.end({ state, result })
-        const ownInbox = reader.exists ? 'clear' : 'empty'
-        const mayShortcut = isFirstTry && !this.#reportsParked
+        const change: EndRun = {
+          do: 'end',
+          run,
+          end,
+          inbox: inbox.fateAtEnd(hasNextRun),
+          unread: [...unread.values()],
+          // Telling the run's owner directly, without a job, adds a condition. A second try does without that.
+          mayShortcut: isFirstTry && !this.#reportsParked,
+        }
+        const noNewSignal: RunCommit = { expect: [{ is: 'inbox-unchanged', inbox: inbox.reader }] }
         const outcome = await this.#commit(
-          {
-            do: 'end',
-            run,
-            end,
-            inbox: hasNextRun ? 'pass-on' : ownInbox,
-            unread: [...unread.values()],
-            mayShortcut,
-          },
-          joined(
-            { expect: [{ is: 'inbox-unchanged', inbox: reader }] },
-            tellsParent ? toParent(parts, record, end) : {},
-          ),
+          change,
+          joined(noNewSignal, tellsParent ? toParent(parts, record, end) : {}),
         )
         if (outcome === 'cancelled') return await this.#saveNow()
         // A signal has arrived, or the parent has ended.
         if (outcome === 'refused') continue
+
         this.ended = endedRecord(record, end)
         countWorkflow(path, this.ended)
         this.#cleanUp(end.status.hasUnresolved === true ? alarmingOf(record, state) : [])
@@ -222,7 +225,7 @@ export class Journal {
       )
   }
 
-  /** Replaces the run by one without steps. */
+  /** Replaces the run by one without steps. The old one stays readable, as an earlier period of this id. */
   async continueAsNew(input: string): Promise<void> {
     const { parts, path, run, record, inbox } = this
     await this.#enqueue(async () => {
@@ -231,7 +234,7 @@ export class Journal {
       const next: RunRecord = {
         ...nextPeriodOf(parts.world, record, input),
         effects: { unresolved: unresolved.length > 0 ? unresolved : undefined },
-        // Signals that are stored by name stay, and the new run must know which of them were taken.
+        // An older release stored signals by name, for good. The new run must know which of those were taken.
         signals: { taken: inbox.reader.named.size > 0 ? record.signals.taken : undefined },
       }
       const { queue, priority } = record.dispatch
@@ -277,7 +280,7 @@ export class Journal {
     if ((await this.#commit(this.#saveChange())) === 'cancelled') await this.#commit(this.#saveChange())
   }
 
-  /** Also removes the signals that the function has taken from the inbox. */
+  /** The one place that writes. `change` is that of the run itself, and `extra` commits together with it. */
   async #commit(change: RunChange, extra: RunCommit = {}): Promise<CommitOutcome> {
     const { run, path, inbox } = this
     // The function may take more signals, or see more timeouts, while this commit is in flight.
@@ -289,12 +292,12 @@ export class Journal {
     expect.push(...(extra.expect ?? []))
     const changes = [change, ...(extra.changes ?? []), ...inbox.taken]
     this.isSaved = false
-    const { wake, passenger } = extra
-    const isWritten = await this.parts.runs.advance(this.job, { expect, changes, wake, passenger })
-    if (isWritten === 'again') return await this.#commit(change, extra)
-    if (!isWritten) return await this.throughOutage(() => this.#whyRefused(extra))
+    const { wake, userWrites } = extra
+    const answer = await this.parts.runs.advance(this.job, { expect, changes, wake, userWrites })
+    // A migration has just moved the run from keys to tables, and nothing was written.
+    if (answer === 'again') return await this.#commit(change, extra)
+    if (!answer) return await this.throughOutage(() => this.#whyRefused(extra))
     this.isSaved = change.do === 'save'
-    this.hasWritten = true
     this.isUntouched = false
     this.#isStoredAsRunning = isRunning
     inbox.taken.splice(0, takenCount)
@@ -303,14 +306,14 @@ export class Journal {
   }
 
   /** Throws `stale-token` if somebody else has changed the run. */
-  async #whyRefused({ expect, passenger }: RunCommit): Promise<CommitOutcome> {
+  async #whyRefused({ expect, userWrites }: RunCommit): Promise<CommitOutcome> {
     const { runs } = this.parts
     const cancel = this.#isStoredAsRunning ? await runs.cancellation(this.path) : undefined
     if (cancel !== undefined) {
       this.#beginRollback(cancel)
       return 'cancelled'
     }
-    const hasOtherConditions = expect !== undefined || passenger !== undefined
+    const hasOtherConditions = expect !== undefined || userWrites !== undefined
     if (hasOtherConditions && (await runs.commit({ expect: [{ is: 'unchanged', run: this.run }] })))
       return 'refused'
     throw staleToken(this.job.fence)

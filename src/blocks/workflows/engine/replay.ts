@@ -49,13 +49,13 @@ export class Replay {
   /** A step that ran while the run was failing, that a resume has kept, and whose name the function uses again. */
   #reusedCleanup: string | undefined
 
-  /** `isChecked` is false where one function has only a part of the steps, as in a choreography. */
-  constructor(run: ReplayedRun, isChecked: boolean, onHold: () => void) {
+  /** `isUserFunction` is false where one function has only a part of the steps, as in a choreography. */
+  constructor(run: ReplayedRun, isUserFunction: boolean, onHold: () => void) {
     const { steps } = run.record
     const { checkedFrom = 0 } = run.record.replay
     this.#run = run
     this.#onHold = onHold
-    this.#missing = new Set(isChecked ? steps.slice(checkedFrom) : [])
+    this.#missing = new Set(isUserFunction ? steps.slice(checkedFrom) : [])
     const expected = expectedRange(run.record)
     this.#expected = new Set(expected === undefined ? [] : steps.slice(...expected))
     this.#newest = steps.at(-1)

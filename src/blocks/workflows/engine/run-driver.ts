@@ -48,7 +48,7 @@ interface Worker {
   readonly lent: LentSlots
 }
 
-type Code = Pick<WorkflowDefinition, 'body' | 'isChecked'>
+type Code = Pick<WorkflowDefinition, 'body' | 'isUserFunction'>
 type DefinitionOptions = WorkflowOptions &
   Pick<WorkflowDefinition, 'schema'> & { readonly signals?: NamedSchemas }
 
@@ -82,7 +82,7 @@ export class RunDriver {
     const { exclude: _, ...keyLimits } = perKey ?? {}
     parts.jobs.takeTurns?.(parts, queue, perKey && { concurrency, perKey: keyLimits })
     this.#workersByQueue.set(queue, worker)
-    if (code.isChecked) dryStart()?.defined(place.name, dryReplayOf(parts.world, definition))
+    if (code.isUserFunction) dryStart()?.defined(place.name, dryReplayOf(parts.world, definition))
     this.#setLentSlots(queue, 0)
     return () => this.#stop(queue, worker)
   }

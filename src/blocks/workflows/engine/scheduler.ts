@@ -104,7 +104,7 @@ export class Scheduler {
       }
       // Work is in flight. Store the progress so far, and sleep until something happens.
       this.#wakeUp = createDeferred()
-      if (journal.lifecycle.hasNews) void this.save()
+      if (journal.lifecycle.hasUnsavedChanges) void this.save()
       const mayEndWait = !isDone() && this.#waitingBranches > 0
       if (mayEndWait) signals.watch()
       const timer = mayEndWait ? this.#notifyWhenDue() : undefined
@@ -156,7 +156,7 @@ export class Scheduler {
 
   save(): Promise<void> {
     const { journal } = this.#deps
-    journal.lifecycle.hasNews = false
+    journal.lifecycle.hasUnsavedChanges = false
     this.#saveTimer?.cancel()
     this.latestSave = this.track(journal.save())
     return this.latestSave
@@ -254,7 +254,7 @@ export class Scheduler {
   }
 
   #lingerMs({ replay, pass }: Polled): number {
-    const isStreaming = pass.watchers.size > 0
+    const isStreaming = pass.outputStreams.size > 0
     // A page that follows the stream must soon hear that the run is parked.
     const mustParkSoon = isStreaming && replay.hasSkippedStep
     if (replay.expectsLateCall && !mustParkSoon) return lingerMs.lateCall

@@ -160,7 +160,7 @@ export class SignalWaits {
       const update = entry.signal?.startsWith(updatePrefix) === true ? updateIdIn(entry.value) : undefined
       if (update === undefined) return this.#park(id, waiter.step?.name, checked.refusal)
       journal.inbox.reply(update, { error: storedError(checked.refusal) }, record.retention.keepMs)
-      journal.lifecycle.hasNews = true
+      journal.lifecycle.hasUnsavedChanges = true
     } else if (waiter) {
       const isLoser =
         waiter.step && !entry.signal?.startsWith(updatePrefix) && waiter.interest?.() !== 'wanted'
@@ -235,7 +235,7 @@ export class SignalWaits {
     this.#mustReadInbox = false
     this.#isReading = true
     // The run's end is given up if a signal overtakes a timeout. The save keeps results from being lost with it.
-    await Promise.all([journal.inbox.read(), journal.lifecycle.hasNews && scheduler.save()])
+    await Promise.all([journal.inbox.read(), journal.lifecycle.hasUnsavedChanges && scheduler.save()])
     this.#isReading = false
   }
 }

@@ -54,7 +54,8 @@ export class WorkflowRun {
 
   /**
    * Rejects when the run cannot be written, and the job is then delivered again. `onMisfit` is called if this worker's
-   * code cannot replay the run, before that is stored or logged. It may throw, to leave the job to another worker.
+   * code does not fit the run: it differs from the history, refuses the input, or lacks a compensation. That is before
+   * anything is stored or logged, so `onMisfit` may throw to leave the job to another worker.
    */
   async runTask(onMisfit?: () => Promise<void>): Promise<void> {
     const { journal, scheduler, task, pass, attempts } = this.#components
@@ -73,7 +74,8 @@ export class WorkflowRun {
       errors.logMisfit()
       if (!this.#hasReplayed) this.#logStateChange()
       this.#hasReplayed = true
-      if (pass.watchers.size > 0) await pass.rest()
+      // An agent's function streams to a page, which must have all output before the task ends.
+      if (pass.outputStreams.size > 0) await pass.flushOutput()
       if (this.#function.hasEnded && record.steps.some(hasLateSignal)) await this.#listUnnoticedSignals()
 
       // Then one write ends the task. A task yields to let another one continue, as during a shutdown.
@@ -94,7 +96,7 @@ export class WorkflowRun {
   #parkIfCrashing(): boolean {
     const crashes = this.journal.job.attempt - 1
     const { parkAfter = defaultParkAfter } = this.definition.options
-    if (!this.definition.isChecked || crashes <= Math.max(maxTaskCrashes, parkAfter)) return false
+    if (!this.definition.isUserFunction || crashes <= Math.max(maxTaskCrashes, parkAfter)) return false
     const reason = crashReason('this workflow', crashes)
     this.journal.lifecycle.park(reason)
     this.#components.failures.log(
@@ -141,6 +143,7 @@ export class WorkflowRun {
   async #rollBack(): Promise<boolean> {
     const { journal, scheduler, task, signals, compensations } = this.#components
     let isDone = false
+    // Whatever the function was waiting for no longer matters.
     task.cancelHandOver()
     scheduler.forgetWaits()
     signals.forgetWaits()
@@ -157,6 +160,7 @@ export class WorkflowRun {
   #scheduleNextTask(): Promise<void> {
     const { journal, task, failures } = this.#components
     const { record, world, parts } = journal
+    // Other causes of parking are logged where they occur. Results that are too large are noticed by the model.
     if (record.status.parked?.isOverfull === true)
       failures.log(
         'error',
@@ -165,8 +169,13 @@ export class WorkflowRun {
       )
     const isSticky = this.#isOnlyWaiting && this.length >= minStickyLength && world.isServerless !== true
     const worker = isSticky ? parts.jobs.offers?.name() : undefined
+    // A run that waits may give up its place within the concurrency limit of its key.
     const turn = turnAfterTask(record, this.definition.options['perKey.exclude'])
-    return journal.endTask(Math.min(this.#nextTaskAtMs(), deadlineOf(record)), task.nextQueue, worker, turn)
+    return journal.endTask(Math.min(this.#nextTaskAtMs(), deadlineOf(record)), {
+      queue: task.nextQueue,
+      worker,
+      turn,
+    })
   }
 
   #nextTaskAtMs(): number {
@@ -192,6 +201,6 @@ export class WorkflowRun {
   get #isOnlyWaiting(): boolean {
     const { task, pass } = this.#components
     const isRunning = this.journal.lifecycle.phase === 'running' && !this.#function.hasEnded
-    return isRunning && this.definition.isChecked && !task.hasYielded && pass.watchers.size === 0
+    return isRunning && this.definition.isUserFunction && !task.hasYielded && pass.outputStreams.size === 0
   }
 }

@@ -100,7 +100,7 @@ export function resetFailures(step: StepRecord): void {
 /** Changes one run's record. A parameter `work` is either the step itself or its compensation, `step.undo`. */
 export class Lifecycle {
   /** True while an outcome is not stored yet. Usually it is saved together with the next step's start. */
-  hasNews = false
+  hasUnsavedChanges = false
   /** The bug that had suspended the run before this replay. */
   earlierBug: Bug | undefined
   readonly #history: History
@@ -142,7 +142,7 @@ export class Lifecycle {
   /** The function has called `setState`. */
   publish(state: string | undefined): void {
     if (state === this.#record.output.state) return
-    this.hasNews = true
+    this.hasUnsavedChanges = true
     this.note({ output: { state } })
   }
 
@@ -282,7 +282,7 @@ export class Lifecycle {
   startTimer(step: StepRecord, forMs: number | undefined): void {
     if (forMs === undefined || step.dueMs !== undefined) return
     this.#change(step, { dueMs: step.atMs + forMs })
-    this.hasNews = true
+    this.hasUnsavedChanges = true
   }
 
   /** Counts a new attempt. Returns a function that takes this back, in case the attempt must not run after all. */
@@ -321,7 +321,7 @@ export class Lifecycle {
     // A success settles an interrupted attempt too, since both have one idempotency key.
     if (isRepeatable && work.unended > 1 && step.state !== 'done') step.isAbandoned = true
     this.#change(step, { unended: undefined }, work)
-    this.hasNews = true
+    this.hasUnsavedChanges = true
   }
 
   /** Applies what `decideAfterFailure` has decided. */
@@ -359,7 +359,7 @@ export class Lifecycle {
     this.#history.resultBytes += bytes
     this.#change(step, { state: 'done', unended: undefined, progress: undefined, dueMs: undefined }, work)
     if (work === step) this.#change(step, { result, endMs: this.#nowMs, isUncertain: undefined })
-    this.hasNews = true
+    this.hasUnsavedChanges = true
     return () => {
       if (parks) this.#setTrouble({ parked: undefined })
       this.#history.resultBytes -= bytes
@@ -370,7 +370,7 @@ export class Lifecycle {
 
   fail(step: StepRecord, failure: Failure): void {
     this.#change(step, { ...failure, state: 'failed', endMs: this.#nowMs })
-    this.hasNews = true
+    this.hasUnsavedChanges = true
   }
 
   /** The step has exceeded a limit of Althing, or misused its API. That parks a running workflow. */

@@ -460,11 +460,11 @@ const outside: Record<string, Case> = {
   async "the user's writes commit with the step, unless what they read has changed"(f) {
     const run = await f.start()
     const add = async (between?: () => Promise<unknown>) => {
-      const passenger = new StoreChanges(f.app.store)
-      passenger.put('count', ((await passenger.get<number>('count')) ?? 0) + 1)
+      const userWrites = new StoreChanges(f.app.store)
+      userWrites.put('count', ((await userWrites.get<number>('count')) ?? 0) + 1)
       await between?.()
       run.changed.add((run.record.steps[0] = stepAt(0, { result: String(between !== undefined) })))
-      return await f.runs.advance(f.job, { changes: [{ do: 'save', run }], passenger })
+      return await f.runs.advance(f.job, { changes: [{ do: 'save', run }], userWrites })
     }
     const meddle = () => f.app.store.txn({ then: [{ op: 'put', key: 'count', value: bytesFromText('1') }] })
     expect([await add(), await add(meddle)]).toEqual([true, false])

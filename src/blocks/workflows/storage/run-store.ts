@@ -182,7 +182,7 @@ export interface RunCommit {
   readonly fence?: Fence | undefined
   readonly wake?: Wake | undefined
   /** The user's own reads and writes of the store. */
-  readonly passenger?: StoreChanges | undefined
+  readonly userWrites?: StoreChanges | undefined
 }
 
 /** A commit of these changes that is refused if the run was written since this version. */
@@ -201,7 +201,7 @@ interface RunReads {
   head(path: string, options?: CallOptions): Promise<RunHead | undefined>
   /** Like `head`, but only an open run. */
   open(path: string): Promise<RunHead | undefined>
-  /** Adds the steps to a head, reading only what `earlier` lacks. `undefined` if the run was replaced or has expired. */
+  /** Adds the steps to a head, reading only what `earlier` lacks. `undefined` if the run was replaced or expired. */
   load(head: RunHead, options?: CallOptions, earlier?: StoredRun): Promise<StoredRun | undefined>
   /** Like `head`, but with all steps. Throws `corrupt` if a part of the run is lost. */
   read(path: string, options?: CallOptions): Promise<StoredRun | undefined>
@@ -226,8 +226,8 @@ interface TaskAccess {
   /** Whether `head` is what the last save of `run` stored. If so, `run` moves to that version, and needs no load. */
   reuse(run: StoredRun, head: RunHead): boolean
   /**
-   * Like `commit`, for a task. Its first change is that of the task's run, which a save reads before this returns.
-   * With `maxOutage` it is repeated until the job is lost, and applied once. Throws `stale-token`.
+   * Like `commit`, for a task. The first change must be that of the task's run, which a save encodes synchronously.
+   * With `maxOutage`, the commit is repeated until the job is lost, and applied once. Throws `stale-token`.
    * `again` means that the run has moved within the store and nothing was written, so the caller must repeat the call.
    */
   advance(job: RunJob, commit: RunCommit): Promise<boolean | 'again'>

@@ -35,7 +35,7 @@ export async function replayWorkflow<Input>(
       body: (workflow: WorkflowContext, stored: unknown) =>
         body(workflow, (input ? input.value : stored) as Input),
       options: { parkAfter: 1 },
-      isChecked: true,
+      isUserFunction: true,
     }
     const run = { path: pathOf(history.name, history.id), record }
     const { problem, change } =

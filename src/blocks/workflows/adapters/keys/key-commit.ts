@@ -49,6 +49,7 @@ import {
   type KeyedHead,
   PagedRun,
   readHeads,
+  unwrittenRun,
 } from './paged-run.ts'
 import {
   endedRuns,
@@ -83,6 +84,9 @@ const jobOperations = 8
  * Turns one `RunCommit` into one transaction on the store's keys. Call `stage` if `needsStaging`, then `build` and
  * `write`, and last `succeeded` or `refused`. Staging stores what is too large for the transaction, where nothing
  * reads it yet.
+ *
+ * A run's record is one key, under `keys.open` or `keys.ended`. A long run also has history "pages" (`PagedRun`).
+ * Searches use an index of rare states, such as `parked`, and "lists" of runs by time, key, tag and parent.
  */
 export class KeyCommit {
   /** The encoded record, if this commit saves a run. */
@@ -100,7 +104,7 @@ export class KeyCommit {
   readonly #staged = new Map<RunChange, Write>()
   /** The write that deletes the staged keys if the commit is refused. */
   #cleanUp: Write | undefined
-  #releases: readonly Operation[] = []
+  #lockReleases: readonly Operation[] = []
   #hasKeptSignals = false
   #savedRun: { readonly run: PagedRun; readonly indexed: readonly RareState[] } | undefined
 
@@ -126,7 +130,7 @@ export class KeyCommit {
   /** Encodes the runs as they are now. Call it once. */
   build(): this {
     for (const change of this.#commit.changes ?? []) this.#add(change)
-    if (this.#commit.passenger) this.#include(this.#commit.passenger.request)
+    if (this.#commit.userWrites) this.#include(this.#commit.userWrites.request)
     return this
   }
 
@@ -163,13 +167,9 @@ export class KeyCommit {
     if (change.do === 'send') return await attachSignal(store, change, jobs.newId())
     if (change.do === 'replace') return await this.#stageSteps(change, options)
     if (change.do === 'start') {
-      const [ended] = change.replacesEnded
-        ? await readHeads(store, [keys.ended + change.path], options ?? {})
-        : []
-      this.#replaced = ended
-      return isLarge(change.record.input.text)
-        ? await this.#stageInput(change.path, change.record)
-        : undefined
+      if (change.replacesEnded)
+        this.#replaced = (await readHeads(store, [keys.ended + change.path], options ?? {}))[0]
+      return await this.#stageInput(change.path, change.record)
     }
     if (change.do === 'note-signal') {
       const range = lateSignalsOf(change.run.record)
@@ -180,19 +180,18 @@ export class KeyCommit {
     if (change.do !== 'end' && change.do !== 'continue') return undefined
     const { path, record } = change.run
     if (change.do === 'end') this.#hasKeptSignals = (await keepSignals(store, change)) || this.#hasKeptSignals
-    if (record.effects.locks !== undefined) this.#releases = await lockReleases(store, change.run, options)
-    const hasLargeInput = change.do === 'continue' && isLarge(change.record.input.text)
-    return hasLargeInput ? await this.#stageInput(path, change.record) : undefined
+    if (record.effects.locks !== undefined)
+      this.#lockReleases = await lockReleases(store, change.run, options)
+    return change.do === 'continue' ? await this.#stageInput(path, change.record) : undefined
   }
 
-  /** A large input goes into pages that expire unless this commit succeeds. */
-  async #stageInput(path: string, record: RunRecord): Promise<Write> {
+  /** Stores a large input in pages that expire unless this commit succeeds. A small input needs no staging. */
+  async #stageInput(path: string, record: RunRecord): Promise<Write | undefined> {
+    if (!isLarge(record.input.text)) return undefined
     const { store, world } = this.#parts
     // Each try has its own nonce, or the expiry of a failed one would delete the pages of the next.
-    const run = unwrittenRun(
-      path,
-      updated(record, { identity: { nonce: randomId(world, 16) }, replay: { checkedFrom: 0 } }),
-    )
+    const identity = { nonce: randomId(world, 16) }
+    const run = unwrittenRun(path, updated(record, { identity, replay: { checkedFrom: 0 } }))
     const head = run.head()
     const expiry = expireHistory(head, world.clock.wallMs() + stagedPagesKeptMs)
     const compare = expiry.map(({ key }) => isPresent(key))
@@ -200,15 +199,12 @@ export class KeyCommit {
     for (const page of run.unwritten)
       if (!(await store.txn({ compare, then: [page] })).succeeded)
         throw refusal('timeout', 'storing the input of the workflow took more than an hour')
-    return {
-      compare,
-      then: [putJson(keys.open + path, encodeRecord(head)), ...expiry.map(({ key }) => deleteKey(key))],
-    }
+    return { compare, then: [putOpen(path, head), ...expiry.map(({ key }) => deleteKey(key))] }
   }
 
   async #stageSteps({ run, record }: Change<'replace'>, options: CallOptions | undefined): Promise<Write> {
     const next = unwrittenRun(run.path, record)
-    const put = putJson(keys.open + run.path, encodeRecord(next.head()))
+    const put = putOpen(run.path, next.head())
     for (let pages = next.takeOverflow(); pages.length > 0; pages = next.takeOverflow())
       await this.#parts.store.txn({ then: pages }, options)
     if (next.isLong) this.#cleanUp = { compare: [], then: deleteHistory(next.record) }
@@ -217,43 +213,66 @@ export class KeyCommit {
 
   /** Adds one change's writes to the transaction, with the updates of the state index and the search lists. */
   #add(change: RunChange): void {
-    const then = this.#then
     const staged = this.#staged.get(change)
     if (staged !== undefined) this.#include(staged)
-    if (change.do === 'save') return this.#save(change)
-    if (change.do === 'end') return this.#end(change)
-    if (change.do === 'amend') {
-      const run = change.run as PagedRun
-      const record = amended(run.record, change.fields)
-      const { unresolved, hasUnresolved, outputName } = toFlatRun(record)
-      then.push(
-        putJson(run.kv.key, { ...recordIn<RecordValue>(run.kv), unresolved, hasUnresolved, outputName }),
-      )
-      return this.#reindex(run, record)
+    const isStaged = staged !== undefined
+    switch (change.do) {
+      case 'start':
+        return this.#start(change, isStaged)
+      case 'save':
+        return this.#save(change)
+      case 'end':
+        return this.#end(change)
+      case 'continue': {
+        const run = change.run as PagedRun
+        if (!isStaged) this.#then.push(putOpen(run.path, asListed(change.record)))
+        this.#then.push(...this.#lockReleases, ...deleteHistory(run.head()))
+        return this.#reindex(run, change.record)
+      }
+      case 'replace':
+        return this.#replace(change.run as PagedRun, change.record)
+      case 'amend':
+        return this.#amend(change.run as PagedRun, amended(change.run.record, change.fields))
+      case 'erase':
+        return this.#erase(change.run as PagedRun)
+      case 'take':
+        return void this.#droppable.push(...deleteSignal(change.path, change.id, change.signal))
+      default:
+        this.#then.push(...messageWrites(change, isStaged))
     }
-    if (change.do === 'take')
-      return void this.#droppable.push(...deleteSignal(change.path, change.id, change.signal))
-    if (change.do === 'continue') {
-      const run = change.run as PagedRun
-      if (staged === undefined)
-        then.push(putJson(keys.open + run.path, encodeRecord(asListed(change.record))))
-      then.push(...this.#releases, ...deleteHistory(run.head()))
-      return this.#reindex(run, change.record)
-    }
-    then.push(...operationsOf(change, staged !== undefined))
-    if (change.do === 'start') {
-      const replaced = this.#replaced
-      if (replaced !== undefined)
-        this.#droppable.push(...unindex(replaced.path, rareStatesOf(replaced.record)))
-      this.#listWrites.push(
-        ...relist(replaced === undefined ? [] : entriesOfEnded(replaced), entriesOf(change)),
-      )
-    }
-    if (change.do === 'erase') this.#listWrites.push(...relist(entriesOfEnded(change.run), []))
-    if (change.do === 'replace') {
-      const next = { path: change.run.path, record: change.record }
-      this.#listWrites.push(...relist(entriesOf(change.run), entriesOf(next)))
-    }
+  }
+
+  #start({ path, record, replacesEnded }: Change<'start'>, isStaged: boolean): void {
+    const replaced = this.#replaced
+    if (!isStaged) this.#then.push(putOpen(path, asListed(record)))
+    if (replacesEnded) this.#then.push(deleteKey(keys.ended + path))
+    this.#then.push(...ownerMark(path, record))
+    if (replaced) this.#droppable.push(...unindex(path, rareStatesOf(replaced.record)))
+    this.#listWrites.push(...relist(replaced ? entriesOfEnded(replaced) : [], entriesOf({ path, record })))
+  }
+
+  /** Removes the old run. Staging has added the write of the new record. */
+  #replace(old: PagedRun, record: RunRecord): void {
+    const { path } = old
+    this.#then.push(
+      deleteKey(keys.ended + path),
+      deleteKey(keys.cancels + path),
+      ...deleteHistory(old.record),
+    )
+    this.#then.push(...ownerMark(path, record), ...reindex(path, old.indexed, record))
+    this.#listWrites.push(...relist(entriesOf(old), entriesOf({ path, record })))
+  }
+
+  #amend(run: PagedRun, record: RunRecord): void {
+    const { unresolved, hasUnresolved, outputName } = toFlatRun(record)
+    const value = { ...recordIn<RecordValue>(run.kv), unresolved, hasUnresolved, outputName }
+    this.#then.push(putJson(run.kv.key, value))
+    this.#reindex(run, record)
+  }
+
+  #erase(run: PagedRun): void {
+    this.#then.push(deleteKey(run.kv.key), ...deleteHistory(run.record), ...unindex(run.path, run.indexed))
+    this.#listWrites.push(...relist(entriesOfEnded(run), []))
   }
 
   #save({ run: given, fields, isRetried, reportsParked }: SaveRun): void {
@@ -286,7 +305,7 @@ export class KeyCommit {
       deleteKey(keys.open + path),
       ...(ended.status.state === 'completed' ? [] : [deleteKey(keys.cancels + path)]),
       ...inboxDeletes(change),
-      ...this.#releases,
+      ...this.#lockReleases,
       ...endedRuns.put(path, Object.assign(encodeRecord(ended), { result }), untilMs),
       ...expireHistory(ended, untilMs),
       ...outputWake(world, jobs, path, ended),
@@ -308,9 +327,8 @@ export class KeyCommit {
       record.extra?.isListed && !hasEnded(next) && indexed.join() === run.indexed.join()
     if (staysInSameLists) return
     const before = entriesOf(run, run.indexed, 'open')
-    this.#listWrites.push(
-      ...relist(before, entriesOf({ path, record: next }, indexed), record.extra?.isListed && before),
-    )
+    const stored = record.extra?.isListed ? before : []
+    this.#listWrites.push(...relist(before, entriesOf({ path, record: next }, indexed), stored))
   }
 
   #include({ compare, then }: Write): void {
@@ -324,12 +342,8 @@ function inboxDeletes({ run, inbox }: EndRun): Operation[] {
   return inbox === 'clear' ? deleteInbox(run.path) : [deleteKey(keys.signals + run.path)]
 }
 
-function unwrittenRun(path: string, record: RunRecord): PagedRun {
-  return new PagedRun({
-    path,
-    record: asListed(record),
-    kv: { key: keys.open + path, value: new Uint8Array() },
-  })
+function putOpen(path: string, record: StoredRecord): Operation {
+  return putJson(keys.open + path, encodeRecord(record))
 }
 
 /** Late requests expire with the history, but a run of an older release may have ended without scheduling that. */
@@ -346,27 +360,9 @@ function needsStaging(change: RunChange): boolean {
   return change.do === 'continue' || change.do === 'replace' || change.do === 'note-signal'
 }
 
-/** The plain writes of a change. With `isStaged`, staging has already added the write of its record or signal. */
-function operationsOf(change: RunChange, isStaged: boolean): Operation[] {
+/** The writes of a change that leaves the run's record alone. With `isStaged`, staging has added the signal's write. */
+function messageWrites(change: RunChange, isStaged: boolean): Operation[] {
   switch (change.do) {
-    case 'start': {
-      const { path, record } = change
-      const ended = change.replacesEnded ? [deleteKey(keys.ended + path)] : []
-      return [
-        ...(isStaged ? [] : [putJson(keys.open + path, encodeRecord(asListed(record)))]),
-        ...ended,
-        ...ownerMark(path, record),
-      ]
-    }
-    case 'replace': {
-      const { path, record, indexed } = change.run as PagedRun
-      const gone = [deleteKey(keys.ended + path), deleteKey(keys.cancels + path), ...deleteHistory(record)]
-      return [...gone, ...ownerMark(path, change.record), ...reindex(path, indexed, change.record)]
-    }
-    case 'erase': {
-      const { path, record, indexed, kv } = change.run as PagedRun
-      return [deleteKey(kv.key), ...deleteHistory(record), ...unindex(path, indexed)]
-    }
     case 'cancel':
       return [putJson(keys.cancels + change.path, reasonTexts[change.reason])]
     case 'send':

@@ -5,7 +5,14 @@ import { EndWatch } from '../../../../core/block/end-watch.ts'
 import { fenceCompare, fencedTxn, staleToken } from '../../../../core/block/fencing.ts'
 import { untilRoom } from '../../../../core/block/insist.ts'
 import { keepWatching } from '../../../../core/block/keep-watching.ts'
-import { isAbsent, isPresent, putJson, readKeys, recordIn } from '../../../../core/block/key-operations.ts'
+import {
+  isAbsent,
+  isPresent,
+  kvsOf,
+  putJson,
+  readKeys,
+  recordIn,
+} from '../../../../core/block/key-operations.ts'
 import { throughOutage } from '../../../../core/block/outages.ts'
 import { byCreation, readWholeRange } from '../../../../core/block/range-pages.ts'
 import { SharedReads } from '../../../../core/block/shared-reads.ts'
@@ -41,7 +48,7 @@ import { entryKey, inboxRange, type KeyedTaskStart, KeyInbox } from './key-inbox
 import { KeySearch } from './key-search.ts'
 import type { KeyedJobs, Write } from '../../storage/keyed-jobs.ts'
 import { unlistExpired } from './list-repair.ts'
-import { endedHistories, headIn, isUnchanged, type KeyedHead, PagedRun, readResult } from './paged-run.ts'
+import { headIn, isUnchanged, type KeyedHead, PagedRun, readResult, sweepHistories } from './paged-run.ts'
 import { asListed, decodeRecord, encodeRecord, type RecordValue } from './stored-record.ts'
 import { endedRuns, keys, lateCancelOf, lateSignalsOf, receipts, updateReplies } from './run-keys.ts'
 import { type HeldLock, lockIn } from '../../storage/run-locks.ts'
@@ -133,11 +140,8 @@ export class KeyRunStore implements RunAdapter {
 
   started(path: string, record: RunRecord): StoredRun {
     const stored = asListed(record)
-    return new PagedRun({
-      path,
-      record: stored,
-      kv: { key: keys.open + path, value: jsonBytes(encodeRecord(stored)) },
-    })
+    const kv = { key: keys.open + path, value: jsonBytes(encodeRecord(stored)) }
+    return new PagedRun({ path, record: stored, kv })
   }
 
   reuse(run: StoredRun, head: RunHead): boolean {
@@ -164,23 +168,24 @@ export class KeyRunStore implements RunAdapter {
     return revision !== undefined
   }
 
+  /** Commits a task's progress. The first change is always that of the task's own run. */
   async advance(job: RunJob, request: RunCommit): Promise<boolean> {
     const run = ((request.changes ?? [])[0] as SaveRun).run as PagedRun
     const commit = new KeyCommit(this.#parts, request)
     if (commit.needsStaging) await throughOutage(this.#parts.world, job.signal, () => commit.stage())
     commit.build()
-    const guards: Compare[] = []
+    let guards: Compare[] = []
     const appliedAt = (): Promise<number | undefined> => this.#appliedAt(job, run, commit.saved)
     // History pages that do not fit beside the record are written first.
     for (let pages = run.takeOverflow(); pages.length > 0; pages = run.takeOverflow()) {
       // These writes leave the record as it is, so only the job's fence keeps two workers from mixing their pages.
-      guards[0] = fenceCompare(job.fence)
+      guards = [fenceCompare(job.fence)]
       const write = { compare: [isUnchanged(run), ...guards], then: pages }
       if ((await this.#sendWithRetries(job, write, undefined, 'alone')) === undefined)
         throw staleToken(job.fence)
     }
-    // The user's own keys are never batched, since a shared transaction checks all conditions before any write.
-    const mode = request.passenger === undefined ? 'batched' : 'alone'
+    // The user's own writes are never batched, since a batch checks all conditions before any write.
+    const mode = request.userWrites === undefined ? 'batched' : 'alone'
     const revision = await this.#sendWithRetries(job, commit.write(guards), request.wake, mode, appliedAt)
     if (revision !== undefined) commit.succeeded(revision)
     return revision !== undefined
@@ -195,9 +200,8 @@ export class KeyRunStore implements RunAdapter {
   }
 
   async lateSignals({ record }: RunHead): Promise<LateSignal[]> {
-    return byCreation((await readWholeRange(this.#store, lateSignalsOf(record))).kvs).map(
-      recordIn<LateSignal>,
-    )
+    const { kvs } = await readWholeRange(this.#store, lateSignalsOf(record))
+    return byCreation(kvs).map(recordIn<LateSignal>)
   }
 
   async wasCancelledLate({ record }: RunHead, options?: CallOptions): Promise<boolean> {
@@ -303,16 +307,15 @@ export class KeyRunStore implements RunAdapter {
     return throughOutage(world, signal, async () => {
       tries += 1
       const revision = await untilRoom(world, signal, () => jobs.committing?.(write, send) ?? send())
-      if (revision !== undefined || tries === 1) return revision
-      return await appliedAt?.()
+      // A repeat is also refused if an earlier try was applied, and only its reply was lost.
+      return revision === undefined && tries > 1 ? await appliedAt?.() : revision
     })
   }
 
   /** The revision of a save, if an earlier try was applied although its reply was lost. */
   async #appliedAt(job: RunJob, run: PagedRun, saved: Uint8Array | undefined): Promise<number | undefined> {
     const then = [{ op: 'range', key: keys.open + run.path } as const]
-    const [reply] = (await this.#store.txn({ compare: [fenceCompare(job.fence)], then })).replies
-    const kv = reply?.op === 'range' ? reply.kvs[0] : undefined
+    const [kv] = kvsOf(await this.#store.txn({ compare: [fenceCompare(job.fence)], then }))
     if (kv === undefined || saved === undefined || kv.modRevision === run.kv.modRevision) return undefined
     return Buffer.compare(kv.value, saved) === 0 ? kv.modRevision : undefined
   }
@@ -330,5 +333,6 @@ export async function readHead(
 
 export async function sweepRuns(store: Store, nowMs: number, signal: AbortSignal): Promise<void> {
   await endedRuns.sweep(store, nowMs, signal, (paths) => unlistExpired(store, paths, nowMs, signal))
-  for (const expiry of [endedHistories, receipts, updateReplies]) await expiry.sweep(store, nowMs, signal)
+  await sweepHistories(store, nowMs, signal)
+  for (const expiry of [receipts, updateReplies]) await expiry.sweep(store, nowMs, signal)
 }

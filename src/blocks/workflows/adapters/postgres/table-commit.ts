@@ -39,7 +39,7 @@ interface Condition {
   lastSignal?: number
 }
 
-/** One change for `change_runs` in `sql/committing.ts`, which lists the fields. */
+/** One change for `change_runs` in `sql/committing.ts`. Its field `other` is the id of a signal, receipt or reply. */
 interface Change extends Readonly<Record<string, unknown>> {
   readonly do: string
 }
@@ -53,12 +53,17 @@ export interface CommitParts {
 }
 
 const maxSqlInteger = 2 ** 31 - 1
+export const maxWallMs = 8e15
+const noEvents = 0
 const anyChange = event.end | event.save | event.release
 /** No row has this internal id or this stamp, so a condition on either fails. */
 const noStamp = -1
 const noRun = '00000000-0000-0000-0000-000000000000'
 
-/** Turns one `RunCommit` into an argument of the SQL function `commit_runs`. The constructor encodes the records. */
+/**
+ * Turns one `RunCommit` into an argument of the SQL function `commit_runs`. The constructor encodes the records. A
+ * "held" run belongs to the lease (`owner`) of the process that started it, which runs it without a job.
+ */
 export class TableCommit {
   /** The new stamp (the row's version) of the run that this commit saves or ends. */
   stamp: number | undefined
@@ -68,7 +73,7 @@ export class TableCommit {
   readonly #conditions = new Map<string, Condition>()
   readonly #otherConditions: object[] = []
   readonly #changes: Change[] = []
-  /** The runs and receipts (under the empty name) that the commit locks, each with the event bits for watchers. */
+  /** The runs (`NAME\nID`) and receipts (`\nID`) that the commit locks, each with the event bits for their watchers. */
   readonly #topics = new Map<string, number>()
   readonly #compare: Compare[] = []
   readonly #then: Operation[] = []
@@ -76,11 +81,11 @@ export class TableCommit {
   #onSuccess: (() => void) | undefined
   #onRefusal: (() => void) | undefined
 
-  constructor(parts: CommitParts, { expect = [], changes = [], fence, wake, passenger }: RunCommit) {
+  constructor(parts: CommitParts, { expect = [], changes = [], fence, wake, userWrites }: RunCommit) {
     this.#parts = parts
     for (const condition of expect) this.#expect(condition)
     if (fence !== undefined) this.#fence(fence)
-    if (passenger !== undefined) this.withKeys(passenger.request.compare, passenger.request.then)
+    if (userWrites !== undefined) this.withKeys(userWrites.request.compare, userWrites.request.then)
     for (const change of changes) this.#add(change)
     if (wake !== undefined) this.#wakes.push(wake)
   }
@@ -92,7 +97,7 @@ export class TableCommit {
     return this
   }
 
-  /** Requires that these keys are absent, without the store's lock. Their writers must lock one of the runs. */
+  /** Requires that these keys are absent, without the store's lock. Any writer of them must lock one of these runs. */
   unless(absentKeys: readonly string[]): this {
     for (const key of absentKeys) this.#expectKey(isAbsent(key))
     return this
@@ -116,11 +121,11 @@ export class TableCommit {
   import({ run, stamp, untilMs, cancel, inbox, named, kept, late, wasCancelledLate }: MovedRun): this {
     const { path, record } = run
     this.#insertRun(path, record, { stamp, untilMs, cancel, result: record.status.result })
-    for (const [name, value] of named) this.#send(path, kinds.named, digestOf(name), [name, value])
-    for (const [id, signal] of inbox) this.#send(path, kinds.queued, id, signal)
-    for (const [id, signal] of kept) this.#send(path, kinds.kept, id, signal)
-    for (const signal of late) this.#send(path, kinds.late, signal.id, signal)
-    if (wasCancelledLate) this.#send(path, kinds.cancel, '', {})
+    for (const [name, value] of named) this.#addSignal(path, kinds.named, digestOf(name), [name, value])
+    for (const [id, signal] of inbox) this.#addSignal(path, kinds.queued, id, signal)
+    for (const [id, signal] of kept) this.#addSignal(path, kinds.kept, id, signal)
+    for (const signal of late) this.#addSignal(path, kinds.late, signal.id, signal)
+    if (wasCancelledLate) this.#addSignal(path, kinds.cancel, '', {})
     return this
   }
 
@@ -164,11 +169,11 @@ export class TableCommit {
   #conditionOf(path: string): Condition {
     const condition = this.#conditions.get(path) ?? {}
     this.#conditions.set(path, condition)
-    this.#lock(placeOf(path), 0)
+    this.#lock(placeOf(path))
     return condition
   }
 
-  #lock({ name, id }: { readonly name: string; readonly id: string }, events: number): void {
+  #lock({ name, id }: { readonly name: string; readonly id: string }, events = noEvents): void {
     const topic = `${name}\n${id}`
     this.#topics.set(topic, (this.#topics.get(topic) ?? 0) | events)
   }
@@ -186,9 +191,8 @@ export class TableCommit {
   }
 
   #expectKey(compare: Compare): void {
-    this.#otherConditions.push({
-      compare: txnJson({ type: 'txn', compare: [compare], then: [], else: [] }).compare,
-    })
+    const encoded = txnJson({ type: 'txn', compare: [compare], then: [], else: [] })
+    this.#otherConditions.push({ compare: encoded.compare })
   }
 
   #expect(condition: RunCondition): void {
@@ -212,18 +216,18 @@ export class TableCommit {
         return void (this.#conditionOf(path).lastSignal = lastSignal)
       }
       case 'no-signal':
-        return this.#expectNoSignal(condition.path, kinds.queued, condition.id)
+        this.#lock(placeOf(condition.path))
+        return void this.#otherConditions.push({
+          ...placeOf(condition.path),
+          kind: kinds.queued,
+          noSignal: condition.id,
+        })
       case 'no-receipt':
-        this.#lock({ name: '', id: condition.id }, 0)
+        this.#lock({ name: '', id: condition.id })
         return void this.#otherConditions.push({ noReceipt: condition.id })
       case 'still-held':
         return void this.#compare.push(writtenAt(condition.lock.key, condition.lock.modRevision))
     }
-  }
-
-  #expectNoSignal(path: string, kind: number, id: string): void {
-    this.#lock(placeOf(path), 0)
-    this.#otherConditions.push({ ...placeOf(path), kind, noSignal: id })
   }
 
   #add(change: RunChange): void {
@@ -251,26 +255,26 @@ export class TableCommit {
       case 'cancel':
         return this.#change(change.path, event.cancel, { do: 'cancel', cancel: change.reason })
       case 'send':
-        return this.#send(change.path, kinds.queued, change.id, change.signal)
+        return this.#addSignal(change.path, kinds.queued, change.id, change.signal)
       case 'take':
-        return this.#change(change.path, 0, { do: 'take', other: change.id })
+        return this.#change(change.path, noEvents, { do: 'take', other: change.id })
       case 'note-signal':
-        return this.#send(change.run.path, kinds.late, change.signal.id, change.signal)
+        return this.#addSignal(change.run.path, kinds.late, change.signal.id, change.signal)
       case 'note-cancel':
-        return this.#send(change.run.path, kinds.cancel, '', {})
+        return this.#addSignal(change.run.path, kinds.cancel, '', {})
       case 'erase-reply':
         this.#then.push(deleteKey(keys.replies + change.id))
         return void this.#changes.push({ do: change.do, other: change.id })
       default: {
         const body = JSON.stringify(change.do === 'reply' ? change.reply : (change.value ?? {}))
-        this.#lock({ name: '', id: change.id }, change.do === 'reply' ? event.end : 0)
+        this.#lock({ name: '', id: change.id }, change.do === 'reply' ? event.end : noEvents)
         this.#changes.push({ do: change.do, other: change.id, untilMs: storable(change.untilMs), body })
       }
     }
   }
 
-  #send(path: string, kind: number, id: string, body: object): void {
-    const events = kind === kinds.queued ? event.signal : 0
+  #addSignal(path: string, kind: number, id: string, body: object): void {
+    const events = kind === kinds.queued ? event.signal : noEvents
     this.#change(path, events, { do: 'send', kind, other: id, body: JSON.stringify(body) })
   }
 
@@ -321,10 +325,16 @@ export class TableCommit {
     const ended = endedRecord(run.record, end, unread.length > 0)
     this.releases = true
     this.#updateRun(run, ended, anyChange, storable(world.clock.wallMs() + ended.retention.keepMs))
+    // `clear` deletes the inbox's kinds from this one on, so `pass-on` keeps the queued signals.
     if (inbox !== 'empty')
-      this.#change(path, 0, { do: 'clear', kind: inbox === 'clear' ? kinds.queued : kinds.named })
+      this.#change(path, noEvents, { do: 'clear', kind: inbox === 'clear' ? kinds.queued : kinds.named })
     for (const [id, entry] of unread)
-      this.#send(path, kinds.kept, id || `signal-${digestOf(entry.signal).slice(0, 32)}`, contentOf(entry))
+      this.#addSignal(
+        path,
+        kinds.kept,
+        id || `signal-${digestOf(entry.signal).slice(0, 32)}`,
+        contentOf(entry),
+      )
     const notice = ownerNotice(this.#parts, change, ended)
     this.withKeys(notice.compare, [...notice.then, ...outputWake(world, jobs, path, ended)])
   }
@@ -354,5 +364,5 @@ export class TableCommit {
 
 /** Caps a wall time, since PostgreSQL's timestamps end before JavaScript's numbers do. */
 export function storable(wallMs: number): number {
-  return Math.ceil(Math.min(wallMs, 8e15))
+  return Math.ceil(Math.min(wallMs, maxWallMs))
 }
