@@ -114,7 +114,7 @@ test('the gateway sheds by priority, and passes on the time that is left', async
 })
 
 test('the HTTP API answers 429, but renews leases, deletes and reports', async () => {
-  await using bed = await EndpointFixture.open({ doors: [], server: { http: '127.0.0.1:0' } })
+  await using bed = await EndpointFixture.open({ endpoints: [], server: { http: '127.0.0.1:0' } })
   const { lease } = await bed.store.grantLease({ ttlMs: 60_000 })
   const ask = (method: string, path: string) => fetch(`http://${bed.server().httpAddress}${path}`, { method })
   shedNewWork('http-api')
@@ -125,7 +125,7 @@ test('the HTTP API answers 429, but renews leases, deletes and reports', async (
 })
 
 test('a node sheds new jobs, but lets workers finish the accepted ones', async () => {
-  await using bed = await EndpointFixture.open({ doors: [] })
+  await using bed = await EndpointFixture.open({ endpoints: [] })
   const scene = new Scene(bed.store, openJobs(bed.store, createNodeWorld({ dataFolder: '.' })), 'q')
   await scene.add('a')
   shedNewWork('node')
@@ -136,7 +136,7 @@ test('a node sheds new jobs, but lets workers finish the accepted ones', async (
 })
 
 test('the etcd API answers ResourceExhausted, but renews leases and deletes', async () => {
-  await using bed = await EndpointFixture.open({ doors: ['etcd'] })
+  await using bed = await EndpointFixture.open({ endpoints: ['etcd'] })
   using client = new WireClient(bed.address('etcd'))
   await client.call(methods.leaseGrant, { id: 7n, ttl: 60 })
   shedNewWork('etcd-api')
@@ -146,7 +146,7 @@ test('the etcd API answers ResourceExhausted, but renews leases and deletes', as
 })
 
 test('the ZooKeeper API answers ThrottledOp in order, but pings and deletes', async () => {
-  await using bed = await EndpointFixture.open({ doors: ['zookeeper'] })
+  await using bed = await EndpointFixture.open({ endpoints: ['zookeeper'] })
   const client = await ZooKeeperClient.open({
     world: createNodeWorld({ dataFolder: '.' }),
     address: bed.address('zookeeper'),

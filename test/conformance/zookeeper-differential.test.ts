@@ -238,7 +238,7 @@ else
     const eachSeed = test.each(Array.from({ length: seeds }, (_, seed) => seed + 1))
 
     async function onBoth(top: string, body: (sides: readonly Side[]) => Promise<void>): Promise<void> {
-      await using endpoint = await EndpointFixture.open({ doors: ['zookeeper'] })
+      await using endpoint = await EndpointFixture.open({ endpoints: ['zookeeper'] })
       const sides = [new Side(real.addresses[0] as string), new Side(endpoint.address('zookeeper'))]
       try {
         await Promise.all(sides.map((side) => side.open(top)))

@@ -187,7 +187,7 @@ const dns = table(node, [
 ])
 
 const etcdNode: Fixture<EtcdClient & { readonly address: string }> = async (use) => {
-  await using bed = await EndpointFixture.open({ doors: ['etcd'] })
+  await using bed = await EndpointFixture.open({ endpoints: ['etcd'] })
   const address = bed.address('etcd')
   using client = new EtcdClient(address)
   await use(Object.assign(client, { address }))
@@ -268,7 +268,7 @@ const etcd = table(etcdNode, [
 
 const securedNode: Fixture<EndpointFixture> = async (use) => {
   await using bed = await EndpointFixture.open({
-    doors: ['etcd'],
+    endpoints: ['etcd'],
     hasAccessControl: true,
     server: { http: '127.0.0.1:0' },
   })
@@ -319,7 +319,7 @@ const access = table(securedNode, [
 ])
 
 const zooKeeperNode: Fixture<ZooKeeperClient> = async (use) => {
-  await using bed = await EndpointFixture.open({ doors: ['zookeeper'] })
+  await using bed = await EndpointFixture.open({ endpoints: ['zookeeper'] })
   await holding(bed.address('zookeeper'), 1, async (socket) => use(await ZooKeeperClient.open(socket)))
 }
 

@@ -8,7 +8,7 @@ export const znodeMutations: readonly Mutation[] = [
     file: 'blocks/tree/tree-transaction.ts',
     find: "else txn.compare.push({ target: 'value', key, op: '=', value: before.value })",
     replace: '',
-    source: 'two doors give out the same number',
+    source: 'two endpoints give out the same number',
     test,
   },
   {
@@ -32,7 +32,7 @@ export const znodeMutations: readonly Mutation[] = [
     file: 'blocks/tree/tree-transaction.ts',
     find: "compare.push(isAsRead(noteKey(path, 'facts'), read.facts))",
     replace: '',
-    source: 'a door that is behind lets a caller in whom the ACL has shut out',
+    source: 'an endpoint that is behind lets a caller in whom the ACL has shut out',
     test,
   },
   {
@@ -40,7 +40,7 @@ export const znodeMutations: readonly Mutation[] = [
     file: 'interop/zookeeper/znodes-writer.ts',
     find: 'let isFresh = false',
     replace: 'let isFresh = true',
-    source: 'NoNode for a node whose creation was acknowledged at another door',
+    source: 'NoNode for a node whose creation was acknowledged at another endpoint',
     test,
   },
   {

@@ -78,7 +78,7 @@ test("the HTTP API spares Althing's own keys, and answers once for each operatio
 })
 
 test("the etcd API and the commands spare Althing's own keys, unless they are meant", async () => {
-  const bed = await EndpointFixture.open({ nodes: 1, doors: ['etcd'] })
+  const bed = await EndpointFixture.open({ nodes: 1, endpoints: ['etcd'] })
   onTestFinished(() => bed.close())
   using client = new WireClient(bed.address('etcd', 0))
   await fill(bed.store)

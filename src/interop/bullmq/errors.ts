@@ -1,4 +1,4 @@
-import { refusal } from '../../core/contracts/errors.ts'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 
 /** Throw this to fail a job immediately, even if it has attempts left. */
 export class UnrecoverableError extends Error {
@@ -75,4 +75,21 @@ export const jobErrors = {
 /** Returns an `invalid-argument` error with BullMQ's own message for the mistake. */
 export function badOption(field: string, value: unknown, message: string): Error {
   return refusal('invalid-argument', message, { field, value })
+}
+
+/** Returns the error for a BullMQ feature that Althing lacks. Such a feature is refused, never silently ignored. */
+export function lacking(what: string, instead?: string): AlthingError {
+  const hint = instead === undefined ? '' : `; ${instead}`
+  return refusal('invalid-argument', `althing/bullmq does not support ${what}${hint}`, { field: what })
+}
+
+/** Gives a class the BullMQ methods that Althing lacks. Each throws an error with its name. */
+export function refuseMethods(type: { readonly prototype: object }, names: string): void {
+  for (const name of names.split(' '))
+    Object.defineProperty(type.prototype, name, {
+      configurable: true,
+      value(this: object) {
+        throw lacking(`${this.constructor.name}.${name}()`)
+      },
+    })
 }

@@ -2,9 +2,8 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { keySegment } from '../../core/block/names.ts'
-import { badOption } from './errors.ts'
+import { badOption, lacking } from './errors.ts'
 import type { RepeatOptions } from './repeat-times.ts'
-import { lacking } from './lacking.ts'
 import { warnOfUnknownOption } from './unknown-options.ts'
 
 export interface BackoffOptions {

@@ -28,13 +28,15 @@ import { workerNameMark, type WorkerOptions } from './worker-options.ts'
 export interface JobSink {
   /** Runs a job. The job keeps its slot until this resolves, or until its outcome is sent. */
   work(job: Job, hold: Hold): Promise<void>
-  /** Called when no more jobs are ready. */
+  /** Called when a claim returns fewer jobs than it asked for, so no more are ready. */
   onShort(reply: ClaimReply): void
   onError(error: unknown): void
 }
 
-const sweepMs = 30_000
-const markMs = 3_600_000
+/** How often a worker runs its upkeep, such as continuing stuck schedulers. */
+const upkeepEveryMs = 30_000
+/** How often a worker records in the queue's metadata that BullMQ workers use the queue. */
+const markEveryMs = 3_600_000
 /** A shorter lease would be lost to ordinary delays. */
 const minLeaseMs = 1_000
 
@@ -76,11 +78,11 @@ export class JobSource {
       ),
       recover: async (job) => {
         if (!worker.opts.skipStalledCheck && !this.loop.closing.aborted) await this.#stall(job)
-        // This change never applies, because nothing is left for the loop to do.
+        // The stalled job is handled above, so the loop gets a change that matches no state and never applies.
         return { change: { id: job.id, ifState: [] } }
       },
       ownSettings: () => ({ limiter }),
-      onStatements: (kvs) => this.#seeLimiters(statementsIn(link.keys, kvs)),
+      onStatements: (kvs) => this.#mergeLimiters(statementsIn(link.keys, kvs)),
       onJoin: (member) => this.#join(member),
       onStatus: (status) => this.#onStatus?.(status),
       onShortClaim: (reply) => {
@@ -103,7 +105,7 @@ export class JobSource {
   }
 
   /** Merges the limiters of all workers. A worker without one must not lift that of the others. */
-  #seeLimiters(statements: readonly StoredStatement[]): void {
+  #mergeLimiters(statements: readonly StoredStatement[]): void {
     const stated = statements.map(({ program, kv }) => ({
       program,
       options: { limiter: recordIn<Limits>(kv).limiter },
@@ -123,6 +125,7 @@ export class JobSource {
     })
   }
 
+  /** Starts the worker's upkeep once it is a member of the queue. A chore is a task that runs when it is requested. */
   async #join(member: Membership): Promise<void> {
     const data = this.#data
     const { settings } = this.#worker.opts
@@ -136,7 +139,7 @@ export class JobSource {
     // Older processes may still store their schedulers as native repeats.
     void converting.follow(data.link.keys.range('repeats'))
     const nativeUpkeep = startUpkeep(data.link, member, () => ({}))
-    let dueMs = -Infinity
+    let nextUpkeepMs = -Infinity
     let markedMs = 0
     const marking = member.chore(async () => {
       const meta = { [bullWorkerMeta]: String(markedMs) }
@@ -145,12 +148,12 @@ export class JobSource {
         .catch(ifError('no-space'))
     })
     this.#onStatus = (status) => {
-      if (data.world.clock.monotonicMs() < dueMs) return
-      dueMs = data.world.clock.monotonicMs() + sweepMs
+      if (data.world.clock.monotonicMs() < nextUpkeepMs) return
+      nextUpkeepMs = data.world.clock.monotonicMs() + upkeepEveryMs
       sweeping.request()
       converting.request()
       markedMs = Math.floor(status.nowMs)
-      if (markedMs - Number(status.meta[bullWorkerMeta] ?? -Infinity) >= markMs) marking.request()
+      if (markedMs - Number(status.meta[bullWorkerMeta] ?? -Infinity) >= markEveryMs) marking.request()
       // Hide the completed jobs from the native trim, since they stay as long as their options say.
       nativeUpkeep({ ...status, counts: { ...status.counts, completed: 0 } })
     }

@@ -21,7 +21,7 @@ import { removeJob, removeUnprocessedChildren } from './storage/job-removal.ts'
 import type { NewJob } from './storage/new-job.ts'
 import type { QueueData } from './storage/queue-data.ts'
 import { countEnd } from './storage/queue-metrics.ts'
-import { jobErrors } from './errors.ts'
+import { jobErrors, refuseMethods } from './errors.ts'
 import { failureOf } from './job-failure.ts'
 import { JobFields, type JobJson, type JobProgress } from './job-fields.ts'
 import {
@@ -33,7 +33,6 @@ import {
   keptBy,
 } from './job-options.ts'
 import { type FinishedEvents, resultOf } from './job-result.ts'
-import { refuseMethods } from './lacking.ts'
 import { meterAttempt, traced } from './telemetry.ts'
 import type { WorkerOptions } from './worker-options.ts'
 
@@ -262,13 +261,8 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
   }
 
   /** Changes the job's priority. */
-  async changePriority({
-    priority = 0,
-    lifo,
-  }: {
-    readonly priority?: number
-    readonly lifo?: boolean
-  }): Promise<void> {
+  async changePriority(options: { readonly priority?: number; readonly lifo?: boolean }): Promise<void> {
+    const { priority = 0, lifo } = options
     checkPriority(priority)
     await this.#edit('changePriority', (entry) => {
       entry.set({ priority: 0 - priority })
@@ -347,7 +341,8 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     const kept = keptBy(this.opts.removeOnFail ?? this.#home.opts.removeOnFail)
     const { delayMs } = failed
     const { nowMs } = data
-    const operation = delayMs < 0 ? 'fail' : delayMs > 0 ? 'delay' : 'retry'
+    const retryKind = delayMs > 0 ? 'delay' : 'retry'
+    const operation = delayMs < 0 ? 'fail' : retryKind
     if (delayMs === 0) data.promoteDueJobs()
     const [call, state] = failedMoves[operation]
     await this.#traced(operation, () =>
@@ -473,8 +468,10 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
   }
 }
 
+/** A count of 0 needs no trim, because such a job is removed as it ends. */
 const needsTrim = ({ count, age }: KeepJobs): boolean => count !== 0 && (count ?? age) !== undefined
 
+/** For each result of a failed attempt: BullMQ's name for the call in errors, and the state in metrics. */
 const failedMoves = {
   fail: ['moveToFinished', 'failed'],
   delay: ['moveToDelayed', 'delayed'],

@@ -61,7 +61,7 @@ export class ManualFetcher implements JobSink {
   }
 
   onShort(): void {
-    // Non-blocking callers get nothing, except the first ones: they get the jobs that are claimed but not handed out.
+    // The first callers will get the jobs that are claimed but not handed out yet. Other non-blocking callers get none.
     const unserved = [...this.#requests].slice(this.source.holds.size - this.#handedOut)
     this.#dismiss(unserved.filter(({ isBlocking }) => !isBlocking))
   }

@@ -7,10 +7,10 @@ import type { World } from '../../core/contracts/world.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import type { Any } from './any.ts'
 import { Connection, type ConnectionOptions } from './connection.ts'
+import { refuseMethods } from './errors.ts'
 import { queueOf } from './storage/job-place.ts'
 import { QueueData } from './storage/queue-data.ts'
 import { flowBackend } from './flow-reader.ts'
-import { refuseMethods } from './lacking.ts'
 import type { Telemetry } from './telemetry.ts'
 import { warnOfUnknownOption } from './unknown-options.ts'
 
@@ -138,7 +138,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
   }
 
   /** @internal Opens the store, and retries for as long as it is unavailable. */
-  protected async dataWhenever(): Promise<QueueData> {
+  protected async dataWhenAvailable(): Promise<QueueData> {
     for (;;) {
       try {
         return await this.data()

@@ -54,7 +54,7 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
   }
 
   async #run(): Promise<void> {
-    const data = await this.dataWhenever()
+    const data = await this.dataWhenAvailable()
     const signal = this.closingSignal
     const missedMessage = `events of queue ${this.name} were missed, because they were discarded before this listener read them`
     while (!signal.aborted) {

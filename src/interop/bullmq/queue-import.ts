@@ -73,14 +73,14 @@ async function move(
   target: ImportTarget,
   { dryRun = false, progressed }: QueueImportOptions,
 ): Promise<QueueImportReport> {
-  let count = 0
+  let movedSoFar = 0
   const moveTaken = async (): Promise<void> => {
     const jobs = await redis.taken()
     await target.add(jobs)
     await redis.delete(jobs.map(({ id }) => id))
     await target.forget()
-    count += jobs.length
-    progressed?.(count)
+    movedSoFar += jobs.length
+    progressed?.(movedSoFar)
   }
   if (!dryRun) {
     await target.forget((await redis.taken()).map(({ id }) => id))
@@ -90,10 +90,8 @@ async function move(
   const left = { tied: 0, unfit: 0 }
   for (const source of sources) {
     for (let skip = 0; ; ) {
-      const { seen, tied, unfit } = await redis.take({
-        ...{ source, skip, most: maxBatch, bytesMax: target.bytesMax },
-        isDryRun: dryRun,
-      })
+      const request = { source, skip, most: maxBatch, bytesMax: target.bytesMax, isDryRun: dryRun }
+      const { seen, tied, unfit } = await redis.take(request)
       if (seen === 0) break
       if (!dryRun) await moveTaken()
       skip += dryRun ? seen : tied + unfit
@@ -149,10 +147,10 @@ class ImportTarget {
 
   /** Removes the marks of the jobs that are gone from Redis. `stillInRedis` are the ids of the others. */
   async forget(stillInRedis: readonly string[] = []): Promise<void> {
-    const old = [...(await this.#marked())].filter((id) => !stillInRedis.includes(id))
-    for (let at = 0; at < old.length; at += maxBatch)
+    const gone = [...(await this.#marked())].filter((id) => !stillInRedis.includes(id))
+    for (let at = 0; at < gone.length; at += maxBatch)
       await this.#data.link.store.txn({
-        then: old.slice(at, at + maxBatch).map((id) => ({ op: 'delete', key: this.#markOf(id) })),
+        then: gone.slice(at, at + maxBatch).map((id) => ({ op: 'delete', key: this.#markOf(id) })),
       })
   }
 

@@ -63,6 +63,7 @@ return { #ids, tied, unfit }`
 export class RedisQueue {
   readonly #client: RedisClient
   readonly #prefix: string
+  /** The key of the list that holds the jobs which are hidden from BullMQ's workers. */
   readonly #taken: string
 
   private constructor(client: RedisClient, prefix: string) {

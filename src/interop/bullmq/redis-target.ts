@@ -3,7 +3,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { warnOfNoEffect } from '../../core/contracts/known-options.ts'
 import type { RedisClient, RedisOptions } from '../../engines/redis/library.ts'
 import type { Any } from './any.ts'
-import { lacking } from './lacking.ts'
+import { lacking } from './errors.ts'
 
 /** A URL for `open()`, plus the ioredis options that a URL cannot hold. Or the client of a Redis Cluster. */
 export type Target = { readonly url: string; readonly more?: RedisOptions } | { readonly client: RedisClient }

@@ -77,6 +77,7 @@ export function nextInterval(
   return offset ? slotAfter(nowMs, every, offset) : nowMs
 }
 
+/** Returns the first time after `afterMs` that is a whole number of intervals from `originMs`. */
 function slotAfter(afterMs: number, everyMs: number, originMs: number): number {
   return originMs + (Math.floor((afterMs - originMs) / everyMs) + 1) * everyMs
 }

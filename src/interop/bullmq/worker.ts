@@ -12,11 +12,10 @@ import { handleTraced } from '../../core/messages/traced-handler.ts'
 import { headerIn } from '../../blocks/queues/job-record.ts'
 import type { Any } from './any.ts'
 import type { Hold } from './storage/hold.ts'
-import { RateLimitError, UnrecoverableError } from './errors.ts'
+import { RateLimitError, refuseMethods, UnrecoverableError } from './errors.ts'
 import type { Job } from './job.ts'
 import { holdQueue } from './storage/queue-limits.ts'
 import { JobSource } from './job-source.ts'
-import { refuseMethods } from './lacking.ts'
 import { ManualFetcher } from './manual-fetcher.ts'
 import { QueueBase } from './queue-base.ts'
 import { SandboxPool } from './sandbox/sandbox-pool.ts'
@@ -60,6 +59,7 @@ export class Worker<
   readonly #opened: Promise<unknown>
   #source: JobSource | undefined
   #fetcher: ManualFetcher | undefined
+  /** Resolves when the outcome of the job that returned last is stored, and its event is emitted. */
   #lastEnd: Promise<unknown> | undefined
   #concurrency: number
   #run: Deferred<void> | undefined
@@ -219,7 +219,7 @@ export class Worker<
   }
 
   async #open(): Promise<void> {
-    const data = await this.dataWhenever()
+    const data = await this.dataWhenAvailable()
     if (this.closing !== undefined) return
     this.id = data.ids.v7()
     if (this.#processor === undefined) this.#fetcher ??= new ManualFetcher(this, data)
@@ -276,7 +276,7 @@ export class Worker<
         ending = this.#fail(attempt, thrown)
       }
       if (hold !== undefined) hold.hasReturned = true
-      await (this.#lastEnd = ending.catch((error: unknown) => this.#isOver(attempt) || this.report(error)))
+      await (this.#lastEnd = ending.catch((error: unknown) => this.#isSettled(attempt) || this.report(error)))
       trace?.set({
         'job.attempts.made': job.attemptsMade,
         'job.processed.timestamp': job.processedOn,
@@ -302,11 +302,11 @@ export class Worker<
 
   async #complete(attempt: Attempt, result: unknown): Promise<void> {
     const { job, token, trace } = attempt
-    if (this.#isOver(attempt)) return
+    if (this.#isSettled(attempt)) return
     try {
       await job.moveToCompleted(result, token, false)
     } catch (error) {
-      if (!this.#isOver(attempt)) this.report(error)
+      if (!this.#isSettled(attempt)) this.report(error)
       // A result that is too large is final, because another attempt would return as much.
       const failure = isAlthingError(error, 'too-large') ? new UnrecoverableError(error.message) : error
       return await this.#fail(attempt, failure)
@@ -319,7 +319,7 @@ export class Worker<
     const { job, token, hold, trace } = attempt
     const error =
       typeof (Object(thrown) as Error).message === 'string' ? (thrown as Error) : new Error(errorText(thrown))
-    if (this.#isOver(attempt) || (hold === undefined && movedErrors.has(error.name))) return
+    if (this.#isSettled(attempt) || (hold === undefined && movedErrors.has(error.name))) return
     if (error.name === 'RateLimitError') return void (await job.moveToWait(token))
     await job.moveToFailed(error, token, false)
     this.emit('failed', job, error, 'active')
@@ -333,7 +333,7 @@ export class Worker<
   }
 
   /** Whether nothing is left to store: the processor has moved the job itself, or the worker was closed by force. */
-  #isOver({ hold }: Attempt): boolean {
+  #isSettled({ hold }: Attempt): boolean {
     return hold !== undefined && (hold.hasMoved || this.#source?.loop.closing.aborted === true)
   }
 }

@@ -18,7 +18,7 @@ export interface EndpointFixtureOptions {
   /** Default 1. */
   readonly nodes?: number
   /** Default: both. */
-  readonly doors?: readonly EndpointName[]
+  readonly endpoints?: readonly EndpointName[]
   /** Switches access control on. The user `root` has the password {@link rootPassword}. */
   readonly hasAccessControl?: boolean
   /** For all nodes and `store`. Default: the machine's. */
@@ -30,7 +30,7 @@ export interface EndpointFixtureOptions {
 export const rootPassword = 'open sesame'
 const clusterId = 'test'
 
-/** Nodes in this process with their doors on free ports of this machine. Nodes count from 0 here, and keep their ports when they restart. */
+/** Nodes in this process with their endpoints on free ports of this machine. Nodes count from 0 here, and keep their ports when they restart. */
 export class EndpointFixture implements AsyncDisposable {
   /** A client of our own protocol, with all rights. */
   store!: Store
@@ -43,19 +43,19 @@ export class EndpointFixture implements AsyncDisposable {
 
   static async open(options: EndpointFixtureOptions = {}): Promise<EndpointFixture> {
     const { nodes = 1 } = options
-    const folder = await mkdtemp(join(tmpdir(), 'althing-doors-'))
-    const bed = new EndpointFixture(
+    const folder = await mkdtemp(join(tmpdir(), 'althing-endpoints-'))
+    const fixture = new EndpointFixture(
       folder,
       nodesOf(options, folder, await reservePorts(3 * nodes)),
       options.clock,
     )
     try {
-      await Promise.all(bed.#options.map((_, index) => bed.start(index)))
-      if (options.hasAccessControl === true) await bed.enableAccessControl()
-      else bed.#openStore()
-      return bed
+      await Promise.all(fixture.#options.map((_, index) => fixture.start(index)))
+      if (options.hasAccessControl === true) await fixture.enableAccessControl()
+      else fixture.#openStore()
+      return fixture
     } catch (error) {
-      await bed.close()
+      await fixture.close()
       throw error
     }
   }
@@ -69,7 +69,7 @@ export class EndpointFixture implements AsyncDisposable {
   /** `host:port` of an endpoint, even while its node is stopped. */
   address(endpoint: EndpointName, index = 0): string {
     const address = this.#options[index]?.endpoints?.[endpoint]
-    if (address === undefined) throw new Error(`node ${index} has no door ${endpoint}`)
+    if (address === undefined) throw new Error(`node ${index} has no endpoint ${endpoint}`)
     return address
   }
 
@@ -96,7 +96,7 @@ export class EndpointFixture implements AsyncDisposable {
     const options = this.#options[index] as NodeServerOptions
     const server = await startNodeServer({ world: this.#worldOf(options), ...options })
     this.#running.set(index, server)
-    // Telling the cluster of its doors takes a revision, which must not fall into a test.
+    // Telling the cluster of its endpoints takes a revision, which must not fall into a test.
     const isSettled = (): boolean => {
       const { isReady, doors = [] } = server.node.status()
       return isReady && doors.length === server.node.endpointsOf(options.id).length
@@ -163,7 +163,7 @@ function nodesOf(
   folder: string,
   ports: readonly number[],
 ): NodeServerOptions[] {
-  const { nodes = 1, doors = ['etcd', 'zookeeper'], server } = options
+  const { nodes = 1, endpoints = ['etcd', 'zookeeper'], server } = options
   const address = (index: number, offset: number): string => `127.0.0.1:${ports[3 * index + offset]}`
   const members = Array.from({ length: nodes }, (_, index) => ({ id: index + 1, address: address(index, 0) }))
   return members.map(({ id }, index) => ({
@@ -172,7 +172,7 @@ function nodesOf(
     clusterId,
     dataFolder: join(folder, `node-${id}`),
     endpoints: Object.fromEntries(
-      doors.map((endpoint) => [endpoint, address(index, endpoint === 'etcd' ? 1 : 2)]),
+      endpoints.map((endpoint) => [endpoint, address(index, endpoint === 'etcd' ? 1 : 2)]),
     ),
     raft:
       nodes === 1 ? { electionTimeoutMs: 50, heartbeatMs: 10 } : { electionTimeoutMs: 500, heartbeatMs: 50 },

@@ -14,15 +14,15 @@ import { EndpointListener } from './endpoint-listener.ts'
 import { EndpointHost, type EndpointHostOptions } from './endpoint-host.ts'
 import { takeBackup } from '../../programs/backup/take-backup.ts'
 
-const patient = { timeout: 30_000 }
+const longWait = { timeout: 30_000 }
 
 async function openBed(options: EndpointFixtureOptions = {}): Promise<EndpointFixture> {
-  const bed = await EndpointFixture.open({ doors: [], ...options })
+  const bed = await EndpointFixture.open({ endpoints: [], ...options })
   onTestFinished(() => bed.close())
   return bed
 }
 
-/** A door that greets each caller with one byte. */
+/** An endpoint that greets each caller with one byte. */
 async function openEndpoint(
   bed: EndpointFixture,
   options: Partial<EndpointHostOptions> = {},
@@ -66,7 +66,7 @@ async function denials(bed: EndpointFixture): Promise<string[]> {
   return lines.filter(({ outcome }) => outcome === 'denied').map(({ what }) => what)
 }
 
-describe('a door that other machines can reach', () => {
+describe('an endpoint that other machines can reach', () => {
   const exposure = {
     addresses: { etcd: '10.0.0.1:2379' },
     isSecured: false,
@@ -77,7 +77,7 @@ describe('a door that other machines can reach', () => {
   /** This machine's own address, in a spelling that does not count as one. */
   const exposed = '[::ffff:127.0.0.1]'
 
-  test('needs a certificate, as does any door of a cluster with a secret', () => {
+  test('needs a certificate, as does any endpoint of a cluster with a secret', () => {
     expect(() => assertEndpointsMayListen(exposure)).toThrow(/--etcd.*--endpoint-cert/)
     expect(() => assertEndpointsMayListen({ ...local, isSecured: true })).toThrow(
       /--zookeeper.*cluster secret/,
@@ -109,7 +109,7 @@ describe('a door that other machines can reach', () => {
   })
 })
 
-describe.skipIf(!hasOpenssl)('a door with TLS', () => {
+describe.skipIf(!hasOpenssl)('an endpoint with TLS', () => {
   test("needs a certificate of the authority, and signs it in as its user; a node's has no rights", async () => {
     const bed = await openBed({ hasAccessControl: true })
     await bed.addUser('ann', undefined, [{ rights: ['read'], key: 'a', end: 'b' }])
@@ -151,19 +151,19 @@ describe.skipIf(!hasOpenssl)('a door with TLS', () => {
   test('shows a new certificate without a restart', async () => {
     const bed = await openBed()
     const authority = new TestAuthority(bed.folder)
-    const { port } = await openEndpoint(bed, { tls: authority.issue('first', 'door') })
+    const { port } = await openEndpoint(bed, { tls: authority.issue('first', 'endpoint') })
     const shownName = async (): Promise<unknown> => {
       const socket = secured(port, authority)
       await isServed(socket)
       return socket.getPeerCertificate().subject.CN
     }
     expect(await shownName()).toBe('first')
-    authority.issue('second', 'door')
-    await vi.waitFor(async () => expect(await shownName()).toBe('second'), patient)
+    authority.issue('second', 'endpoint')
+    await vi.waitFor(async () => expect(await shownName()).toBe('second'), longWait)
   })
 })
 
-describe('a door', () => {
+describe('an endpoint', () => {
   test('takes no more connections than its bound, and again when one has left', async () => {
     const listener = await EndpointListener.start({
       address: '127.0.0.1:0',
@@ -179,7 +179,7 @@ describe('a door', () => {
     const first = plain(port)
     expect([await isServed(first), await isServed(plain(port)), listener.clients]).toEqual([true, false, 1])
     await once(first.end(), 'close')
-    await vi.waitFor(async () => expect(await isServed(plain(port))).toBe(true), patient)
+    await vi.waitFor(async () => expect(await isServed(plain(port))).toBe(true), longWait)
   })
 
   test('of a drained node keeps its clients, and takes no new ones', async () => {

@@ -3,9 +3,12 @@ import type { CallerOrigin, Credentials } from '../../cluster/access/access-cont
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import { hostOf, isLoopback } from '../../core/contracts/address.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { CallOptions, Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
+import type { StoreModel } from '../../core/model/store-model.ts'
+import type { Numbering } from '../../core/model/wide-txn.ts'
 import type { ClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { advertisedEndpoint } from '../../cluster/members/member-endpoints.ts'
 import type { EndpointName, EndpointStatus } from '../../cluster/node/node-status.ts'
@@ -13,7 +16,6 @@ import type { EndpointMeter } from '../../server/metrics/endpoint-meter.ts'
 import type { CallerStores } from '../../server/http/access/caller-stores.ts'
 import { NodeStores } from '../../server/node-stores.ts'
 import { EndpointListener, type EndpointTls } from './endpoint-listener.ts'
-import type { EndpointStore } from './endpoint-store.ts'
 import { declaredAdapters } from '../../blocks/declared-adapters.ts'
 import type { TakeBackupOptions, TakenBackup } from '../../server/backup/backup-types.ts'
 
@@ -35,6 +37,11 @@ export interface EndpointHostOptions {
   readonly tls?: EndpointTls
   /** Allows connections from other machines although access control is off. */
   readonly isInsecure?: boolean
+}
+
+/** The store behind an endpoint: a client of the node's own cluster, which also takes oversized transactions. */
+export interface EndpointStore extends Store {
+  wideTxn(request: TxnRequest, numberings?: readonly Numbering[], options?: CallOptions): Promise<TxnReply>
 }
 
 /** The default store, with one caller's permissions. */
@@ -121,9 +128,10 @@ export class EndpointHost {
     return this.#retryDuringElection(() => this.node.access.authenticate({ token, user, password }, origin))
   }
 
-  /** Resolves once this node's replica has every write that was acknowledged before. Rejects with `unavailable`. */
-  caughtUp(): Promise<void> {
-    return this.#retryDuringElection(() => this.node.access.caughtUp())
+  /** Returns this node's replica, which checks no permissions, once it has caught up. Rejects with `unavailable`. */
+  async caughtUp(): Promise<StoreModel> {
+    await this.#retryDuringElection(() => this.node.access.caughtUp())
+    return this.node.host.model
   }
 
   /** Returns a store whose calls the nodes check against the caller's permissions. Throws `overloaded`. */

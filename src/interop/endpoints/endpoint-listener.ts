@@ -129,9 +129,8 @@ export class EndpointListener {
     const { connectionsMax = 10_000, takesClients } = this.#options
     if (!takesClients()) return 'this node is being drained'
     if (this.#sockets.size >= connectionsMax) return `the limit of ${connectionsMax} connections is reached`
-    return this.#handshakes.size >= maxHandshakes
-      ? `the limit of ${maxHandshakes} concurrent handshakes is reached`
-      : undefined
+    if (this.#handshakes.size < maxHandshakes) return undefined
+    return `the limit of ${maxHandshakes} concurrent handshakes is reached`
   }
 
   #secured(socket: TLSSocket, { caFile, clientCertificates }: EndpointTls): void {

@@ -45,7 +45,7 @@ describe('with access control on', () => {
   beforeAll(async () => {
     // These clients do not retry, so a stall of this process must not start an election.
     const server = { raft: { electionTimeoutMs: 3_000, heartbeatMs: 100 } }
-    bed = await EndpointFixture.open({ nodes: 3, doors: ['etcd'], hasAccessControl: true, server })
+    bed = await EndpointFixture.open({ nodes: 3, endpoints: ['etcd'], hasAccessControl: true, server })
   })
   afterAll(() => bed.close())
 
@@ -164,7 +164,7 @@ describe('with access control on', () => {
 })
 
 test('access control is switched on only for a root who can sign in, and root stays', async () => {
-  await using own = await EndpointFixture.open({ doors: ['etcd'] })
+  await using own = await EndpointFixture.open({ endpoints: ['etcd'] })
   const client = connect(undefined, 0, own)
   expect(await client.outcome(auth.authenticate, { name: 'root', password })).toBe(
     '9 etcdserver: authentication is not enabled',
@@ -201,10 +201,14 @@ test('access control is switched on only for a root who can sign in, and root st
 test.skipIf(!hasOpenssl)(
   'a certificate signs in as the user with its common name, if that user allows it',
   async () => {
-    await using folder = await EndpointFixture.open({ doors: [] })
+    await using folder = await EndpointFixture.open({ endpoints: [] })
     const authority = new TestAuthority(folder.folder)
     const tls = { ...authority.issue('node'), caFile: authority.caFile }
-    await using own = await EndpointFixture.open({ doors: ['etcd'], hasAccessControl: true, server: { tls } })
+    await using own = await EndpointFixture.open({
+      endpoints: ['etcd'],
+      hasAccessControl: true,
+      server: { tls },
+    })
     const as = (name: string, auth?: { username: string; password: string }): Etcd3 => {
       const { certFile, keyFile } = authority.issue(name, `${name}-${auth?.username}`)
       const [rootCertificate, certChain, privateKey] = [authority.caFile, certFile, keyFile].map((file) =>

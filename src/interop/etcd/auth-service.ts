@@ -16,7 +16,7 @@ import { SystemStore } from '../../cluster/node/system-store.ts'
 import { authMethods as methods, type permission, permissionType } from './admin-messages.ts'
 import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import type { EtcdCallers } from './etcd-callers.ts'
-import { etcdError } from './etcd-status.ts'
+import { etcdError, type Refusal } from './etcd-status.ts'
 import { Operator } from './operator.ts'
 import { keyRangeOf } from './ranges.ts'
 import { type Handler, unary } from './service.ts'
@@ -42,13 +42,13 @@ export function authService(callers: EtcdCallers): readonly Handler[] {
       { isPublic: true },
     ),
     unary(methods.status, async (_, call) => {
-      const { access } = call.endpoint.endpointHost.node
+      const { access } = call.node
       await access.caughtUp()
       const authRevision = recordsOf(call).get(settingsKey)?.modRevision
       return { header: call.header(), enabled: access.isEnabled, authRevision }
     }),
     change(methods.enable, 'access.enable', async (_, operator, call) => {
-      if (call.endpoint.endpointHost.node.access.isEnabled) return
+      if (call.node.access.isEnabled) return
       const root = recordsOf(call).get<UserRecord>(usersPrefix + rootUser)?.value
       if (root === undefined) throw etcdError('rootUserMissing')
       if (!root.roles.includes(rootRole)) throw etcdError('rootRoleMissing')
@@ -59,6 +59,9 @@ export function authService(callers: EtcdCallers): readonly Handler[] {
     ...roleHandlers,
   ]
 }
+
+const removalErrors = (missing: Refusal) =>
+  ({ 'not-found': missing, conflict: 'invalidAuthManagement' }) as const
 
 const userHandlers: readonly Handler[] = [
   change(methods.userAdd, 'access.user.add', ({ name, password, options }, operator) => {
@@ -77,8 +80,7 @@ const userHandlers: readonly Handler[] = [
   change(methods.userDelete, 'access.user.remove', ({ name }, operator, call) => {
     userOf(call, name)
     if (name === rootUser) assertDisabled(call)
-    const refusals = { 'not-found': 'userNotFound', conflict: 'invalidAuthManagement' } as const
-    return operator.operate('access.user.remove', { name }, refusals)
+    return operator.operate('access.user.remove', { name }, removalErrors('userNotFound'))
   }),
   change(methods.userChangePassword, 'access.user.password', ({ name, password }, operator, call) => {
     userOf(call, name)
@@ -92,8 +94,7 @@ const userHandlers: readonly Handler[] = [
   change(methods.userRevokeRole, 'access.user.revoke', ({ name, role }, operator, call) => {
     if (!userOf(call, name).roles.includes(role)) throw etcdError('roleNotGranted')
     if (name === rootUser && role === rootRole) assertDisabled(call)
-    const refusals = { 'not-found': 'roleNotGranted', conflict: 'invalidAuthManagement' } as const
-    return operator.operate('access.user.revoke', { name, role }, refusals)
+    return operator.operate('access.user.revoke', { name, role }, removalErrors('roleNotGranted'))
   }),
 ]
 
@@ -114,8 +115,7 @@ const roleHandlers: readonly Handler[] = [
   }),
   change(methods.roleDelete, 'access.role.remove', ({ name }, operator, call) => {
     grantsOf(call, name)
-    const refusals = { 'not-found': 'roleNotFound', conflict: 'invalidAuthManagement' } as const
-    return operator.operate('access.role.remove', { name }, refusals)
+    return operator.operate('access.role.remove', { name }, removalErrors('roleNotFound'))
   }),
   change(methods.roleGrantPermission, 'access.role.grant', async ({ name, permission }, operator, call) => {
     grantsOf(call, name)
@@ -132,10 +132,7 @@ const roleHandlers: readonly Handler[] = [
     )
     if (grant === undefined) throw etcdError('permissionNotGranted')
     const argument = { name, grant: { key: grant.key, ...(end !== undefined && { end }) } }
-    return operator.operate('access.role.revoke', argument, {
-      'not-found': 'permissionNotGranted',
-      conflict: 'invalidAuthManagement',
-    })
+    return operator.operate('access.role.revoke', argument, removalErrors('permissionNotGranted'))
   }),
 ]
 
@@ -148,13 +145,14 @@ function change<Request>(
   return unary(method, async (request, call) => {
     await make(request, await Operator.admit(call, auditName), call)
     // The change is committed, even if this node cannot catch up now.
-    await call.endpoint.endpointHost.node.access.caughtUp().catch(() => {})
+    await call.node.access.caughtUp().catch(() => {})
     return { header: call.header() }
   })
 }
 
+/** The users, roles and settings in this node's replica. */
 function recordsOf(call: EtcdCall): SystemStore {
-  return new SystemStore(call.endpoint.endpointHost.node.host)
+  return new SystemStore(call.node.host)
 }
 
 function namesUnder(call: EtcdCall, prefix: string): string[] {
@@ -179,7 +177,7 @@ function grantsOf(call: EtcdCall, role: string): readonly Grant[] {
 }
 
 function assertDisabled(call: EtcdCall): void {
-  if (call.endpoint.endpointHost.node.access.isEnabled) throw etcdError('invalidAuthManagement')
+  if (call.node.access.isEnabled) throw etcdError('invalidAuthManagement')
 }
 
 function grantOf(requested: Received<typeof permission> | undefined): Grant {
@@ -203,6 +201,7 @@ function permissionsOf({ rights, key, end, group }: Grant): Sent<typeof permissi
   const reads = rights.includes('read')
   const writes = rights.includes('write')
   if ((group !== undefined && group !== '*') || !(reads || writes)) return []
-  const type = writes ? (reads ? permissionType.readWrite : permissionType.write) : permissionType.read
+  const writeType = reads ? permissionType.readWrite : permissionType.write
+  const type = writes ? writeType : permissionType.read
   return [{ type, key: key === '' ? '\0' : key, rangeEnd: end === null ? '\0' : end }]
 }

@@ -13,7 +13,7 @@ const waitMs = 4_000
 /** etcd's Cluster service. Its members are the nodes of the Althing cluster. */
 export const clusterService: readonly Handler[] = [
   unary(methods.list, async ({ linearizable }, call) => {
-    if (linearizable) await call.endpoint.endpointHost.node.access.caughtUp()
+    if (linearizable) await call.node.access.caughtUp()
     return memberList(call)
   }),
   unary(methods.add, () => {
@@ -44,13 +44,12 @@ export const clusterService: readonly Handler[] = [
 ]
 
 export function isVoter(call: EtcdCall, id: number): boolean {
-  return call.endpoint.endpointHost.node.host.group.configuration.voters.includes(id)
+  return call.node.host.group.configuration.voters.includes(id)
 }
 
 async function operatorFor(call: EtcdCall, what: string, id: number): Promise<Operator> {
   const operator = await Operator.admit(call, what)
-  if (!call.endpoint.endpointHost.node.members.some((each) => each.id === id))
-    throw etcdError('memberNotFound')
+  if (!call.node.members.some((each) => each.id === id)) throw etcdError('memberNotFound')
   return operator
 }
 
@@ -61,7 +60,7 @@ function assertDone(answer: Plain, field: string): void {
 
 /** Lists the members after a change. A node that has removed itself cannot catch up, and answers with what it has. */
 async function freshMemberList(call: EtcdCall) {
-  await call.endpoint.endpointHost.node.access.caughtUp().catch(() => {})
+  await call.node.access.caughtUp().catch(() => {})
   return memberList(call)
 }
 

@@ -7,11 +7,11 @@ import { electionMethods, lockMethods } from './admin-messages.ts'
 import { WaitingLine } from './waiting-line.ts'
 import { WireClient } from './wire-client.test-support.ts'
 
-const patient = { timeout: 30_000, interval: 10 }
+const longWait = { timeout: 30_000, interval: 10 }
 let bed: EndpointFixture
 
 beforeAll(async () => {
-  bed = await EndpointFixture.open({ nodes: 3, doors: ['etcd'] })
+  bed = await EndpointFixture.open({ nodes: 3, endpoints: ['etcd'] })
 })
 afterAll(() => bed.close())
 
@@ -29,7 +29,7 @@ async function line(name: string): Promise<string[]> {
 }
 
 function lineBecomes(name: string, ...ids: string[]): Promise<void> {
-  return vi.waitFor(async () => expect(await line(name)).toEqual(ids.map((id) => `${name}/${id}`)), patient)
+  return vi.waitFor(async () => expect(await line(name)).toEqual(ids.map((id) => `${name}/${id}`)), longWait)
 }
 
 describe("etcd's Lock service", () => {
@@ -124,7 +124,7 @@ describe("etcd's Election service", () => {
     expect(await seen()).toBe('ann')
 
     const won = client.call(electionMethods.campaign, { name, lease, value: bytesFromText('bob') })
-    await vi.waitFor(async () => expect(await line(name)).toHaveLength(2), patient)
+    await vi.waitFor(async () => expect(await line(name)).toHaveLength(2), longWait)
     await campaign.proclaim('ann again')
     await campaign.resign()
     const { leader } = await won

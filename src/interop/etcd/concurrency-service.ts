@@ -5,7 +5,7 @@ import { electionMethods, type leaderKey, lockMethods } from './admin-messages.t
 import type { EtcdCall } from './etcd-call.ts'
 import { etcdError } from './etcd-status.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
-import { safe } from './ranges.ts'
+import { capped } from './ranges.ts'
 import { type Handler, hasLeader, serverStream, unary } from './service.ts'
 import { firstOf, type Place, WaitingLine } from './waiting-line.ts'
 
@@ -48,10 +48,8 @@ export function concurrencyService(closing: AbortSignal): readonly Handler[] {
       return { header: call.header(revision) }
     }),
     unary(electionMethods.leader, async ({ name }, call) => {
-      const { revision, kvs } = await new WaitingLine(call.store, name).read({
-        keysOnly: false,
-        signal: call.signal,
-      })
+      const queue = new WaitingLine(call.store, name)
+      const { revision, kvs } = await queue.read({ keysOnly: false, signal: call.signal })
       const kv = firstOf(kvs)
       if (kv === undefined) throw new GrpcError('unknown', 'election: no leader')
       return await leaderResponse(call, kv, revision)
@@ -80,16 +78,16 @@ async function takeTurn(
   const granted =
     request.lease === 0n ? await store.grantLease({ ttlMs: defaultTtlMs }, call.options) : undefined
   const lease = granted === undefined ? request.lease : endpoint.leaseIds.idOf(granted.lease)
-  const line = new WaitingLine(store, request.name)
-  const key = line.prefix + lease.toString(16)
-  const place = await line.enter(key, request.value, await endpoint.leaseIds.leaseOf(lease, call.options))
+  const queue = new WaitingLine(store, request.name)
+  const key = queue.prefix + lease.toString(16)
+  const place = await queue.enter(key, request.value, await endpoint.leaseIds.leaseOf(lease, call.options))
   try {
-    const revision = await line.awaitTurn(place, signal)
+    const revision = await queue.awaitTurn(place, signal)
     signal.throwIfAborted()
     return { place, lease, revision }
   } catch (error) {
     // If this fails too, the key is deleted when its lease ends.
-    if (signal.aborted && !closing.aborted && hasLeader(endpoint)) await line.leave(place).catch(() => {})
+    if (signal.aborted && !closing.aborted && hasLeader(endpoint)) await queue.leave(place).catch(() => {})
     throw error
   }
 }
@@ -104,7 +102,7 @@ function asLeader(
   const { key, rev } = leader
   if (key === '') throw etcdError('emptyKey')
   const compare = [
-    { target: 'createRevision', key, op: '=', value: safe(Math.max(rev, 0)) },
+    { target: 'createRevision', key, op: '=', value: capped(Math.max(rev, 0)) },
     { target: 'version', key, op: '>', value: 0 },
   ] as const
   return call.store.txn({ compare, then: [operation(key)] }, call.options)

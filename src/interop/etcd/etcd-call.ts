@@ -1,13 +1,13 @@
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
+import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import type { RequestGate } from '../../core/admission/request-gate.ts'
 import type { Sent } from '../../core/contracts/protobuf.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { ownKeyPrefix, refuseOwn } from '../../core/contracts/own-names.ts'
 import type { CallOptions, ReadOptions, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import type { responseHeader } from '../../engines/etcd/messages.ts'
-import type { EndpointStore } from '../endpoints/endpoint-store.ts'
-import type { CallerStore, EndpointHost } from '../endpoints/endpoint-host.ts'
+import type { CallerStore, EndpointHost, EndpointStore } from '../endpoints/endpoint-host.ts'
 import { etcdError } from './etcd-status.ts'
 import type { GrpcCall } from './grpc/grpc-call.ts'
 import type { LeaseIds } from './lease-ids.ts'
@@ -20,7 +20,7 @@ export interface EtcdEndpoint {
   readonly gate: RequestGate
   readonly leaseIds: LeaseIds
   /** The newest revision that a reply of this endpoint has named. */
-  toldRevision: number
+  reportedRevision: number
   /** Builds a response header. The default revision is that of this node's replica. */
   header(revision?: number): ResponseHeader
   /** Identifies the caller by its `token` metadata and its connection. Throws or rejects to refuse the call. */
@@ -54,6 +54,10 @@ export class EtcdCall {
     return this.#taken.store
   }
 
+  get node(): ClusterNode {
+    return this.endpoint.endpointHost.node
+  }
+
   /** Fires when the call is over. */
   get signal(): AbortSignal {
     return this.grpc.signal
@@ -68,7 +72,8 @@ export class EtcdCall {
 
   /** Builds a response header. The default revision is that of this node's replica. */
   header(revision?: number): ResponseHeader {
-    if (revision !== undefined && revision > this.endpoint.toldRevision) this.endpoint.toldRevision = revision
+    if (revision !== undefined && revision > this.endpoint.reportedRevision)
+      this.endpoint.reportedRevision = revision
     return this.endpoint.header(revision)
   }
 

@@ -30,7 +30,7 @@ export async function startEtcdEndpoint(endpointHost: EndpointHost, listen: stri
     endpointHost,
     gate: new RequestGate(endpointHost.world, { place: 'etcd-api', sliceMs: Infinity, restingLimit: 32 }),
     leaseIds: new LeaseIds(endpointHost),
-    toldRevision: 0,
+    reportedRevision: 0,
     header: headersOf(endpointHost),
     identify: (token, origin) => callers.identify(token, origin),
   }

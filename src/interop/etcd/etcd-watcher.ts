@@ -13,11 +13,10 @@ import { spanOf } from '../../core/model/key-span.ts'
 import { clientRange } from '../../core/model/system-keys.ts'
 import type { EtcdCall } from './etcd-call.ts'
 import { etcdError, reasonOf, statusOf } from './etcd-status.ts'
-import { caughtUpCopy } from './own-copy.ts'
-import { keyRangeOf, safe } from './ranges.ts'
+import { keyRangeOf, capped } from './ranges.ts'
 import type { Send } from './service.ts'
 
-export type AskedWatch = NonNullable<Received<typeof watchRequest>['create']>
+export type EtcdWatch = NonNullable<Received<typeof watchRequest>['create']>
 export type WatchResponse = Sent<typeof watchResponse>
 
 /** How often an idle watch is told the store's revision. */
@@ -32,7 +31,7 @@ export class EtcdWatcher {
   readonly #call: EtcdCall
   readonly #send: Send<WatchResponse>
   readonly #id: bigint
-  readonly #request: AskedWatch
+  readonly #request: EtcdWatch
   readonly #range: KeyRange
   #watch: Watch | undefined
   #batches: AsyncIterator<WatchBatch> | undefined
@@ -45,7 +44,7 @@ export class EtcdWatcher {
   #onAdvance: (() => void) | undefined
   #isClosed = false
 
-  constructor(call: EtcdCall, send: Send<WatchResponse>, id: bigint, request: AskedWatch) {
+  constructor(call: EtcdCall, send: Send<WatchResponse>, id: bigint, request: EtcdWatch) {
     this.#call = call
     this.#send = send
     this.#id = id
@@ -57,8 +56,8 @@ export class EtcdWatcher {
     const { startRevision, prevKv: previous } = this.#request
     const { endpointHost } = this.#call.endpoint
     if (startRevision - 1 > endpointHost.node.host.model.revision)
-      this.#newestRevision = (await caughtUpCopy(endpointHost)).revision
-    const from = startRevision > 0 ? { fromRevision: safe(startRevision) } : {}
+      this.#newestRevision = (await endpointHost.caughtUp()).revision
+    const from = startRevision > 0 ? { fromRevision: capped(startRevision) } : {}
     const watch = this.#call.store.watch({ ...this.#range, ...from, previous, progressMs })
     this.#watch = watch
     this.#batches = watch[Symbol.asyncIterator]()
@@ -114,7 +113,7 @@ export class EtcdWatcher {
 
   /** Finds the last revision with an event for this watch. If the history is gone or on disk, returns `revision`. */
   #lastChangeUpTo(revision: number): number {
-    const { model } = this.#call.endpoint.endpointHost.node.host
+    const { model } = this.#call.node.host
     if (this.#isClosed || this.#sentRevision >= revision || this.#sentRevision < model.compactRevision)
       return revision
     if (model.history.nextOnDisk(spanOf(this.#range), this.#sentRevision + 1) !== undefined) return revision
@@ -138,7 +137,7 @@ export class EtcdWatcher {
 
   /** The store keeps no events of its compaction revision, so a watch from exactly there is told the next one. */
   async #cancelAsCompacted(fromRevision: number): Promise<void> {
-    const { compactRevision } = await caughtUpCopy(this.#call.endpoint.endpointHost)
+    const { compactRevision } = await this.#call.endpoint.endpointHost.caughtUp()
     await this.#respond({ canceled: true, compactRevision: Math.max(compactRevision, fromRevision + 1) })
     this.close()
   }
@@ -159,7 +158,8 @@ export class EtcdWatcher {
       const revision = eventRevision(each)
       const next = events[index + 1]
       const isMidRevision = next !== undefined && eventRevision(next) === revision
-      if (next !== undefined && (bytes < maxResponseBytes || (isMidRevision && !canFragment))) continue
+      const isFull = bytes >= maxResponseBytes && (canFragment || !isMidRevision)
+      if (next !== undefined && !isFull) continue
       this.#eventRevision = revision
       // Some clients resume after the header's revision, so it is that of the last event.
       const sent = this.#respond({
@@ -188,6 +188,6 @@ export class EtcdWatcher {
 }
 
 function bytesOf(change: WatchEvent): number {
-  const own = change.type === 'put' ? keyValueBytes(change.kv) : change.key.length
-  return own + (change.previous === undefined ? 0 : keyValueBytes(change.previous))
+  const currentBytes = change.type === 'put' ? keyValueBytes(change.kv) : change.key.length
+  return currentBytes + (change.previous === undefined ? 0 : keyValueBytes(change.previous))
 }

@@ -25,9 +25,7 @@ export const healthService: readonly Handler[] = [
     },
     { isPublic: true },
   ),
-  serverStream(healthMethods.watch, ({ service }, call) => changesOfHealth(service, call), {
-    isPublic: true,
-  }),
+  serverStream(healthMethods.watch, changesOfHealth, { isPublic: true }),
 ]
 
 function healthOf(service: string, call: EtcdCall): number {
@@ -35,7 +33,7 @@ function healthOf(service: string, call: EtcdCall): number {
   return hasLeader(call.endpoint) ? statuses.serving : statuses.notServing
 }
 
-async function* changesOfHealth(service: string, call: EtcdCall): AsyncGenerator<{ status: number }> {
+async function* changesOfHealth({ service }: { readonly service: string }, call: EtcdCall) {
   let lastStatus: number | undefined
   while (!call.signal.aborted) {
     const status = healthOf(service, call)

@@ -2,8 +2,15 @@ import { deletableParts } from '../../core/store/own-keys.ts'
 import { methods, type ReceivedOperation, type SentOperationResponse } from '../../engines/etcd/messages.ts'
 import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { etcdError } from './etcd-status.ts'
-import { caughtUpCopy, readSerializable } from './own-copy.ts'
-import { checkRange, keyRangeOf, rangeResponseOf, readRange, safe, storeRangeOf } from './ranges.ts'
+import {
+  capped,
+  checkRange,
+  keyRangeOf,
+  rangeResponseOf,
+  readRange,
+  readSerializable,
+  storeRangeOf,
+} from './ranges.ts'
 import { admitted, type Handler, unary } from './service.ts'
 import { checkPut, checkTxn } from './txn-checks.ts'
 import { runTxn } from './txn.ts'
@@ -13,11 +20,11 @@ export const kvService: readonly Handler[] = [
   admitted(methods.range, async (range, call) => {
     checkRange(range)
     const request = storeRangeOf(range)
-    const found = await (range.serializable
+    const result = await (range.serializable
       ? readSerializable(call, (options) => readRange(call, request, options))
       : readRange(call, request, call.options))
-    await call.endpoint.leaseIds.reach(found.kvs)
-    return rangeResponseOf(call, range, found, call.header(found.revision))
+    await call.endpoint.leaseIds.reach(result.kvs)
+    return rangeResponseOf(call, range, result, call.header(result.revision))
   }),
 
   admitted(methods.put, async (put, call) => {
@@ -53,8 +60,8 @@ export const kvService: readonly Handler[] = [
 
   unary(methods.compact, async ({ revision }, call) => {
     // The store accepts a revision that is already compacted, but etcd refuses it.
-    const { compactRevision } = await caughtUpCopy(call.endpoint.endpointHost)
-    if (revision > 0) await call.store.compact(safe(revision), call.options)
+    const { compactRevision } = await call.endpoint.endpointHost.caughtUp()
+    if (revision > 0) await call.store.compact(capped(revision), call.options)
     if (revision < 0 || (compactRevision > 0 && revision <= compactRevision)) throw etcdError('compacted')
     return { header: call.header() }
   }),

@@ -3,7 +3,6 @@ import type { CallOptions, KeyValue, LeaseId, WatchBatch } from '../../core/cont
 import { allUnder } from '../../cluster/node/system-store.ts'
 import type { Watcher } from '../../cluster/store/watch-hub.ts'
 import type { EndpointHost } from '../endpoints/endpoint-host.ts'
-import { caughtUpCopy } from './own-copy.ts'
 
 /** A store lease has the etcd id `assignedFrom + lease`, far from the small numbers that clients choose. */
 const assignedFrom = 0x7000_0000_0000_0000n
@@ -72,7 +71,7 @@ export class LeaseIds {
   reach(kvs: readonly (KeyValue | undefined)[]): Promise<unknown> | undefined {
     const { revision } = this.#endpointHost.node.host.model
     const isBehind = kvs.some((kv) => kv !== undefined && kv.lease !== 0 && kv.modRevision > revision)
-    return isBehind ? caughtUpCopy(this.#endpointHost) : undefined
+    return isBehind ? this.#endpointHost.caughtUp() : undefined
   }
 
   /** Returns the key with its lease's etcd id. */

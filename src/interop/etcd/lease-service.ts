@@ -7,7 +7,6 @@ import { methods } from '../../engines/etcd/messages.ts'
 import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { etcdError, statusOf } from './etcd-status.ts'
 import { chosenPrefix } from './lease-ids.ts'
-import { caughtUpCopy } from './own-copy.ts'
 import { admitted, type Handler, type Send, twoWayStream, unary } from './service.ts'
 
 interface Renewal {
@@ -65,16 +64,18 @@ export const leaseService: readonly Handler[] = [
   }),
 
   unary(methods.leaseLeases, async (_, call) => {
-    const copy = await caughtUpCopy(call.endpoint.endpointHost)
+    const replica = await call.endpoint.endpointHost.caughtUp()
     leaseRights(call)
-    const leases = Array.from(copy.leaseTtls(), ({ lease }) => ({ id: call.endpoint.leaseIds.idOf(lease) }))
+    const leases = Array.from(replica.leaseTtls(), ({ lease }) => ({
+      id: call.endpoint.leaseIds.idOf(lease),
+    }))
     return { header: call.header(), leases }
   }),
 ]
 
 /** Throws `permission-denied` for a caller who may not use leases. */
-function leaseRights({ endpoint, principal }: EtcdCall): RightSet {
-  const rights = endpoint.endpointHost.node.access.principal(principal).rightsIn(undefined)
+function leaseRights({ node, principal }: EtcdCall): RightSet {
+  const rights = node.access.principal(principal).rightsIn(undefined)
   needAny(rights, 'lease')
   return rights
 }
@@ -85,8 +86,8 @@ async function leaseWithId(id: bigint, call: EtcdCall): Promise<LeaseId> {
 }
 
 async function keysOf(lease: LeaseId, call: EtcdCall): Promise<readonly string[]> {
-  const copy = await caughtUpCopy(call.endpoint.endpointHost)
-  return copy.lease(lease)?.keys.filter((key) => !key.startsWith(chosenPrefix)) ?? []
+  const replica = await call.endpoint.endpointHost.caughtUp()
+  return replica.lease(lease)?.keys.filter((key) => !key.startsWith(chosenPrefix)) ?? []
 }
 
 /** Reads a lease's remaining time. Only the leader knows it, so this retries while another node answers. */

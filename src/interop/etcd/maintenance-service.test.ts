@@ -13,7 +13,7 @@ import { WireClient } from './wire-client.test-support.ts'
 let bed: EndpointFixture
 
 beforeAll(async () => {
-  bed = await EndpointFixture.open({ nodes: 3, doors: ['etcd'] })
+  bed = await EndpointFixture.open({ nodes: 3, endpoints: ['etcd'] })
 })
 afterAll(() => bed.close())
 
@@ -95,13 +95,13 @@ test("changes of members are refused with etcd's errors, or made", async () => {
 })
 
 test('a snapshot has the topics and sharded stores of other nodes too, and counts as a backup', async () => {
-  await using four = await EndpointFixture.open({ nodes: 4, doors: ['etcd'] })
+  await using four = await EndpointFixture.open({ nodes: 4, endpoints: ['etcd'] })
   const [log, shards] = [await four.store.openLog?.(), await four.store.openShards?.()]
-  const patient = { timeoutMs: 60_000 }
-  await log?.create({ name: 'orders', partitions: 4 }, patient)
-  await shards?.create({ name: 'carts', count: 2 }, patient)
+  const longWait = { timeoutMs: 60_000 }
+  await log?.create({ name: 'orders', partitions: 4 }, longWait)
+  await shards?.create({ name: 'carts', count: 2 }, longWait)
   for (const partition of [0, 1, 2, 3])
-    await log?.append({ topic: 'orders', partition }, { records: [{ value: new Uint8Array(9) }] }, patient)
+    await log?.append({ topic: 'orders', partition }, { records: [{ value: new Uint8Array(9) }] }, longWait)
   await Promise.all([log?.close(), shards?.close()])
   const emptiest = [0, 1, 2, 3].toSorted(
     (a, b) => four.server(a).node.copies.size - four.server(b).node.copies.size,

@@ -10,7 +10,7 @@ import { snapshotOf } from './etcd-snapshot.ts'
 import { etcdError } from './etcd-status.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
 import { Operator } from './operator.ts'
-import { safe } from './ranges.ts'
+import { capped } from './ranges.ts'
 import { type Handler, serverStream, unary } from './service.ts'
 
 /** The etcd release whose API we serve. Clients choose features by it: from this one on, they trust watch progress. */
@@ -22,7 +22,7 @@ const handOver = { everyMs: 10, timeoutMs: 7_000 }
 /** etcd's Maintenance service: status, alarms, hashes, snapshots and moving the leader. */
 export const maintenanceService: readonly Handler[] = [
   unary(methods.status, (_, call) => {
-    const { node } = call.endpoint.endpointHost
+    const { node } = call
     const { leader, term, commitIndex, appliedIndex } = node.host.group.status()
     const { bytes } = node.host.space
     const errors = [
@@ -43,7 +43,7 @@ export const maintenanceService: readonly Handler[] = [
     }
   }),
   unary(methods.alarm, async ({ action }, call) => {
-    const { node } = call.endpoint.endpointHost
+    const { node } = call
     const alarms = isFull(node) ? [{ memberId: node.id, alarm: alarmType.noSpace }] : []
     if (action === alarmAction.get) return { header: call.header(), alarms }
     const message = 'althing: an alarm shows that the store is full, and cannot be raised by hand'
@@ -75,7 +75,7 @@ export function isFull(node: ClusterNode): boolean {
 async function hashAt(call: EtcdCall, requestedRevision: number) {
   await Operator.admit(call, 'replicas.hash')
   const { node, world } = call.endpoint.endpointHost
-  const revision = requestedRevision > 0 ? safe(requestedRevision) : node.host.model.revision
+  const revision = requestedRevision > 0 ? capped(requestedRevision) : node.host.model.revision
   const digest = new StateDigest()
   for (let key = clientKeysStart; ; ) {
     const { kvs, more } = node.host.model.range({ key, end: null, revision, limit: hashedPerStep })

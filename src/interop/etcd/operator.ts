@@ -14,7 +14,7 @@ export class Operator {
   // Catches this node's replica up, and checks the permission. `what` names a refused action in the audit log.
   // Rejects with `permission-denied`, `unauthenticated` or `unavailable`.
   static async admit(call: EtcdCall, what: string): Promise<Operator> {
-    await call.endpoint.endpointHost.node.access.caughtUp()
+    await call.node.access.caughtUp()
     return new Operator(call, { name: adminName(call, what), remoteAddress: call.grpc.origin.remoteAddress })
   }
 
@@ -29,7 +29,7 @@ export class Operator {
     argument: Plain,
     refusals: Partial<Record<ErrorCode, Refusal>> = {},
   ): Promise<Plain> {
-    const { operators } = this.#call.endpoint.endpointHost.node
+    const { operators } = this.#call.node
     try {
       return await this.audited(name, argument, () => operators.call([name, argument], this.#caller))
     } catch (error) {
@@ -39,14 +39,14 @@ export class Operator {
   }
 
   audited<T>(name: string, argument: unknown, work: () => Promise<T>): Promise<T> {
-    const { audit } = this.#call.endpoint.endpointHost.node.access
+    const { audit } = this.#call.node.access
     return auditedOperation(audit, { name, argument, caller: this.#caller }, work)
   }
 }
 
 /** Returns an admin's name for the audit log. For other callers, throws `permission-denied` or `unauthenticated`. */
-export function adminName({ endpoint, principal, grpc }: EtcdCall, what: string): string {
-  const { access } = endpoint.endpointHost.node
+export function adminName({ node, principal, grpc }: EtcdCall, what: string): string {
+  const { access } = node
   const who = access.nameOf(principal)
   try {
     needAny(access.principal(principal).rightsIn(undefined), 'admin')

@@ -8,11 +8,12 @@ import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { etcdError } from './etcd-status.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
 
-export type AskedRange = Received<typeof rangeRequest>
-export type Found = Omit<RangeReply, 'revision'>
+export type EtcdRange = Received<typeof rangeRequest>
+export type RangeResult = Omit<RangeReply, 'revision'>
 
 /** The most bytes of keys and values that one range may hold in memory. */
 const maxRangeBytes = 256 * 1024 * 1024
+const leaderWaitMs = 1_000
 
 const orders: Readonly<Record<number, (a: KeyValue, b: KeyValue) => number>> = {
   [sortTarget.key]: (a, b) => (a.key < b.key ? -1 : 1),
@@ -23,36 +24,36 @@ const orders: Readonly<Record<number, (a: KeyValue, b: KeyValue) => number>> = {
 }
 
 /** In etcd an empty end means one key, and an end of one zero byte means no end. */
-export function keyRangeOf({ key, rangeEnd }: Pick<AskedRange, 'key' | 'rangeEnd'>): KeyRange {
+export function keyRangeOf({ key, rangeEnd }: Pick<EtcdRange, 'key' | 'rangeEnd'>): KeyRange {
   return rangeEnd === '' ? { key } : { key, end: rangeEnd === '\u0000' ? null : rangeEnd }
 }
 
 /** Caps a number at 2^53, where the store's numbers end. None of its revisions will ever reach that. */
-export function safe(number: number): number {
+export function capped(number: number): number {
   return Math.min(number, Number.MAX_SAFE_INTEGER)
 }
 
-export function checkRange(etcdRange: AskedRange): void {
+export function checkRange(etcdRange: EtcdRange): void {
   if (etcdRange.key === '') throw etcdError('emptyKey')
   const isOrder = etcdRange.sortOrder >= sortOrder.none && etcdRange.sortOrder <= sortOrder.descending
   if (!isOrder || orders[etcdRange.sortTarget] === undefined) throw etcdError('invalidSort')
 }
 
 /** Returns the store read for a range. Filters, and orders other than by key, are left to {@link rangeResponseOf}. */
-export function storeRangeOf(etcdRange: AskedRange): RangeRequest {
+export function storeRangeOf(etcdRange: EtcdRange): RangeRequest {
   const request: { -readonly [Name in keyof RangeRequest]: RangeRequest[Name] } = keyRangeOf(etcdRange)
-  if (etcdRange.revision > 0) request.revision = safe(etcdRange.revision)
+  if (etcdRange.revision > 0) request.revision = capped(etcdRange.revision)
   if (etcdRange.countOnly) request.countOnly = true
   if (etcdRange.keysOnly && etcdRange.sortTarget !== sortTarget.value) request.keysOnly = true
   if (!isPlain(etcdRange)) return request
-  if (etcdRange.limit > 0) request.limit = safe(etcdRange.limit)
+  if (etcdRange.limit > 0) request.limit = capped(etcdRange.limit)
   if (etcdRange.sortOrder === sortOrder.descending) request.order = 'descending'
   return request
 }
 
 /** Whether the store has left keys out because its reply was full. etcd never does. */
-export function isCut(request: RangeRequest, found: Found): boolean {
-  return found.more && found.kvs.length !== request.limit
+export function isCut(request: RangeRequest, result: RangeResult): boolean {
+  return result.more && result.kvs.length !== request.limit
 }
 
 /** Reads a whole range at one revision, in as many pages as the store needs. */
@@ -67,19 +68,32 @@ export async function readRange(
   return { ...whole, revision: first.revision }
 }
 
+// Runs a serializable read. An etcd member applies a write before it answers, so its serializable reads see it. This
+// node's replica may lag behind the leader's answer. Then the leader is asked, and the local result is used only if
+// that fails.
+export async function readSerializable<Reply extends { readonly revision: number }>(
+  call: EtcdCall,
+  read: (options: ReadOptions) => Promise<Reply>,
+): Promise<Reply> {
+  const { reportedRevision } = call.endpoint
+  const local = await read({ ...call.options, consistency: 'serializable' })
+  if (local.revision >= reportedRevision) return local
+  return await read({ timeoutMs: leaderWaitMs }).catch(() => local)
+}
+
 /** Reads the rest of a range whose reply was cut short. */
 export async function readRest(
   call: EtcdCall,
   request: RangeRequest,
-  first: Found,
+  first: RangeResult,
   revision: number,
-): Promise<Found> {
-  let found = first
+): Promise<RangeResult> {
+  let result = first
   let bytes = 0
-  while (isCut(request, found)) {
-    const last = found.kvs.at(-1)?.key
+  while (isCut(request, result)) {
+    const last = result.kvs.at(-1)?.key
     const rest = request.order === 'descending' ? { end: last } : { key: `${last}\u0000` }
-    const limit = request.limit === undefined ? 0 : request.limit - found.kvs.length
+    const limit = request.limit === undefined ? 0 : request.limit - result.kvs.length
     const page = await call.store.range(
       { ...request, ...(last === undefined ? {} : rest), limit, revision },
       call.options,
@@ -87,29 +101,29 @@ export async function readRest(
     for (const kv of page.kvs) bytes += keyValueBytes(kv)
     const tooLarge = `althing: the range has over ${maxRangeBytes} bytes: read it in parts`
     if (bytes > maxRangeBytes) throw new GrpcError('resourceExhausted', tooLarge)
-    found = { kvs: found.kvs.concat(page.kvs), count: first.count, more: page.more }
+    result = { kvs: result.kvs.concat(page.kvs), count: first.count, more: page.more }
   }
-  return found
+  return result
 }
 
 /** Builds the response from the whole answer to {@link storeRangeOf}. As in etcd, `count` ignores the filters. */
 export function rangeResponseOf(
   call: EtcdCall,
-  etcdRange: AskedRange,
-  found: Found,
+  etcdRange: EtcdRange,
+  result: RangeResult,
   header: ResponseHeader,
 ): Sent<typeof rangeResponse> {
-  const { kvs, more } = isPlain(etcdRange) ? found : select(etcdRange, found.kvs)
-  return { header, kvs: kvs.map((kv) => call.endpoint.leaseIds.show(kv)), more, count: found.count }
+  const { kvs, more } = isPlain(etcdRange) ? result : select(etcdRange, result.kvs)
+  return { header, kvs: kvs.map((kv) => call.endpoint.leaseIds.show(kv)), more, count: result.count }
 }
 
-function isPlain(etcdRange: AskedRange): boolean {
+function isPlain(etcdRange: EtcdRange): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = etcdRange
   const hasFilter = minModRevision || maxModRevision || minCreateRevision || maxCreateRevision
   return etcdRange.sortTarget === sortTarget.key && !hasFilter
 }
 
-function select(etcdRange: AskedRange, all: readonly KeyValue[]): Pick<Found, 'kvs' | 'more'> {
+function select(etcdRange: EtcdRange, all: readonly KeyValue[]): Pick<RangeResult, 'kvs' | 'more'> {
   const passed = all.filter(
     (kv) =>
       isWithin(kv.modRevision, etcdRange.minModRevision, etcdRange.maxModRevision) &&
@@ -119,10 +133,8 @@ function select(etcdRange: AskedRange, all: readonly KeyValue[]): Pick<Found, 'k
   passed.sort(etcdRange.sortOrder === sortOrder.descending ? (a, b) => order(b, a) : order)
   const kvs = etcdRange.limit > 0 ? passed.slice(0, etcdRange.limit) : passed
   const value = new Uint8Array(0)
-  return {
-    kvs: etcdRange.keysOnly ? kvs.map((kv) => ({ ...kv, value })) : kvs,
-    more: kvs.length < passed.length,
-  }
+  const more = kvs.length < passed.length
+  return { kvs: etcdRange.keysOnly ? kvs.map((kv) => ({ ...kv, value })) : kvs, more }
 }
 
 /** A `max` of 0 means no limit. */

@@ -99,13 +99,12 @@ export function serverStream<Request, Response>(
 export function twoWayStream<Request, Response>(
   method: ServedMethod<Request, Response>,
   handle: (requests: AsyncIterable<Request>, send: Send<Response>, call: EtcdCall) => Promise<void>,
-  options: HandlerOptions = {},
 ): Handler {
   const run = async (call: EtcdCall): Promise<undefined> => {
     const send: Send<Response> = (response) => call.grpc.send(method.encodeResponse(response))
     await handle(requestsOf(method, call), send, call)
   }
-  return { isEndless: true, ...options, path: method.path, run }
+  return { isEndless: true, path: method.path, run }
 }
 
 /** Wraps a handler in the steps that all calls share: the check for a leader, and identifying the caller. */

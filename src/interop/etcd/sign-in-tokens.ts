@@ -63,9 +63,8 @@ export class SignInTokens {
   /** Returns the token's user if this node's replica knows its key. It does not check that the user is still valid. */
   read(token: string): PrincipalRef | undefined {
     const claim = this.#checked.get(token) ?? this.#check(token)
-    return claim !== undefined && claim.endsAtMs > this.#endpointHost.world.clock.wallMs()
-      ? claim.principal
-      : undefined
+    const isLive = claim !== undefined && claim.endsAtMs > this.#endpointHost.world.clock.wallMs()
+    return isLive ? claim.principal : undefined
   }
 
   #check(token: string): Claim | undefined {

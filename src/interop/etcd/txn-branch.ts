@@ -12,13 +12,13 @@ import { ownKeyPrefix } from '../../core/contracts/own-names.ts'
 import { deletableParts } from '../../core/store/own-keys.ts'
 import type { EtcdCall } from './etcd-call.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
-import { type Found, isCut, keyRangeOf, rangeResponseOf, readRest, storeRangeOf } from './ranges.ts'
+import { type RangeResult, isCut, keyRangeOf, rangeResponseOf, readRest, storeRangeOf } from './ranges.ts'
 
 type ReplyTo<Op> = Extract<OperationReply, { op: Op }>
 
 /** One of etcd's operations, and the range of store operations that it was translated to. */
 interface Step {
-  readonly asked: ReceivedOperation
+  readonly operation: ReceivedOperation
   readonly from: number
   readonly to: number
 }
@@ -34,10 +34,10 @@ export class Branch {
   }
 
   /** A put with `ignoreValue` must have been given its value; the key of one with `ignoreLease` must be known to exist. */
-  static async of(call: EtcdCall, asked: readonly ReceivedOperation[]): Promise<Branch> {
+  static async of(call: EtcdCall, etcdOperations: readonly ReceivedOperation[]): Promise<Branch> {
     const branch = new Branch(call)
     const { operations } = branch
-    for (const operation of asked) {
+    for (const operation of etcdOperations) {
       const from = operations.length
       if (operation.range !== undefined) operations.push({ op: 'range', ...storeRangeOf(operation.range) })
       if (operation.delete !== undefined)
@@ -50,7 +50,7 @@ export class Branch {
           : await call.endpoint.leaseIds.leaseOf(operation.put.lease, call.options)
         operations.push({ op: 'put', key, value, lease, previous: prevKv })
       }
-      branch.#steps.push({ asked: operation, from, to: operations.length })
+      branch.#steps.push({ operation, from, to: operations.length })
     }
     return branch
   }
@@ -62,12 +62,12 @@ export class Branch {
     const { leaseIds } = call.endpoint
     const firstChange = replies.findIndex(isChange)
     const responses: SentOperationResponse[] = []
-    for (const { asked, from, to } of this.#steps) {
+    for (const { operation, from, to } of this.#steps) {
       const header = { revision: firstChange >= to ? revision - 1 : revision }
-      if (asked.range !== undefined) {
-        const found = await this.#whole(from, replies, revision)
-        await leaseIds.reach(found.kvs)
-        responses.push({ range: rangeResponseOf(call, asked.range, found, header) })
+      if (operation.range !== undefined) {
+        const result = await this.#whole(from, replies, revision)
+        await leaseIds.reach(result.kvs)
+        responses.push({ range: rangeResponseOf(call, operation.range, result, header) })
         continue
       }
       const stepReplies = replies.slice(from, to)
@@ -75,7 +75,7 @@ export class Branch {
       await leaseIds.reach(previous)
       const prevKvs = previous.map((kv) => leaseIds.show(kv))
       const deleted = stepReplies.reduce((sum, reply) => sum + (reply.op === 'delete' ? reply.deleted : 0), 0)
-      if (asked.put === undefined) responses.push({ delete: { header, deleted, prevKvs } })
+      if (operation.put === undefined) responses.push({ delete: { header, deleted, prevKvs } })
       else responses.push({ put: { header, prevKv: prevKvs[0] } })
     }
     return responses
@@ -91,11 +91,11 @@ export class Branch {
   }
 
   /** Returns the whole range. What did not fit into the reply is read at a revision that shows the same keys. */
-  async #whole(index: number, replies: readonly OperationReply[], revision: number): Promise<Found> {
+  async #whole(index: number, replies: readonly OperationReply[], revision: number): Promise<RangeResult> {
     const request = this.operations[index] as RangeRequest
-    const found = replies[index] as ReplyTo<'range'>
-    if (!isCut(request, found)) return found
-    if (request.revision !== undefined) return await readRest(this.#call, request, found, request.revision)
+    const result = replies[index] as ReplyTo<'range'>
+    if (!isCut(request, result)) return result
+    if (request.revision !== undefined) return await readRest(this.#call, request, result, request.revision)
     const changes = this.operations.map((other, at) => isChange(replies[at]) && overlap(other, request))
     const isChangedLater = changes.includes(true, index)
     if (isChangedLater && changes.indexOf(true) < index)
@@ -103,7 +103,7 @@ export class Branch {
         'unknown',
         'althing: the transaction was applied, but a range between its writes is too large to return; read that range in a separate request',
       )
-    return await readRest(this.#call, request, found, isChangedLater ? revision - 1 : revision)
+    return await readRest(this.#call, request, result, isChangedLater ? revision - 1 : revision)
   }
 }
 

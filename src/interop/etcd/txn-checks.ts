@@ -15,7 +15,7 @@ const maxWrites = 64 * 64
 
 /** Validates a transaction as etcd does before it reads the store, and in the same order. */
 export function checkTxn(txn: ReceivedTxn): void {
-  checkForm(txn, storeLimits.txnOperationsMax)
+  checkOperations(txn, storeLimits.txnOperationsMax)
   writesOf(txn.success)
   writesOf(txn.failure)
 }
@@ -27,7 +27,7 @@ export function checkPut(put: Received<typeof putRequest>): void {
 }
 
 /** An inner transaction may have as many operations as the outer ones have left, which also bounds the depth. */
-function checkForm({ compare, success, failure }: ReceivedTxn, maxOperations: number): void {
+function checkOperations({ compare, success, failure }: ReceivedTxn, maxOperations: number): void {
   const count = Math.max(compare.length, success.length, failure.length)
   if (count > maxOperations) throw etcdError('tooManyOperations')
   if (compare.some(({ key }) => key === '')) throw etcdError('emptyKey')
@@ -38,7 +38,7 @@ function checkForm({ compare, success, failure }: ReceivedTxn, maxOperations: nu
     if (range !== undefined) checkRange(range)
     if (put !== undefined) checkPut(put)
     if (deletion?.key === '') throw etcdError('emptyKey')
-    if (txn !== undefined) checkForm(txn, maxOperations - count)
+    if (txn !== undefined) checkOperations(txn, maxOperations - count)
   }
 }
 
@@ -48,9 +48,8 @@ function writesOf(operations: readonly ReceivedOperation[]): Writes {
   let deletes: KeyRange[] = []
   for (const operation of operations) {
     const writes = writesOfOne(operation)
-    for (const key of writes.puts) {
+    for (const key of writes.puts)
       if (puts.has(key) || isDeleted(key, deletes)) throw etcdError('duplicateKey')
-    }
     if (writes.deletes.length > 0) {
       for (const key of puts) if (isDeleted(key, writes.deletes)) throw etcdError('duplicateKey')
       deletes = deletes.concat(writes.deletes)

@@ -5,7 +5,7 @@ import type { Compare, CompareOp, KeyValue } from '../../core/contracts/store.ts
 import { compareResult, compareTarget, type ReceivedTxn } from '../../engines/etcd/messages.ts'
 import type { LeaseIds } from './lease-ids.ts'
 
-export type AskedCompare = ReceivedTxn['compare'][number]
+export type EtcdCompare = ReceivedTxn['compare'][number]
 
 /** A comparison's result at one revision. */
 export interface Verdict {
@@ -26,7 +26,7 @@ const missingKey: KeyValue = {
 }
 
 /** Returns the same comparison as a store condition, if there is one. */
-export function storeCompareOf(compare: AskedCompare): Compare | undefined {
+export function storeCompareOf(compare: EtcdCompare): Compare | undefined {
   const { key } = compare
   const op = ops.get(compare.result)
   const target = targets.get(compare.target)
@@ -40,8 +40,8 @@ export function storeCompareOf(compare: AskedCompare): Compare | undefined {
 }
 
 /** Evaluates a comparison on all keys of its range. It must hold for each, or for a missing key if there is none. */
-export function judge(
-  compare: AskedCompare,
+export function evaluateCompare(
+  compare: EtcdCompare,
   kvs: readonly KeyValue[],
   revision: number,
   leaseIds: LeaseIds,
@@ -53,14 +53,12 @@ export function judge(
   const holds =
     first !== undefined || (compare.target !== compareTarget.value && holdsFor(compare, missingKey, leaseIds))
   if (compare.rangeEnd === '') {
-    const same = holds ? storeCompareOf(compare) : undefined
-    return { holds, guards: [same ?? isUnchanged(compare.key, first)] }
+    const sameCondition = holds ? storeCompareOf(compare) : undefined
+    return { holds, guards: [sameCondition ?? isUnchanged(compare.key, first)] }
   }
   if (!holds || !holdsForLaterPuts(compare, revision)) return { holds, guards: undefined }
-  return {
-    holds,
-    guards: first === undefined ? [] : [{ target: 'version', key: first.key, op: '>', value: 0 }],
-  }
+  if (first === undefined) return { holds, guards: [] }
+  return { holds, guards: [{ target: 'version', key: first.key, op: '>', value: 0 }] }
 }
 
 export function isUnchanged(key: string, kv: KeyValue | undefined): Compare {
@@ -68,7 +66,7 @@ export function isUnchanged(key: string, kv: KeyValue | undefined): Compare {
 }
 
 /** Whether a comparison that holds for all keys at `revision` also holds for any key that is put later. */
-function holdsForLaterPuts(compare: AskedCompare, revision: number): boolean {
+function holdsForLaterPuts(compare: EtcdCompare, revision: number): boolean {
   const op = ops.get(compare.result)
   if (op !== '>' && op !== '!=') return false
   const target = targets.get(compare.target)
@@ -77,7 +75,7 @@ function holdsForLaterPuts(compare: AskedCompare, revision: number): boolean {
 }
 
 /** As in etcd, an unknown operator holds, and an unknown target counts as equal. */
-function holdsFor(compare: AskedCompare, kv: KeyValue, leaseIds: LeaseIds): boolean {
+function holdsFor(compare: EtcdCompare, kv: KeyValue, leaseIds: LeaseIds): boolean {
   const difference = differenceOf(compare, kv, leaseIds)
   const outcomes: Record<CompareOp, boolean> = {
     '=': difference === 0,
@@ -89,7 +87,7 @@ function holdsFor(compare: AskedCompare, kv: KeyValue, leaseIds: LeaseIds): bool
   return op === undefined || outcomes[op]
 }
 
-function differenceOf(compare: AskedCompare, kv: KeyValue, leaseIds: LeaseIds): number {
+function differenceOf(compare: EtcdCompare, kv: KeyValue, leaseIds: LeaseIds): number {
   const target = targets.get(compare.target)
   if (target === undefined) return 0
   if (target === 'value') return compareBytes(kv.value, compare.value)

@@ -10,10 +10,15 @@ import {
 import type { EtcdCall } from './etcd-call.ts'
 import { etcdError } from './etcd-status.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
-import { readSerializable } from './own-copy.ts'
-import { keyRangeOf, readRange } from './ranges.ts'
+import { keyRangeOf, readRange, readSerializable } from './ranges.ts'
 import { Branch } from './txn-branch.ts'
-import { type AskedCompare, isUnchanged, judge, storeCompareOf, type Verdict } from './txn-compares.ts'
+import {
+  type EtcdCompare,
+  isUnchanged,
+  evaluateCompare,
+  storeCompareOf,
+  type Verdict,
+} from './txn-compares.ts'
 
 /** The branch that a transaction takes, and those of its inner transactions. `undefined` marks a plain operation. */
 interface Path {
@@ -66,8 +71,9 @@ async function runPlain(
 class Attempt {
   readonly #call: EtcdCall
   readonly #operations: ReceivedOperation[] = []
+  /** The conditions under which this attempt's decisions still hold at the commit. */
   readonly #guards: Compare[] = []
-  #isGuarded = true
+  #hasAllGuards = true
   /** The revision of the first read, which all later reads use. */
   #revision: Promise<number> | undefined
 
@@ -98,7 +104,7 @@ class Attempt {
       // If a range names a later revision than the comparisons saw, the attempt is repeated so that they see it too.
       return { ...reply, revision, succeeded: newest === revision }
     }
-    if (!this.#isGuarded) {
+    if (!this.#hasAllGuards) {
       const text =
         'althing: a writing transaction cannot use a range comparison whose result a newly created key could change; compare single keys instead'
       throw new GrpcError('unimplemented', text)
@@ -113,7 +119,7 @@ class Attempt {
     const deciding =
       failed.length === 0 ? verdicts : [failed.find(({ guards }) => guards !== undefined) ?? failed[0]]
     for (const verdict of deciding) {
-      if (verdict?.guards === undefined) this.#isGuarded = false
+      if (verdict?.guards === undefined) this.#hasAllGuards = false
       else this.#guards.push(...verdict.guards)
     }
     const succeeded = failed.length === 0
@@ -125,10 +131,10 @@ class Attempt {
     return { succeeded, inner }
   }
 
-  async #evaluate(compare: AskedCompare): Promise<Verdict> {
+  async #evaluate(compare: EtcdCompare): Promise<Verdict> {
     const kvs = await this.#read(keyRangeOf(compare), compare.target !== compareTarget.value)
     await this.#call.endpoint.leaseIds.reach(kvs)
-    return judge(compare, kvs, (await this.#revision) ?? 0, this.#call.endpoint.leaseIds)
+    return evaluateCompare(compare, kvs, (await this.#revision) ?? 0, this.#call.endpoint.leaseIds)
   }
 
   /** Resolves a put that keeps its key's value or lease. That key must exist. */

@@ -1,8 +1,10 @@
 import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
+import { grouped } from '../../core/base/grouped.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { Compare, KeyValue, LeaseId, Store, Watch } from '../../core/contracts/store.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
+import { eventRevision } from '../../core/model/key-space.ts'
 
 /** A waiter's key in the wait queue. */
 export interface Place {
@@ -10,12 +12,6 @@ export interface Place {
   readonly createRevision: number
   /** The revision of the write by which this caller took the place, or took it over. */
   readonly modRevision: number
-}
-
-export interface LineView {
-  readonly revision: number
-  /** The waiters, in the order of their keys. */
-  readonly kvs: readonly KeyValue[]
 }
 
 // The wait queue of an etcd lock or election, as etcd's recipes keep it: keys under `NAME/`, of which the one with
@@ -71,8 +67,8 @@ export class WaitingLine {
     }
   }
 
-  /** Reads all waiters at one revision. */
-  async read({ keysOnly, signal }: { keysOnly: boolean; signal?: AbortSignal }): Promise<LineView> {
+  /** Reads all waiters at one revision, in the order of their keys. */
+  async read({ keysOnly, signal }: { keysOnly: boolean; signal?: AbortSignal }) {
     const range = { ...prefixRange(this.prefix), keysOnly }
     return await readWholeRange(this.#store, range, { signal })
   }
@@ -80,14 +76,11 @@ export class WaitingLine {
   /** Yields the first waiter now, and whenever it changes or gets a new value. Yields nothing while there is none. */
   async *firsts(signal: AbortSignal): AsyncGenerator<{ revision: number; kv: KeyValue }> {
     const start = await this.read({ keysOnly: false, signal })
-    let waiters = byKey(start.kvs)
+    const waiters = new Map(start.kvs.map((kv) => [kv.key, kv]))
     let first = firstOf(start.kvs)
     if (first !== undefined) yield { revision: start.revision, kv: first }
     const watch = this.#store.watch({ ...prefixRange(this.prefix), fromRevision: start.revision + 1, signal })
-    for await (const { revision, change } of revisionsOf(watch)) {
-      if ('kvs' in change) waiters = byKey(change.kvs)
-      else
-        for (const [key, kv] of change) void (kv === undefined ? waiters.delete(key) : waiters.set(key, kv))
+    for await (const revision of applyRevisions(watch, waiters)) {
       // No waiter can get ahead of a key that stays.
       const kept = first === undefined ? undefined : waiters.get(first.key)
       const current =
@@ -124,10 +117,6 @@ function justAhead(kvs: readonly KeyValue[], place: Place): KeyValue | undefined
   return ahead
 }
 
-function byKey(kvs: readonly KeyValue[]): Map<ByteString, KeyValue> {
-  return new Map(kvs.map((kv) => [kv.key, kv]))
-}
-
 /** Also ends when events were missed, one of which may have been the delete. */
 async function untilDelete(watch: Watch): Promise<void> {
   for await (const batch of watch) {
@@ -136,19 +125,21 @@ async function untilDelete(watch: Watch): Promise<void> {
   }
 }
 
-/** The keys that one revision wrote (`undefined`: deleted), or all keys after events were missed. */
-type LineChange = Map<ByteString, KeyValue | undefined> | { readonly kvs: readonly KeyValue[] }
-
-async function* revisionsOf(watch: Watch): AsyncGenerator<{ revision: number; change: LineChange }> {
+/** Applies the watch's changes to `waiters`, one revision at a time, and yields each revision. */
+async function* applyRevisions(watch: Watch, waiters: Map<ByteString, KeyValue>): AsyncGenerator<number> {
   for await (const batch of watch) {
-    if (batch.kind === 'resync') yield { revision: batch.revision, change: { kvs: batch.kvs } }
-    if (batch.kind !== 'events') continue
-    const changes = new Map<number, Map<ByteString, KeyValue | undefined>>()
-    for (const event of batch.events) {
-      const { key, modRevision } = event.type === 'put' ? event.kv : event
-      const change = changes.get(modRevision) ?? new Map()
-      changes.set(modRevision, change.set(key, event.type === 'put' ? event.kv : undefined))
+    if (batch.kind === 'resync') {
+      waiters.clear()
+      for (const kv of batch.kvs) waiters.set(kv.key, kv)
+      yield batch.revision
     }
-    for (const [revision, change] of changes) yield { revision, change }
+    if (batch.kind !== 'events') continue
+    for (const [revision, events] of grouped(batch.events, eventRevision)) {
+      for (const event of events) {
+        if (event.type === 'put') waiters.set(event.kv.key, event.kv)
+        else waiters.delete(event.key)
+      }
+      yield revision
+    }
   }
 }

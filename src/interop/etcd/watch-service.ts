@@ -3,8 +3,8 @@ import { untilFired } from '../../core/contracts/waiting.ts'
 import { methods, type watchRequest } from '../../engines/etcd/messages.ts'
 import type { EtcdCall } from './etcd-call.ts'
 import { etcdError, reasonOf, statusOf } from './etcd-status.ts'
-import { type AskedWatch, EtcdWatcher, type WatchResponse } from './etcd-watcher.ts'
-import { caughtUpCopy } from './own-copy.ts'
+import { type EtcdWatch, EtcdWatcher, type WatchResponse } from './etcd-watcher.ts'
+import { keyRangeOf } from './ranges.ts'
 import { type Handler, type Send, twoWayStream } from './service.ts'
 
 // How long the answer to the last cancel is held back. On it, the `etcd3` client closes all its channels, which fails
@@ -28,7 +28,7 @@ class WatchCall {
   /** Sends the answer that is held back, before any later one. */
   #sendHeld: (() => void) | undefined
   #nextId = 0n
-  #isProgressAsked = false
+  #isProgressRequested = false
   #isReportingProgress = false
 
   constructor(call: EtcdCall, send: Send<WatchResponse>) {
@@ -51,13 +51,9 @@ class WatchCall {
     }
   }
 
-  async #create(request: AskedWatch): Promise<void> {
-    if (
-      request.rangeEnd !== '' &&
-      request.rangeEnd !== '\u0000' &&
-      request.rangeEnd <= (request.key || '\u0000')
-    )
-      return await this.#refuse('mvcc: watcher range is empty')
+  async #create(request: EtcdWatch): Promise<void> {
+    const { key, end } = keyRangeOf({ key: request.key || '\u0000', rangeEnd: request.rangeEnd })
+    if (typeof end === 'string' && end <= key) return await this.#refuse('mvcc: watcher range is empty')
     if (request.watchId !== 0n && this.#watchers.has(request.watchId))
       return await this.#refuse('mvcc: duplicate watch ID provided on the WatchStream')
     if (this.#watchers.size >= maxWatchers) return await this.#refuse(reasonOf(etcdError('tooManyRequests')))
@@ -101,17 +97,17 @@ class WatchCall {
 
   /** Clients resume all watches from the reported revision, so it is sent only after each watch's events up to it. */
   async #reportProgress(): Promise<void> {
-    this.#isProgressAsked = true
+    this.#isProgressRequested = true
     if (this.#isReportingProgress) return
     this.#isReportingProgress = true
-    while (this.#isProgressAsked && !this.#call.grpc.isEnded) {
-      this.#isProgressAsked = false
-      const { revision } = await caughtUpCopy(this.#call.endpoint.endpointHost)
+    while (this.#isProgressRequested && !this.#call.grpc.isEnded) {
+      this.#isProgressRequested = false
+      const { revision } = await this.#call.endpoint.endpointHost.caughtUp()
       // This includes the watchers that are created meanwhile.
       for (const watcher of this.#watchers.values()) await watcher.reach(revision)
       // Never report a revision before an event that was sent: a client would step back, and see it again.
       if ([...this.#watchers.values()].some((watcher) => watcher.isPast(revision)))
-        this.#isProgressAsked = true
+        this.#isProgressRequested = true
       else await this.#send({ header: this.#call.header(revision), watchId: noWatch })
     }
     this.#isReportingProgress = false

@@ -5,7 +5,7 @@ import { createDeferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { InOrder } from '../../core/base/in-order.ts'
 import { withoutCredentials } from '../../core/base/url-text.ts'
-import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { pause, retry, untilFired } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { randomId } from '../../core/block/names.ts'
@@ -111,10 +111,9 @@ class RabbitEnd implements BridgeEnd {
     this.#returned.delete(message.id)
     await this.#publish(await this.#linked(), exchange, queue ?? routingKey, content, properties)
     if (this.#returned.delete(message.id))
-      throw new AlthingError(
+      throw refusal(
         'unavailable',
         `${this.#name} could not route the message to any queue; check its bindings`,
-        { outcome: 'none' },
       )
   }
 
@@ -262,8 +261,7 @@ class RabbitEnd implements BridgeEnd {
   }
 
   async #linked(): Promise<RabbitLink> {
-    if (this.#isClosed)
-      throw new AlthingError('closed', 'the RabbitMQ bridge was closed', { outcome: 'none' })
+    if (this.#isClosed) throw refusal('closed', 'the RabbitMQ bridge was closed')
     const opening = (this.#link ??= this.#open())
     try {
       return await opening

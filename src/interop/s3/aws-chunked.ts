@@ -88,7 +88,8 @@ class Input {
     let line = ''
     while (!line.endsWith('\n')) {
       await this.hasMore()
-      const bytes = await this.take(this.#rest.indexOf(10) + 1 || maxLineBytes)
+      const newlineAt = this.#rest.indexOf('\n'.charCodeAt(0))
+      const bytes = await this.take(newlineAt < 0 ? maxLineBytes : newlineAt + 1)
       if (line.length + bytes.length > maxLineBytes) throw malformed('a line is too long')
       line += Buffer.from(bytes).toString('latin1')
     }

@@ -1,9 +1,8 @@
 // The S3 operations on buckets, each named as in S3's API.
 import { byteStringFromText } from '../../core/base/bytes.ts'
-import { owner, type S3Call, type S3Reply, xmlReply } from './s3-call.ts'
+import { isoTime, owner, type S3Call, type S3Reply, xmlReply } from './s3-call.ts'
 import { notOffered, S3Error, wrongArgument } from './s3-error.ts'
 import { wholeIn } from './s3-request.ts'
-import { isoTime } from './s3-time.ts'
 import { readXml, type Xml } from './xml.ts'
 
 const maxListed = 10_000

@@ -1,14 +1,14 @@
 // The S3 operations that list a bucket's objects and uploads, each named as in S3's API.
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import { blobLimits } from '../../core/contracts/blobs.ts'
-import { commonPrefixOf, type Listing, type ObjectList } from '../../blocks/files/buckets/key-walk.ts'
+import { commonPrefixOf, type Listing } from '../../blocks/files/adapters/blob-rules.ts'
+import type { ObjectList } from '../../blocks/files/buckets/key-walk.ts'
 import type { StoredObject } from '../../blocks/files/buckets/object-rules.ts'
 import { type StoredUpload, Uploads } from '../../blocks/files/buckets/uploads.ts'
 import { quotedEtag } from './object-headers.ts'
-import { owner, type S3Call, type S3Reply, xmlReply } from './s3-call.ts'
+import { isoTime, owner, type S3Call, type S3Reply, xmlReply } from './s3-call.ts'
 import { wrongArgument } from './s3-error.ts'
 import { encodedPath, wholeIn } from './s3-request.ts'
-import { isoTime } from './s3-time.ts'
 import type { Xml } from './xml.ts'
 
 /** The parameters that all listings share. `show` encodes a key, and `echo` repeats the parameters in the reply. */
@@ -155,19 +155,19 @@ async function firstUploads(
   listing: ListQuery,
   afterId: string,
 ): Promise<UploadItem[]> {
-  const placeOf = (name: string, id: string): string => `${byteStringFromText(name)}\u0000${id}`
-  const after = placeOf(listing.after, afterId || '\uffff')
+  const sortKeyOf = (name: string, id: string): string => `${byteStringFromText(name)}\u0000${id}`
+  const after = sortKeyOf(listing.after, afterId || '\uffff')
   let items = new Map<string, UploadItem>()
-  const cut = (): void => {
+  const keepFirst = (): void => {
     items = new Map([...items].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, listing.limit + 1))
   }
   for await (const upload of uploads) {
     const common = commonPrefixOf(upload.key, listing)
-    const place = common === undefined ? placeOf(upload.key, upload.id) : placeOf(common, '')
-    if (!upload.key.startsWith(listing.prefix) || place <= after) continue
-    items.set(place, { name: common ?? upload.key, upload: common === undefined ? upload : undefined })
-    if (items.size > 2 * blobLimits.maxListed) cut()
+    const sortKey = common === undefined ? sortKeyOf(upload.key, upload.id) : sortKeyOf(common, '')
+    if (!upload.key.startsWith(listing.prefix) || sortKey <= after) continue
+    items.set(sortKey, { name: common ?? upload.key, upload: common === undefined ? upload : undefined })
+    if (items.size > 2 * blobLimits.maxListed) keepFirst()
   }
-  cut()
+  keepFirst()
   return [...items.values()]
 }

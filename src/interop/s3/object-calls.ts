@@ -18,10 +18,9 @@ import {
   versionHeaders,
 } from './object-headers.ts'
 import { measured } from './payload.ts'
-import { type S3Call, type S3Reply, xmlReply } from './s3-call.ts'
+import { isoTime, type S3Call, type S3Reply, xmlReply } from './s3-call.ts'
 import { asS3Error, notOffered, S3Error, wrongArgument } from './s3-error.ts'
 import { decoded, headerValue, splitAt, wholeIn } from './s3-request.ts'
-import { isoTime } from './s3-time.ts'
 import { malformedXml, readXml, type Xml } from './xml.ts'
 
 const maxDeleted = 1_000
@@ -110,7 +109,8 @@ export async function deleteObjects(call: S3Call): Promise<S3Reply> {
   const isQuiet = request?.text('Quiet') === 'true'
   await call.buckets.head(call.bucket)
   const results = await call.buckets.remove(call.bucket, objects)
-  const [deleted, failed]: [Xml[], Xml[]] = [[], []]
+  const deleted: Xml[] = []
+  const failed: Xml[] = []
   for (const [i, { key, version }] of objects.entries()) {
     const result = results[i]
     const name = { Key: key, VersionId: version }

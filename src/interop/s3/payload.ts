@@ -127,10 +127,10 @@ function unchunked(
     let count = 0
     for await (const chunk of chunks()) {
       count += chunk.length
-      if (count > (length ?? count)) break
+      if (length !== undefined && count > length) break
       yield chunk
     }
-    if (count !== (length ?? count))
+    if (length !== undefined && count !== length)
       throw new S3Error(
         'IncompleteBody',
         `the body does not have the ${length} bytes of x-amz-decoded-content-length`,

@@ -1,5 +1,6 @@
 import type { Buckets } from '../../blocks/files/buckets/buckets.ts'
 import type { ObjectName } from '../../blocks/files/buckets/object-rules.ts'
+import { isoSeconds } from '../../core/base/format-time.ts'
 import type { ChecksumName } from './checksums.ts'
 import type { Payload } from './payload.ts'
 import type { S3Request } from './s3-request.ts'
@@ -28,3 +29,8 @@ export function xmlReply(root: string, content: Xml | string): S3Reply {
 
 /** The owner that replies name, since files have none. */
 export const owner = { ID: 'althing', DisplayName: 'althing' }
+
+/** Formats as `2026-01-31T12:00:00.000Z`, in whole seconds, so that it equals the object's `Last-Modified`. */
+export function isoTime(wallMs: number): string {
+  return isoSeconds(wallMs).replace('Z', '.000Z')
+}

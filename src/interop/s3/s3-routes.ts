@@ -92,7 +92,8 @@ const harmless: Readonly<Record<string, readonly string[]>> = {
 
 export function answer(call: S3Call): Promise<S3Reply> {
   const { method, path, key, query, headers } = call
-  const kind = `${method} ${path === '/' ? 'service' : key === '' ? 'bucket' : 'object'}`
+  const resource = key === '' ? 'bucket' : 'object'
+  const kind = `${method} ${path === '/' ? 'service' : resource}`
   const route = routes[kind]?.find(([selector]) => selector === '' || query.has(selector))
   if (route === undefined) throw notOffered(`this ${kind}`)
   const [selector, run, ...parameters] = route

@@ -2,9 +2,9 @@
 import { createHash, createHmac } from 'node:crypto'
 import { equalSecrets } from '../../cluster/access/token.ts'
 import { parseHttpDate } from '../../blocks/cache/http/http-date.ts'
+import { isoSeconds } from '../../core/base/format-time.ts'
 import { S3Error, wrongArgument } from './s3-error.ts'
 import { encoded, encodedPath, type S3Request } from './s3-request.ts'
-import { compactTime, parseCompactTime } from './s3-time.ts'
 
 /** A request whose signature is valid. */
 export interface Signed<Key> {
@@ -98,14 +98,7 @@ function claimInHeader({ headers, query }: S3Request, nowMs: number): Claim {
     )
   const payload = headers.get('x-amz-content-sha256')
   if (payload === undefined) throw new S3Error('InvalidRequest', 'the header x-amz-content-sha256 is missing')
-  return {
-    credential: field('Credential'),
-    signedHeaders: field('SignedHeaders'),
-    signature: field('Signature'),
-    atMs,
-    payload,
-    malformed,
-  }
+  return { ...signatureParts(field), atMs, payload, malformed }
 }
 
 function claimInUrl({ headers, query }: S3Request, nowMs: number): Claim {
@@ -127,13 +120,14 @@ function claimInUrl({ headers, query }: S3Request, nowMs: number): Claim {
   if (nowMs > atMs + Number(seconds) * 1_000) throw new S3Error('AccessDenied', 'the URL has expired')
   const payload =
     headers.get('x-amz-content-sha256') ?? query.get('X-Amz-Content-Sha256') ?? 'UNSIGNED-PAYLOAD'
+  return { ...signatureParts(field), atMs, payload, malformed }
+}
+
+function signatureParts(field: (name: string) => string) {
   return {
     credential: field('Credential'),
     signedHeaders: field('SignedHeaders'),
     signature: field('Signature'),
-    atMs,
-    payload,
-    malformed,
   }
 }
 
@@ -165,4 +159,15 @@ function canonicalRequest(
     signedHeaders,
     payload,
   ].join('\n')
+}
+
+/** Formats as `20260131T120000Z`, as signatures do. */
+export function compactTime(wallMs: number): string {
+  return isoSeconds(wallMs).replace(/[-:]/g, '')
+}
+
+function parseCompactTime(text: string): number | undefined {
+  const pattern = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/
+  const wallMs = pattern.test(text) ? Date.parse(text.replace(pattern, '$1-$2-$3T$4:$5:$6Z')) : Number.NaN
+  return Number.isNaN(wallMs) ? undefined : wallMs
 }

@@ -118,16 +118,16 @@ export async function completeMultipartUpload(call: S3Call): Promise<S3Reply> {
     const stated = call.headers.get('x-amz-mp-object-size')
     if (stated !== undefined && stated !== String(size))
       throw new S3Error('InvalidRequest', `the parts have ${size} bytes, not ${stated}`)
-    const own = { etag, upload: name.id, ...checksumOf(call, upload, chosen) }
-    return { chosen, attributes: { ...describing(Object.entries(upload.attributes)), ...own } }
+    const ownAttributes = { etag, upload: name.id, ...checksumOf(call, upload, chosen) }
+    return { chosen, attributes: { ...describing(Object.entries(upload.attributes)), ...ownAttributes } }
   }
   const object = await uploads
     .complete(name, choose, preconditionOf(name.key, call.headers))
     .catch(async (error: unknown) => {
       // A client whose answer was lost repeats the request, and gets the object that it has completed.
-      const made = isAlthingError(error, 'not-found') ? await call.buckets.find(name) : undefined
-      if (made?.attributes['upload'] !== name.id || etagOf(made) !== etag) throw error
-      return made
+      const completed = isAlthingError(error, 'not-found') ? await call.buckets.find(name) : undefined
+      if (completed?.attributes['upload'] !== name.id || etagOf(completed) !== etag) throw error
+      return completed
     })
   return xmlReply('CompleteMultipartUploadResult', {
     Location: encodedPath(call.path),

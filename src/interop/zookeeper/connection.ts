@@ -3,7 +3,7 @@ import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import { placeOf } from '../../core/admission/places.ts'
 import { asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { Caller, rightsOf } from './caller.ts'
-import { Conversation, type Line } from './conversation.ts'
+import { Conversation } from './conversation.ts'
 import type { EndpointParts } from './endpoint-parts.ts'
 import { Inbox } from './inbox.ts'
 import { JuteReader } from './jute.ts'
@@ -18,7 +18,7 @@ const maxHandshakeMs = 10_000
 const maxFarewellMs = 2_000
 
 /** One ZooKeeper client's socket. It carries a four-letter command, or a handshake and then a {@link Conversation}. */
-export class Connection implements Line {
+export class Connection {
   readonly origin: CallerOrigin
   readonly inbox: Inbox
   readonly outbox: Outbox
@@ -51,6 +51,7 @@ export class Connection implements Line {
     } else if (session.hasLapsed(nowMs) || session.isReadOnly !== this.#parts.isReadOnly) this.cut()
   }
 
+  /** Closes the connection after sending the rest of the outbox. */
   end(): void {
     if (this.#state === 'over') return
     this.#stop()
@@ -90,9 +91,10 @@ export class Connection implements Line {
 
   async #handshake(): Promise<void> {
     const { frames } = this.inbox
-    const first = frames.peek()
-    if (first === undefined) return
-    const isWord = first > maxConnectBytes
+    const firstInt = frames.peek()
+    if (firstInt === undefined) return
+    // Four letters, read as a frame's length, are far above the size of any handshake.
+    const isWord = firstInt > maxConnectBytes
     const frame = isWord ? undefined : frames.next(maxConnectBytes)
     if (!isWord && frame === undefined) return
     this.#state = 'greeting'
@@ -100,7 +102,7 @@ export class Connection implements Line {
     const principal = await endpointHost.signIn({}, this.origin)
     const rights = rightsOf(endpointHost, principal)
     if (frame === undefined) {
-      const word = String.fromCharCode(...[24, 16, 8, 0].map((shift) => (first >> shift) & 0xff))
+      const word = String.fromCharCode(...[24, 16, 8, 0].map((shift) => (firstInt >> shift) & 0xff))
       const answer = this.#parts.answerWord(word, rights?.has('admin') === true)
       if (answer !== undefined && this.#socket.writable) this.#socket.write(answer)
       this.end()

@@ -7,7 +7,7 @@ import { prefixRange } from '../../core/base/bytes.ts'
 import { hasOpenssl, TestAuthority } from '../../world/certificates.test-support.ts'
 import { rootPassword } from '../endpoints/endpoint-fixture.test-support.ts'
 import { addWatchModes, watcherTypes } from './records.ts'
-import { dial, openBed, patient, sayWord, WireClient } from './wire-client.test-support.ts'
+import { dial, openBed, longWait, sayWord, WireClient } from './wire-client.test-support.ts'
 
 const { persistent, recursive } = addWatchModes
 const noWatches = { data: [], exist: [], child: [], persistent: [], recursive: [] }
@@ -101,7 +101,7 @@ describe('the requests of a session', () => {
     slow.socket.pause()
     const reads = Array.from({ length: 60 }, () => slow.get('/big').then(({ length }) => length))
     const answered = async (): Promise<number> => Number(/Sent: (\d+)/.exec(await sayWord(bed, 'srvr'))?.[1])
-    await vi.waitFor(async () => expect(await answered()).toBeGreaterThan(1), patient)
+    await vi.waitFor(async () => expect(await answered()).toBeGreaterThan(1), longWait)
     await writer.news()
     expect(await answered()).toBeLessThan(50)
     slow.socket.resume()

@@ -1,9 +1,8 @@
-import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import type { Caller } from './caller.ts'
+import type { Connection } from './connection.ts'
 import type { EndpointParts } from './endpoint-parts.ts'
-import type { Call, Inbox } from './inbox.ts'
+import type { Call } from './inbox.ts'
 import type { Jute } from './jute.ts'
-import type { Outbox } from './outbox.ts'
 import {
   connectedState,
   errorNumbers,
@@ -12,22 +11,11 @@ import {
   specialXids,
   watcherEvent,
 } from './records.ts'
-import { type Answer, type Asker, objectionTo, runRequest } from './requests.ts'
+import { type Answer, type Client, objectionTo, runRequest } from './requests.ts'
 import type { Session } from './session.ts'
 import { Traffic } from './traffic.ts'
 import { takeRun } from './write-runs.ts'
 import type { WriteRequest, ZnodeChange } from './znodes-types.ts'
-
-/** The connection, as its conversation sees it. */
-export interface Line {
-  readonly origin: CallerOrigin
-  readonly inbox: Inbox
-  readonly outbox: Outbox
-  /** Closes the connection after sending the rest of the outbox. */
-  end(): void
-  /** Closes the connection because of an error. */
-  fail(error: unknown): void
-}
 
 /** After this long, other connections get their turn. */
 const sliceMs = 5
@@ -36,7 +24,7 @@ const eventHeader = { xid: specialXids.event, zxid: -1, error: errorNumbers.ok }
 
 // Runs the requests of a ZooKeeper session on one connection, one after the other, and answers them in that order.
 // Watch events join the same stream as soon as a change is applied, so they precede every answer that shows it.
-export class Conversation implements Asker {
+export class Conversation implements Client {
   readonly session: Session
   readonly caller: Caller
   readonly traffic = new Traffic()
@@ -44,32 +32,32 @@ export class Conversation implements Asker {
   outstanding = 0
   isClosed = false
   readonly #parts: EndpointParts
-  readonly #line: Line
+  readonly #connection: Connection
   #isWaiting = false
 
-  constructor(parts: EndpointParts, line: Line, session: Session, caller: Caller) {
+  constructor(parts: EndpointParts, connection: Connection, session: Session, caller: Caller) {
     this.#parts = parts
-    this.#line = line
+    this.#connection = connection
     this.session = session
     this.caller = caller
-    line.outbox.mayAnswer = () => session.coversAnswer(this.#nowMs())
-    session.onChange = () => (session.state === 'ended' ? line.end() : line.outbox.flush())
+    connection.outbox.mayAnswer = () => session.coversAnswer(this.#nowMs())
+    session.onChange = () => (session.state === 'ended' ? connection.end() : connection.outbox.flush())
   }
 
   /** Runs the requests that have arrived, until one has to wait. */
   proceed(): void {
     if (this.isClosed) return
     const nowMs = this.#nowMs()
-    this.#line.inbox.collect(nowMs, this.session.timeoutMs)
+    this.#connection.inbox.collect(nowMs, this.session.timeoutMs)
     if (this.#isWaiting) return
     try {
       const wait = this.#runReady(nowMs)
-      this.#line.outbox.flush()
+      this.#connection.outbox.flush()
       if (wait === undefined) return
       this.#isWaiting = true
       wait.then(this.#resume, this.#fail)
     } catch (error) {
-      this.#line.fail(error)
+      this.#connection.fail(error)
     }
   }
 
@@ -80,13 +68,13 @@ export class Conversation implements Asker {
   notify(type: number, path: string): void {
     this.traffic.sent++
     this.#parts.traffic.sent++
-    this.#line.outbox.event((writer) =>
+    this.#connection.outbox.event((writer) =>
       writer.put(replyHeader, eventHeader).put(watcherEvent, { type, state: connectedState, path }),
     )
   }
 
-  breathe(): Promise<void> {
-    return this.#line.outbox.room()
+  waitForRoom(): Promise<void> {
+    return this.#connection.outbox.room()
   }
 
   close(): void {
@@ -105,25 +93,26 @@ export class Conversation implements Asker {
 
   /** The outcome may be unknown. Like ZooKeeper, we say so by dropping the connection. */
   readonly #fail = (error: unknown): void => {
-    this.#line.fail(error)
+    this.#connection.fail(error)
     this.caller.release()
   }
 
+  /** Runs requests from the inbox. Returns what to wait for before the next one, or `undefined` if none is left. */
   #runReady(sinceMs: number): Promise<unknown> | undefined {
-    const { inbox, outbox } = this.#line
+    const { inbox, outbox } = this.#connection
     for (let nowMs = sinceMs; !this.isClosed; nowMs = this.#nowMs()) {
       if (nowMs - sinceMs > sliceMs || outbox.isFull) return outbox.room()
       if (this.#parts.feed.isBehind) return this.#parts.feed.reached()
       const call = inbox.peek()
       if (call === undefined) return undefined
       if (inbox.shed(call, nowMs)) {
-        this.#receive()
+        this.#countReceived()
         this.#reply(call, { error: errorNumbers.throttled })
         continue
       }
       inbox.take(nowMs)
       const run = takeRun(call, inbox, nowMs)
-      for (const each of run) this.#count(each)
+      for (const each of run) this.#countAgainstLimit(each)
       const wait = run.length === 1 ? this.#run(call) : this.#runTogether(run)
       if (wait === undefined) continue
       this.outstanding = run.length
@@ -132,16 +121,16 @@ export class Conversation implements Asker {
     return undefined
   }
 
-  #receive(): void {
+  #countReceived(): void {
     this.traffic.received++
     this.#parts.traffic.received++
   }
 
   /** Throws `overloaded`. */
-  #count({ request, bytes }: Call): void {
-    this.#receive()
+  #countAgainstLimit({ request, bytes }: Call): void {
+    this.#countReceived()
     if (request?.op !== 'ping')
-      this.#parts.endpointHost.count(this.caller.principal, this.#line.origin, bytes)
+      this.#parts.endpointHost.count(this.caller.principal, this.#connection.origin, bytes)
   }
 
   #run(call: Call): Promise<void> | undefined {
@@ -157,13 +146,14 @@ export class Conversation implements Asker {
     return runRequest(this.#parts, this, request)
   }
 
+  /** Runs pipelined writes, or syncs, in as few commits as possible. */
   async #runTogether(run: readonly Call[]): Promise<void> {
     const minPlanned = 64
     const growth = 4
     for (let done = 0, length = run.length; done < run.length && !this.isClosed; ) {
       const answers = await this.#answersTo(run.slice(done, done + length))
       for (const answer of answers) this.#reply(run[done++] as Call, answer)
-      this.#line.outbox.flush()
+      this.#connection.outbox.flush()
       // A run that was cut short will probably be cut again, so planning much more of it would be wasted.
       length = Math.max(minPlanned, growth * answers.length)
     }
@@ -190,7 +180,7 @@ export class Conversation implements Asker {
     const { error, body } = answer
     // A client takes the zxid of an answer as the point up to which it has all events.
     const zxid = Math.min(answer.zxid ?? feed.revision, feed.revision)
-    const writer = this.#line.outbox.beginAnswer().put(replyHeader, { xid, zxid, error })
+    const writer = this.#connection.outbox.beginAnswer().put(replyHeader, { xid, zxid, error })
     if (request !== undefined && error === errorNumbers.ok)
       writer.put(operations[request.op].reply as Jute<unknown>, body)
     writer.endFrame()
@@ -198,7 +188,7 @@ export class Conversation implements Asker {
     this.traffic.answered(latencyMs)
     traffic.answered(latencyMs)
     endpointHost.answered(request?.op ?? 'unknown', errorNames.get(error) ?? 'other', startedMs)
-    if (answer.isLast === true || error === errorNumbers.sessionMoved) this.#line.end()
+    if (answer.isLast === true || error === errorNumbers.sessionMoved) this.#connection.end()
   }
 
   #nowMs(): number {

@@ -4,12 +4,12 @@ import type { ChangeFeed } from './change-feed.ts'
 import type { Sessions } from './sessions.ts'
 import type { Traffic } from './traffic.ts'
 import type { WatchTable } from './watch-table.ts'
-import type { ZnodeService } from './znodes-types.ts'
+import type { Znodes } from './znodes.ts'
 
 /** The state that the connections of one ZooKeeper endpoint share. */
 export interface EndpointParts {
   readonly endpointHost: EndpointHost
-  readonly znodes: ZnodeService
+  readonly znodes: Znodes
   readonly feed: ChangeFeed
   readonly sessions: Sessions
   readonly watches: WatchTable

@@ -20,7 +20,7 @@ const notServing = 'This ZooKeeper instance is not currently serving requests\n'
 
 const forAll = new Map<string, (endpoint: Endpoint, isAdmin: boolean) => string>([
   ['ruok', () => 'imok'],
-  ['isro', (endpoint) => (modeOf(endpoint) === undefined ? 'null' : endpoint.isReadOnly ? 'ro' : 'rw')],
+  ['isro', readOnlyText],
   ['srvr', (endpoint) => serverText(endpoint, '')],
   [
     'stat',
@@ -59,6 +59,11 @@ function modeOf({ endpointHost, isReadOnly }: Endpoint): string | undefined {
   if (members.length === 1) return 'standalone'
   if (role === 'leader') return 'leader'
   return members.some(({ id, isVoter }) => id === endpointHost.node.id && isVoter) ? 'follower' : 'observer'
+}
+
+function readOnlyText(endpoint: Endpoint): string {
+  if (modeOf(endpoint) === undefined) return 'null'
+  return endpoint.isReadOnly ? 'ro' : 'rw'
 }
 
 function countKeys({ endpointHost }: Endpoint, prefix: string): number {

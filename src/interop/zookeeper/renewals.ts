@@ -18,7 +18,7 @@ const retryMs = 50
 export class Renewals {
   readonly #world: World
   readonly #store: Store
-  readonly #wanted = new Set<Renewable>()
+  readonly #requested = new Set<Renewable>()
   #isBusy = false
   #retry: Timer | undefined
 
@@ -29,23 +29,23 @@ export class Renewals {
 
   /** Requests a renewal, which is retried until it succeeds, the lease is gone, or {@link forget} is called. */
   want(session: Renewable): void {
-    this.#wanted.add(session)
+    this.#requested.add(session)
     if (!this.#isBusy) void this.#renew()
   }
 
   forget(session: Renewable): void {
-    this.#wanted.delete(session)
+    this.#requested.delete(session)
   }
 
   close(): void {
-    this.#wanted.clear()
+    this.#requested.clear()
     this.#retry?.cancel()
   }
 
   async #renew(): Promise<void> {
-    this.#isBusy = this.#wanted.size > 0
+    this.#isBusy = this.#requested.size > 0
     if (!this.#isBusy) return
-    const batch = [...this.#wanted].slice(0, storeLimits.renewalsMax)
+    const batch = [...this.#requested].slice(0, storeLimits.renewalsMax)
     const sentMs = this.#world.clock.monotonicMs()
     const leases = batch.map(({ lease }) => lease)
     const results = await this.#store
@@ -53,12 +53,12 @@ export class Renewals {
       .catch(() => undefined)
     let hasFailed = false
     for (const [index, session] of batch.entries()) {
-      if (!this.#wanted.delete(session)) continue
+      if (!this.#requested.delete(session)) continue
       const result = results?.[index]
       if (isAlthingError(result, 'lease-not-found')) session.end()
       else if (result !== undefined && !isAlthingError(result)) session.renewed(sentMs)
       else {
-        this.#wanted.add(session)
+        this.#requested.add(session)
         hasFailed = true
       }
     }

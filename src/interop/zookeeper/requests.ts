@@ -10,21 +10,19 @@ import {
   type StepResult,
   watcherTypes,
 } from './records.ts'
-import { restoreWatches, type ReturningOwner } from './restore-watches.ts'
+import { restoreWatches, type ReconnectedClient } from './restore-watches.ts'
 import type { Session } from './session.ts'
 import { watchKinds } from './watch-table.ts'
-import type { ReadName, WriteRequest } from './znodes-types.ts'
+import type { ReadName, WriteRequest, ZnodeAnswer } from './znodes-types.ts'
 
-export interface Answer {
-  readonly error: number
-  readonly body?: unknown
+export interface Answer extends ZnodeAnswer<unknown> {
   /** Default: the revision of the node's replica. */
   readonly zxid?: number
   /** True if the connection ends after this answer. */
   readonly isLast?: boolean
 }
 
-export interface Asker extends ReturningOwner {
+export interface Client extends ReconnectedClient {
   readonly caller: Caller
   readonly session: Session
 }
@@ -45,7 +43,7 @@ const kindsByMode: Readonly<Record<number, number>> = {
 
 // Runs one ZooKeeper request. A read is answered synchronously, together with setting its watch, so no change can
 // come between the two. It fails if the cluster cannot decide.
-export function runRequest(parts: EndpointParts, client: Asker, request: Request): Answer | Promise<Answer> {
+export function runRequest(parts: EndpointParts, client: Client, request: Request): Answer | Promise<Answer> {
   const { znodes } = parts
   const { caller, session } = client
   switch (request.op) {
@@ -90,14 +88,14 @@ export function runRequest(parts: EndpointParts, client: Asker, request: Request
 }
 
 /** Returns the error answer if the client may not write or sync. */
-export function objectionTo({ caller, session }: Asker): Answer | undefined {
+export function objectionTo({ caller, session }: Client): Answer | undefined {
   if (session.isReadOnly) return { error: errorNumbers.notReadOnly }
   return caller.rights === undefined ? { error: errorNumbers.noAuth } : undefined
 }
 
 function askCluster(
   { znodes }: EndpointParts,
-  client: Asker,
+  client: Client,
   request: WriteRequest | Extract<Request, { op: 'sync' }>,
 ): Answer | Promise<Answer> {
   const objection = objectionTo(client)
@@ -108,7 +106,7 @@ function askCluster(
 
 function read(
   parts: EndpointParts,
-  client: Asker,
+  client: Client,
   op: ReadName,
   { path, watch }: RequestOf<'getData'>,
 ): Answer {
@@ -135,7 +133,7 @@ function multiRead({ znodes }: EndpointParts, caller: Caller, steps: readonly St
   return { error: errorNumbers.ok, body: results }
 }
 
-function addWatch({ watches }: EndpointParts, client: Asker, { path, mode }: RequestOf<'addWatch'>): Answer {
+function addWatch({ watches }: EndpointParts, client: Client, { path, mode }: RequestOf<'addWatch'>): Answer {
   const kind = kindsByMode[mode]
   if (kind === undefined || !isPath(path)) return { error: errorNumbers.badArguments }
   if (!client.mayWatch(path)) return { error: errorNumbers.noAuth }
@@ -145,7 +143,7 @@ function addWatch({ watches }: EndpointParts, client: Asker, { path, mode }: Req
 
 async function setWatches(
   parts: EndpointParts,
-  client: Asker,
+  client: Client,
   watches: RequestOf<'setWatches'>,
 ): Promise<Answer> {
   if (client.caller.rights === undefined) return { error: errorNumbers.noAuth }
@@ -156,7 +154,7 @@ async function setWatches(
 
 function findWatches(
   { watches }: EndpointParts,
-  client: Asker,
+  client: Client,
   { op, body }: Extract<Request, { op: 'checkWatches' | 'removeWatches' }>,
 ): Answer {
   const kinds = kindsByType[body.type]

@@ -8,7 +8,7 @@ import type { EndpointFixture } from '../endpoints/endpoint-fixture.test-support
 import { type CallerStore, EndpointHost } from '../endpoints/endpoint-host.ts'
 import { Renewals } from './renewals.ts'
 import { marginMsOf, Session } from './session.ts'
-import { dial, openBed, patient, sayWord, WireClient } from './wire-client.test-support.ts'
+import { dial, openBed, longWait, sayWord, WireClient } from './wire-client.test-support.ts'
 
 const expired = { timeoutMs: 0, sessionId: 0n }
 
@@ -58,8 +58,8 @@ describe('a session', () => {
       const { body } = await client.create('/mine-', 3)
       expect(await watcher.get(body?.path ?? '/none', true)).toBe('')
       return client
-    }, patient)
-    await vi.waitFor(() => expect(watcher.events.join()).toMatch(/^deleted \/mine/), patient)
+    }, longWait)
+    await vi.waitFor(() => expect(watcher.events.join()).toMatch(/^deleted \/mine/), longWait)
     await silent.closed
     expect((await WireClient.open(dial(bed), silent.resumption)).welcome).toMatchObject(expired)
   })
@@ -71,7 +71,7 @@ describe('a session', () => {
     onTestFinished(() => want.mockRestore())
     await sleep(marginMsOf(120_000) + 10)
     const ping = client.call('ping', {})
-    await vi.waitFor(() => expect(want).toHaveBeenCalled(), patient)
+    await vi.waitFor(() => expect(want).toHaveBeenCalled(), longWait)
     await sayWord(bed, 'ruok')
     expect(client.heard).toEqual([])
     const [renewals, [session]] = [want.mock.contexts[0] as Renewals, want.mock.calls[0] as [Session]]
@@ -113,7 +113,7 @@ describe('a session', () => {
       const client = await WireClient.open(dial(bed, 2), moved.resumption)
       expect(client.welcome).toBeDefined()
       return client
-    }, patient)
+    }, longWait)
     expect((await third.call('getEphemerals', { prefix: '/' })).body?.paths).toEqual(['/mine'])
   })
 
@@ -124,7 +124,7 @@ describe('a session', () => {
     await client.create('/a')
     isolate(bed, index, true)
     expect((await client.set('/a', 'lost')).error).toBe('connectionLoss')
-    await vi.waitFor(async () => expect(await sayWord(bed, 'isro', index)).toBe('ro'), patient)
+    await vi.waitFor(async () => expect(await sayWord(bed, 'isro', index)).toBe('ro'), longWait)
     for (const hello of [client.resumption, { readOnly: true, lastZxidSeen: client.lastZxid + 99 }])
       expect((await WireClient.open(dial(bed, index), hello)).welcome).toBeUndefined()
     const reader = await WireClient.open(dial(bed, index), { readOnly: true })
@@ -174,7 +174,7 @@ describe('renewals', () => {
     for (const session of sessions) session.coversAnswer(askedMs)
     await vi.waitFor(
       () => expect(sessions.filter((each) => each.hasLapsed(askedMs + 1))).toHaveLength(1),
-      patient,
+      longWait,
     )
     expect(sizes).toEqual([1, 1_000, 500])
     expect(sessions[6]?.state).toBe('ended')

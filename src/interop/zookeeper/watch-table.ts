@@ -77,6 +77,7 @@ export class WatchTable {
     for (const path of this.pathsOf(owner)) this.remove(owner, path, ~0)
   }
 
+  /** Notifies the watchers of the znode, the recursive watchers of its ancestors, and its parent's child watchers. */
   fire({ type, path, acl }: ZnodeChange): void {
     const isDeleted = type === 'deleted'
     const firing = data | persistent | recursive | (isDeleted ? child : 0)

@@ -22,7 +22,7 @@ import {
   watcherEvent,
 } from './records.ts'
 
-export const patient = { timeout: 60_000 }
+export const longWait = { timeout: 60_000 }
 const openAcl = [{ perms: 31, scheme: 'world', id: 'anyone' }]
 
 export interface WireAnswer<Body> {
@@ -37,7 +37,7 @@ function nameIn(table: Readonly<Record<string, number>>, value: number): string 
 }
 
 export async function openBed(options: EndpointFixtureOptions = {}): Promise<EndpointFixture> {
-  const bed = await EndpointFixture.open({ doors: ['zookeeper'], ...options })
+  const bed = await EndpointFixture.open({ endpoints: ['zookeeper'], ...options })
   onTestFinished(() => bed.close())
   return bed
 }

@@ -7,7 +7,7 @@ const maxRunLength = 1_000
 const maxRunBytes = 512 * 1024
 const writes = /^(create|setData|setACL|delete$|multi$)/
 
-/** Returns `first`, and takes the calls that may share its round from the inbox: further writes, or further syncs. */
+/** Returns `first`, with the following writes or syncs that may share its commit. It removes those from the inbox. */
 export function takeRun(first: Call, inbox: Inbox, nowMs: number): Call[] {
   const run = [first]
   const kind = kindOf(first)

@@ -25,8 +25,13 @@ export function done(request: WriteRequest, results: readonly PlannedStep[], zxi
 export function refused(request: WriteRequest, cause: unknown, at: number, zxid: number): ZnodeWritten {
   const error = errorNumberOf(cause)
   if (request.op !== 'multi' || error === sessionExpired || error === sessionMoved) return { zxid, error }
-  const errors = request.body.map((_, index) =>
-    index < at ? ok : index === at ? error : runtimeInconsistency,
-  )
-  return { zxid, error: ok, body: errors.map((each) => ({ op: 'error', body: { error: each } })) }
+  const errorOfStep = (index: number): number => {
+    if (index === at) return error
+    return index < at ? ok : runtimeInconsistency
+  }
+  return {
+    zxid,
+    error: ok,
+    body: request.body.map((_, i) => ({ op: 'error', body: { error: errorOfStep(i) } })),
+  }
 }

@@ -21,7 +21,7 @@ const catchUpMs = 200
 const missing: PathRead = { node: undefined, numChildren: 0 }
 
 /** Reads the tree of znodes from this node's own replica, which may be behind. It checks no permissions. */
-export class TreeCopy {
+export class TreeReplica {
   // By parent: the revision at which a child on a lease was last deleted. The end of a lease writes nothing, so this
   // is part of `pzxid` until the sweeper has stored it and removes the entry.
   readonly ended = new Map<string, number>()

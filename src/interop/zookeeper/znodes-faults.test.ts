@@ -1,4 +1,4 @@
-/** Three doors plan on their own copies, which faults keep behind, beside a program with `althing.tree`. */
+/** Three endpoints plan on their own copies, which faults keep behind, beside a program with `althing.tree`. */
 import { expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { anonymous } from '../../cluster/access/principal.ts'
@@ -12,12 +12,13 @@ import { nodeKey, parentOf } from '../../blocks/tree/tree-path.ts'
 import { Tree } from '../../blocks/tree/tree.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
-import type { EndpointStore } from '../endpoints/endpoint-store.ts'
+import type { EndpointStore } from '../endpoints/endpoint-host.ts'
 import { errorNumbers, type StepResult } from './records.ts'
 import { openAcl } from './znodes-acl.ts'
+import { changesOf, znodeKeys } from './znodes-changes.ts'
 import type { WriteRequest, ZnodeCaller } from './znodes-types.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import { changesOf, znodeKeys, Znodes } from './znodes.ts'
+import { Znodes } from './znodes.ts'
 import { openClusterNode } from '../../blocks/open-node.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
 
@@ -45,7 +46,7 @@ class Told {
 class Cluster {
   readonly simulation: Simulation
   readonly nodes = new Map<number, ClusterNode>()
-  readonly doors = new Map<number, Endpoint>()
+  readonly endpoints = new Map<number, Endpoint>()
   spoiled = 0
   commits = 0
 
@@ -80,7 +81,7 @@ class Cluster {
         const store = overriding(own, spies) as EndpointStore
         const endpoint = { id, world, store, znodes: new Znodes({ world, node, own }, { sweepMs: 300 }) }
         this.nodes.set(id, node)
-        this.doors.set(id, endpoint)
+        this.endpoints.set(id, endpoint)
         await Promise.all(Array.from({ length: clients }, () => client(endpoint)))
       })
   }
@@ -136,7 +137,7 @@ async function count({ znodes }: Endpoint, caller: ZnodeCaller, told: Told): Pro
 }
 
 /**
- * A pipeline on a node that every door changes. The last request succeeds whatever came before, so its version tells whether the refusal before it was
+ * A pipeline on a node that every endpoint changes. The last request succeeds whatever came before, so its version tells whether the refusal before it was
  * right at the moment of the commit.
  */
 async function pipeline({ znodes, world }: Endpoint, caller: ZnodeCaller, told: Told): Promise<void> {
@@ -170,7 +171,7 @@ async function race({ znodes, world }: Endpoint, caller: ZnodeCaller): Promise<v
     await znodes.write(caller, requests[world.random.integer(0, requests.length - 1)] as WriteRequest)
 }
 
-/** A node that was locked on one door is locked on all: it is neither missing nor open. */
+/** A node that was locked on one endpoint is locked on all: it is neither missing nor open. */
 async function lock({ znodes, world }: Endpoint, caller: ZnodeCaller, told: Told): Promise<void> {
   const known = told.locked.at(-1)
   if (known !== undefined) {
@@ -273,7 +274,7 @@ test.each(effort([1], [1, 2]))(
     expect(
       Math.min(told.numbered.length, told.counted, told.locked.length, told.refused, cluster.spoiled),
     ).toBeGreaterThan(10)
-    for (const endpoint of cluster.doors.values()) {
+    for (const endpoint of cluster.endpoints.values()) {
       const stat = (path: string) => endpoint.znodes.read(callerAt(endpoint), 'exists', path).body?.stat
       const left = endpoint.znodes.read(callerAt(endpoint), 'getChildren', '/queue').body?.children
       expect(stat('/queue')).toMatchObject({ cversion, pzxid })
@@ -285,7 +286,7 @@ test.each(effort([1], [1, 2]))(
   },
 )
 
-test('a door that is cut off gives no refusal from its old copy', async () => {
+test('an endpoint that is cut off gives no refusal from its old copy', async () => {
   const answers: number[] = []
   const cluster: Cluster = new Cluster(1, 1, async (endpoint) => {
     await sleep(endpoint.world, 3_000)
@@ -299,16 +300,16 @@ test('a door that is cut off gives no refusal from its old copy', async () => {
     await sleep(endpoint.world, 200)
     const request = { op: 'setData', body: { path: '/new', data: null, version: -1 } } as const
     // It may say that it cannot decide, as often as it likes.
-    const patience = { timeoutMs: 30_000, backoff: { minMs: 50, maxMs: 500 }, mayRepeat: isAlthingError }
+    const retrying = { timeoutMs: 30_000, backoff: { minMs: 50, maxMs: 500 }, mayRepeat: isAlthingError }
     answers.push(
-      (await retry(endpoint.world, () => endpoint.znodes.write(callerAt(endpoint), request), patience)).error,
+      (await retry(endpoint.world, () => endpoint.znodes.write(callerAt(endpoint), request), retrying)).error,
     )
   })
   await cluster.simulation.runUntil(() => answers.length === 2)
   expect(answers).toEqual([errorNumbers.ok, errorNumbers.ok])
 })
 
-test('a door that is cut off lets nobody in by an old ACL', async () => {
+test('an endpoint that is cut off lets nobody in by an old ACL', async () => {
   const answers: number[] = []
   const cluster: Cluster = new Cluster(1, 1, async (endpoint) => {
     const write = (request: WriteRequest) => endpoint.znodes.write(callerAt(endpoint), request)
@@ -327,7 +328,7 @@ test('a door that is cut off lets nobody in by an old ACL', async () => {
   expect(answers).toEqual([errorNumbers.noAuth, errorNumbers.noAuth])
 })
 
-test('a door that is cut off refuses nothing in a pipeline for an old version', async () => {
+test('an endpoint that is cut off refuses nothing in a pipeline for an old version', async () => {
   const answers: number[] = []
   const cluster: Cluster = new Cluster(1, 1, async (endpoint) => {
     const write = (request: WriteRequest) => endpoint.znodes.write(callerAt(endpoint), request)
@@ -354,25 +355,28 @@ test('a door that is cut off refuses nothing in a pipeline for an old version', 
 test.each([
   ['with numbers', flags.sequential],
   ['without', flags.persistent],
-])('three doors create below one parent %s: each gets its share, and no plan is spoiled', async (_, mode) => {
-  const made = new Map(members.map(({ id }) => [id, 0]))
-  const total = (): number => [...made.values()].reduce((sum, each) => sum + each)
-  const cluster = new Cluster(1, 10, async (endpoint) => {
-    await sleep(endpoint.world, 3_000)
-    await endpoint.znodes.write(callerAt(endpoint), create('/q'))
-    for (;;) {
-      const name = `/q/${endpoint.world.random.integer(0, 1e9)}-`
-      const { error } = await endpoint.znodes.write(callerAt(endpoint), create(name, mode))
-      expect(error).toBe(errorNumbers.ok)
-      made.set(endpoint.id, (made.get(endpoint.id) ?? 0) + 1)
-    }
-  })
-  await cluster.simulation.runUntil(() => total() >= 300)
-  const { spoiled } = cluster
-  await cluster.simulation.runUntil(() => total() >= 900)
-  expect(Math.min(...made.values())).toBeGreaterThan(180)
-  expect(cluster.spoiled - spoiled).toBe(0)
-})
+])(
+  'three endpoints create below one parent %s: each gets its share, and no plan is spoiled',
+  async (_, mode) => {
+    const made = new Map(members.map(({ id }) => [id, 0]))
+    const total = (): number => [...made.values()].reduce((sum, each) => sum + each)
+    const cluster = new Cluster(1, 10, async (endpoint) => {
+      await sleep(endpoint.world, 3_000)
+      await endpoint.znodes.write(callerAt(endpoint), create('/q'))
+      for (;;) {
+        const name = `/q/${endpoint.world.random.integer(0, 1e9)}-`
+        const { error } = await endpoint.znodes.write(callerAt(endpoint), create(name, mode))
+        expect(error).toBe(errorNumbers.ok)
+        made.set(endpoint.id, (made.get(endpoint.id) ?? 0) + 1)
+      }
+    })
+    await cluster.simulation.runUntil(() => total() >= 300)
+    const { spoiled } = cluster
+    await cluster.simulation.runUntil(() => total() >= 900)
+    expect(Math.min(...made.values())).toBeGreaterThan(180)
+    expect(cluster.spoiled - spoiled).toBe(0)
+  },
+)
 
 test('a pipeline of multis, refusals and sequential creates is one commit', async () => {
   let errors: readonly number[] = []
@@ -393,7 +397,7 @@ test('a pipeline of multis, refusals and sequential creates is one commit', asyn
   expect([cluster.commits, cluster.spoiled]).toEqual([2, 0])
 })
 
-test('doors write plain transactions while the leader refuses wide ones', async () => {
+test('endpoints write plain transactions while the leader refuses wide ones', async () => {
   const paths: unknown[] = []
   const refusals: unknown[] = []
   const client = async (endpoint: Endpoint): Promise<void> => {

@@ -2,10 +2,10 @@ import { prefixRange } from '../../core/base/bytes.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { encodeLeft, isSpent, isSwept, nodeFrom } from '../../blocks/tree/tree-node.ts'
+import { encodeLeft, isExpired, needsSweep, nodeFrom } from '../../blocks/tree/tree-node.ts'
 import { containerKey, containersPrefix, nodeKey, nodesPrefix, noteKey } from '../../blocks/tree/tree-path.ts'
-import type { EndpointStore } from '../endpoints/endpoint-store.ts'
-import { pathOfNode, type TreeCopy } from './znodes-copy.ts'
+import type { EndpointStore } from '../endpoints/endpoint-host.ts'
+import { pathOfNode, type TreeReplica } from './znodes-copy.ts'
 import type { TreeWriter } from './znodes-writer.ts'
 
 const noteEndsEveryMs = 1_000
@@ -14,7 +14,7 @@ const pathsAtOnce = 100
 
 export interface SweeperOptions {
   readonly world: World
-  readonly copy: TreeCopy
+  readonly replica: TreeReplica
   readonly writer: TreeWriter
   /** The store, with the node's own permissions. */
   readonly store: EndpointStore
@@ -29,17 +29,11 @@ export class TreeSweeper {
 
   constructor(options: SweeperOptions) {
     this.#options = options
-    const { copy, sweepMs } = options
-    void this.#repeat(
-      noteEndsEveryMs,
-      () => [...copy.ended.keys()],
-      (path) => this.#noteEnd(path),
-    )
-    void this.#repeat(
-      sweepMs,
-      () => this.#marked(),
-      (path) => this.#sweep(path),
-    )
+    const { replica, sweepMs } = options
+    const parentsOfEnded = (): string[] => [...replica.ended.keys()]
+    const marked = (): readonly string[] => this.#marked()
+    void this.#repeat(noteEndsEveryMs, parentsOfEnded, (path) => this.#noteEnd(path))
+    void this.#repeat(sweepMs, marked, (path) => this.#sweep(path))
   }
 
   close(): void {
@@ -68,23 +62,23 @@ export class TreeSweeper {
 
   /** Lists the containers and TTL znodes, deepest first, since deleting those may empty their parents. */
   #marked(): readonly string[] {
-    const marks = this.#options.copy.keysIn(prefixRange(containersPrefix))
+    const marks = this.#options.replica.keysIn(prefixRange(containersPrefix))
     return marks
       .flatMap(({ key }) => pathOfNode(nodesPrefix + key.slice(containersPrefix.length)) ?? [])
       .reverse()
   }
 
   async #sweep(path: string): Promise<void> {
-    const { world, copy, writer, store } = this.#options
-    const read = copy.read(path)
+    const { world, replica, writer, store } = this.#options
+    const read = replica.read(path)
     const node = nodeFrom(path, read)
-    if (node === undefined || !isSwept(node)) {
+    if (node === undefined || !needsSweep(node)) {
       // Stored data may still have the mark of a deleted TTL znode.
       await store.txn({
         compare: [{ target: 'modRevision', key: nodeKey(path), op: '=', value: read.node?.modRevision ?? 0 }],
         then: [{ op: 'delete', key: containerKey(path) }],
       })
-    } else if (isSpent(node, world.clock.wallMs())) {
+    } else if (isExpired(node, world.clock.wallMs())) {
       // A refusal means that another endpoint was faster, or that the znode is in use again.
       await writer.commit({ store, changes: [(plan) => [plan.apply({ op: 'expire', path })]] })
     }
@@ -92,11 +86,11 @@ export class TreeSweeper {
 
   /** Stores when a child ended with its lease, so that `pzxid` outlasts the history. A later call drops the entry. */
   async #noteEnd(path: string): Promise<void> {
-    const { copy, store } = this.#options
-    const { endedAt = 0, ...read } = copy.read(path)
+    const { replica, store } = this.#options
+    const { endedAt = 0, ...read } = replica.read(path)
     const node = nodeFrom(path, read)
     if (node === undefined || Math.max(node.pzxid, node.czxid) >= endedAt) {
-      copy.ended.delete(path)
+      replica.ended.delete(path)
       return
     }
     const key = noteKey(path, 'left')

@@ -1,9 +1,9 @@
-// The contract between the ZooKeeper endpoint's connections and its data, the znodes. `znodes.ts` implements it.
+// The types that the ZooKeeper endpoint's connections share with its data, the znodes in `znodes.ts`.
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import type { Compare, LeaseId } from '../../core/contracts/store.ts'
 import type { AclEntry } from '../../blocks/tree/tree-node.ts'
-import type { EndpointStore } from '../endpoints/endpoint-store.ts'
-import { errorNumbers, type ReplyOf, type Request, type Step, type StepResult } from './records.ts'
+import type { EndpointStore } from '../endpoints/endpoint-host.ts'
+import { errorNumbers, type ReplyOf, type Request, type Step } from './records.ts'
 
 /** An identity for ACLs: `digest` with `user:hash`, `ip` with an address, or `x509` with a subject. */
 export interface Identity {
@@ -51,28 +51,6 @@ export interface ZnodeChange {
   readonly path: string
   /** The znode's ACL at that moment, if the change itself shows it. */
   readonly acl?: readonly AclEntry[]
-}
-
-export interface ZnodeService {
-  /** The revision of the node's own replica, which all reads use. */
-  readonly zxid: number
-  /** Reads synchronously. `exists` of a missing znode answers `noNode`. Throws if the replica has failed. */
-  read<Name extends ReadName>(caller: ZnodeCaller, name: Name, path: string): ZnodeAnswer<ReplyOf<Name>>
-  multiRead(caller: ZnodeCaller, steps: readonly Step[]): ZnodeAnswer<readonly StepResult[]>
-  /** Lists the ephemeral znodes of the caller's session whose paths begin with `prefix`. */
-  ephemerals(caller: ZnodeCaller, prefix: string): readonly string[]
-  /** Whether the caller may watch this znode, by its permissions on keys and by `acl` (default: the znode's own). */
-  mayWatch(caller: ZnodeCaller, path: string, acl?: ZnodeChange['acl']): boolean
-  /**
-   * Calls are independent: to keep a session's order, wait for one before the next. A `multi` that is refused answers `ok`, with an error for each
-   * step. Rejects with the store's error when the cluster cannot decide; the outcome may then be unknown, so close the connection.
-   */
-  write(caller: ZnodeCaller, request: WriteRequest): Promise<ZnodeWritten>
-  /** Like {@link write}, for as many leading requests as can share one commit (at least one). The rest do not run. */
-  writeRun(caller: ZnodeCaller, requests: readonly WriteRequest[]): Promise<readonly ZnodeWritten[]>
-  /** Resolves when the node's replica has every write that was acknowledged before the call. */
-  sync(): Promise<void>
-  close(): void
 }
 
 /** A refusal with one of ZooKeeper's error numbers, which becomes the request's answer. */

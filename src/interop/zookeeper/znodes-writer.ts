@@ -6,8 +6,8 @@ import type { PathRead } from '../../blocks/tree/tree-node.ts'
 import { parentOf } from '../../blocks/tree/tree-path.ts'
 import { type StepResult, TreePlan, type TreePlanOptions } from '../../blocks/tree/tree-plan.ts'
 import { transactionOf, type TreeTransaction } from '../../blocks/tree/tree-transaction.ts'
-import type { EndpointStore } from '../endpoints/endpoint-store.ts'
-import type { TreeCopy } from './znodes-copy.ts'
+import type { EndpointStore } from '../endpoints/endpoint-host.ts'
+import type { TreeReplica } from './znodes-copy.ts'
 import { ZnodeRefusal } from './znodes-types.ts'
 
 /** For this long, a change is planned again when other writers were faster. */
@@ -19,7 +19,7 @@ export interface Run {
   /** A further condition. Once it has failed, each change must throw. */
   readonly fence?: Compare | undefined
   /** Called with each path before it is read. May throw. */
-  readonly look?: (path: string) => void
+  readonly beforeRead?: (path: string) => void
   readonly permit?: TreePlanOptions['permit']
   /** Each function applies its steps, or throws and has no effect. It is called once for each attempt. */
   readonly changes: readonly ((plan: TreePlan) => readonly StepResult[])[]
@@ -44,22 +44,23 @@ interface Planned extends Omit<Committed, 'revision'> {
 // if the transaction's conditions show that the replica was behind.
 export class TreeWriter {
   readonly #world: World
-  readonly #copy: TreeCopy
+  readonly #replica: TreeReplica
 
-  constructor(world: World, copy: TreeCopy) {
+  constructor(world: World, replica: TreeReplica) {
     this.#world = world
-    this.#copy = copy
+    this.#replica = replica
   }
 
   // Resolves when the node's replica has the changes. A refusal never rests on an outdated replica. Rejects if the
   // store refuses the first change.
   async commit(run: Run): Promise<Committed> {
     const untilMs = this.#world.clock.monotonicMs() + retryForMs
+    // A wide transaction may exceed the usual size limits, and lets the store number the sequential znodes.
     let isWide = true
     let { length } = run.changes
     for (let isFresh = false; this.#world.clock.monotonicMs() < untilMs; ) {
       const { plan, outcomes, nowMs } = this.#plan(run, length)
-      if (plan === undefined && isFresh) return { outcomes, nowMs, revision: this.#copy.revision }
+      if (plan === undefined && isFresh) return { outcomes, nowMs, revision: this.#replica.revision }
       if (plan !== undefined) {
         const txn = transactionOf(plan, { commutes: true, drawsNumbers: isWide })
         // A retry takes half the run, which has fewer conditions, and narrows down a change that the store refuses.
@@ -76,7 +77,7 @@ export class TreeWriter {
           continue
         }
       }
-      await this.#copy.sync()
+      await this.#replica.sync()
       isFresh = true
     }
     const message = `could not change the znodes within ${retryForMs} ms because of concurrent writes`
@@ -84,11 +85,11 @@ export class TreeWriter {
   }
 
   /** Refusals at the head of the run need only a fresh replica, and are answered alone. Later ones need conditions. */
-  #plan({ look, permit, changes }: Run, length: number): Planned {
+  #plan({ beforeRead, permit, changes }: Run, length: number): Planned {
     const nowMs = Math.round(this.#world.clock.wallMs())
     const read = (path: string): PathRead => {
-      look?.(path)
-      return this.#copy.read(path)
+      beforeRead?.(path)
+      return this.#replica.read(path)
     }
     const outcomes: Outcome[] = []
     let plan: TreePlan | undefined
@@ -115,7 +116,7 @@ export class TreeWriter {
     const reply = await (isWide ? store.wideTxn(request, txn.numberings) : store.txn(request))
     if (!reply.succeeded) return reply
     try {
-      await (txn.then.length === 0 ? this.#copy.sync() : this.#copy.reach(reply.revision))
+      await (txn.then.length === 0 ? this.#replica.sync() : this.#replica.reach(reply.revision))
     } catch (cause) {
       const message = 'the change was committed, but this node has not applied it yet'
       throw new AlthingError('unavailable', message, { outcome: 'unknown', cause })

@@ -9,11 +9,12 @@ import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { EndpointFixture } from '../endpoints/endpoint-fixture.test-support.ts'
-import type { EndpointStore } from '../endpoints/endpoint-store.ts'
+import type { EndpointStore } from '../endpoints/endpoint-host.ts'
 import { errorNumbers, type Request, type Step } from './records.ts'
 import { admits, openAcl, storedAcl } from './znodes-acl.ts'
+import { changesOf, znodeKeys } from './znodes-changes.ts'
 import type { ReadName, WriteRequest, ZnodeCaller } from './znodes-types.ts'
-import { changesOf, znodeKeys, Znodes } from './znodes.ts'
+import { Znodes } from './znodes.ts'
 import { ZooKeeperClient } from './zookeeper-client.ts'
 import { openClusterNode } from '../../blocks/open-node.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
@@ -67,8 +68,8 @@ function set(path: string): Extract<Step, { op: 'setData' }> {
   return { op: 'setData', body: { path, data: some, version: -1 } }
 }
 
-describe('the door and althing.tree', () => {
-  test('see the same nodes, and only the door checks ACLs', () =>
+describe('the endpoint and althing.tree', () => {
+  test('see the same nodes, and only the endpoint checks ACLs', () =>
     inSimulator(async (place) => {
       const { tree } = place
       await tree.create('/ours', some)
@@ -82,7 +83,7 @@ describe('the door and althing.tree', () => {
       expect(await tree.create('/ours/n', some, { sequential: true })).toBe('/ours/n0000000001')
     }))
 
-  test('the door starts the time of a ttl node on a lease again', () =>
+  test('the endpoint starts the time of a ttl node on a lease again', () =>
     inSimulator(async (place) => {
       await place.tree.create('/t', some, { kind: 'ttl', ttl: '2s' })
       for (const expected of [ok, ok, ok]) {
@@ -239,7 +240,7 @@ describe('access', () => {
   })
 
   test('rights on keys hold where an ACL is open, and a refusal tells nothing of other nodes', async () => {
-    await using bed = await EndpointFixture.open({ doors: ['zookeeper'], hasAccessControl: true })
+    await using bed = await EndpointFixture.open({ endpoints: ['zookeeper'], hasAccessControl: true })
     const world = createNodeWorld({ dataFolder: bed.folder })
     const tree = new Tree({ world, store: bed.store })
     for (const path of ['/app', '/app/config', '/other']) await tree.create(path, some)

@@ -5,12 +5,11 @@ import type { KeyRange } from '../../core/contracts/store.ts'
 import type { TreeNode } from '../../blocks/tree/tree-node.ts'
 import { childrenRange, isPath, nameOf, nodeKey } from '../../blocks/tree/tree-path.ts'
 import { type StepResult as PlannedStep, TreePlan } from '../../blocks/tree/tree-plan.ts'
-import type { EndpointStore } from '../endpoints/endpoint-store.ts'
-import type { EndpointHost } from '../endpoints/endpoint-host.ts'
+import type { EndpointHost, EndpointStore } from '../endpoints/endpoint-host.ts'
 import { errorNumbers, type ReplyOf, type Step, type StepResult } from './records.ts'
 import { admits, permissionBits, shownAcl } from './znodes-acl.ts'
 import { done, refused, stepsOf } from './znodes-answers.ts'
-import { pathOfNode, TreeCopy } from './znodes-copy.ts'
+import { pathOfNode, TreeReplica } from './znodes-copy.ts'
 import {
   builtIn,
   builtInNode,
@@ -28,39 +27,44 @@ import {
   type ZnodeCaller,
   type ZnodeChange,
   ZnodeRefusal,
-  type ZnodeService,
   type ZnodeWritten,
 } from './znodes-types.ts'
 import { type Committed, type Outcome, TreeWriter } from './znodes-writer.ts'
-
-export { changesOf, znodeKeys } from './znodes-changes.ts'
 
 export interface ZnodesOptions {
   /** How often empty containers and expired TTL znodes are deleted. Default 60,000, as in ZooKeeper. */
   readonly sweepMs?: number | undefined
 }
 
-type Place = Pick<EndpointHost, 'world' | 'node'> & { readonly own: EndpointStore }
+type Host = Pick<EndpointHost, 'world' | 'node'> & { readonly own: EndpointStore }
 
 const { ok, noNode, noAuth } = errorNumbers
 
-export class Znodes implements ZnodeService {
-  readonly #node: Place['node']
-  readonly #replica: TreeCopy
+export class Znodes {
+  readonly #node: Host['node']
+  readonly #replica: TreeReplica
   readonly #writer: TreeWriter
   readonly #sweeper: TreeSweeper
 
-  constructor({ world, node, own }: Place, { sweepMs = 60_000 }: ZnodesOptions = {}) {
+  constructor({ world, node, own }: Host, { sweepMs = 60_000 }: ZnodesOptions = {}) {
     this.#node = node
-    this.#replica = new TreeCopy(world, node.host)
+    this.#replica = new TreeReplica(world, node.host)
     this.#writer = new TreeWriter(world, this.#replica)
-    this.#sweeper = new TreeSweeper({ world, copy: this.#replica, writer: this.#writer, store: own, sweepMs })
+    this.#sweeper = new TreeSweeper({
+      world,
+      replica: this.#replica,
+      writer: this.#writer,
+      store: own,
+      sweepMs,
+    })
   }
 
+  /** The revision of the node's own replica, which all reads use. */
   get zxid(): number {
     return this.#replica.revision
   }
 
+  /** Reads synchronously. `exists` of a missing znode answers `noNode`. Throws if the replica has failed. */
   read<Name extends ReadName>(caller: ZnodeCaller, name: Name, path: string): ZnodeAnswer<ReplyOf<Name>> {
     const { failure } = this.#node.host.group
     if (failure !== undefined) throw failure
@@ -77,19 +81,21 @@ export class Znodes implements ZnodeService {
 
   multiRead(caller: ZnodeCaller, steps: readonly Step[]): ZnodeAnswer<readonly StepResult[]> {
     const results: StepResult[] = []
-    for (const { op, body: asked } of steps) {
+    for (const { op, body: request } of steps) {
       if (op !== 'getData' && op !== 'getChildren') return { error: errorNumbers.badArguments }
-      const { error, body } = this.read(caller, op, asked.path)
+      const { error, body } = this.read(caller, op, request.path)
       results.push(body === undefined ? { op: 'error', body: { error } } : ({ op, body } as StepResult))
     }
     return { error: ok, body: results }
   }
 
+  /** Lists the ephemeral znodes of the caller's session whose paths begin with `prefix`. */
   ephemerals({ session }: ZnodeCaller, prefix: string): readonly string[] {
     const keys = this.#node.host.model.lease(session)?.keys ?? []
     return keys.flatMap((key) => pathOfNode(key) ?? []).filter((path) => path.startsWith(prefix))
   }
 
+  /** Whether the caller may watch this znode, by its permissions on keys and by `acl` (default: the znode's own). */
   mayWatch(caller: ZnodeCaller, path: string, acl?: ZnodeChange['acl']): boolean {
     try {
       if (acl !== undefined) this.#authorize(caller, () => ({ key: nodeKey(path) }))
@@ -99,10 +105,14 @@ export class Znodes implements ZnodeService {
     }
   }
 
+  // Calls are independent: to keep a session's order, wait for one before the next. A refused `multi` answers `ok`,
+  // with an error for each step. Rejects with the store's error when the cluster cannot decide. The outcome may then
+  // be unknown, so close the connection.
   async write(caller: ZnodeCaller, request: WriteRequest): Promise<ZnodeWritten> {
     return (await this.writeRun(caller, [request]))[0] as ZnodeWritten
   }
 
+  /** Like {@link write}, for as many leading requests as can share one commit (at least one). The rest do not run. */
   async writeRun(caller: ZnodeCaller, requests: readonly WriteRequest[]): Promise<readonly ZnodeWritten[]> {
     const run = requests.map(stepsOf)
     /** For each request, the step that it has reached. */
@@ -117,7 +127,7 @@ export class Znodes implements ZnodeService {
         store: caller.store,
         fence: caller.fence,
         // A refusal reveals a znode, so it needs permission to read it. The store checks the other permissions.
-        look: (path) => this.#authorize(caller, () => ({ key: nodeKey(path) })),
+        beforeRead: (path) => this.#authorize(caller, () => ({ key: nodeKey(path) })),
         permit: ({ acl }, permission) => {
           if (!admits(acl, permissionBits[permission], caller.identities)) throw new ZnodeRefusal('noAuth')
         },
@@ -142,6 +152,7 @@ export class Znodes implements ZnodeService {
     })
   }
 
+  /** Resolves when the node's replica has every write that was acknowledged before the call. */
   sync(): Promise<void> {
     return this.#replica.sync()
   }

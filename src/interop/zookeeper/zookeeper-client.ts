@@ -96,11 +96,8 @@ export class ZooKeeperClient {
     const client = new ZooKeeperClient(options)
     await client.#opening?.promise
     if (options.digest === undefined) return client
-    const { error } = await client.call('auth', {
-      type: 0,
-      scheme: 'digest',
-      auth: Buffer.from(options.digest),
-    })
+    const auth = Buffer.from(options.digest)
+    const { error } = await client.call('auth', { type: 0, scheme: 'digest', auth })
     if (error === errorNumbers.ok) return client
     await client.close()
     throw refusal('unauthenticated', `ZooKeeper at ${options.address} refused the user and password`)
@@ -170,10 +167,7 @@ export class ZooKeeperClient {
 
   #answered(reader: JuteReader): void {
     const { xid, zxid, error } = replyHeader.read(reader)
-    if (xid === specialXids.event) {
-      this.#options.watched?.(watcherEvent.read(reader))
-      return
-    }
+    if (xid === specialXids.event) return this.#options.watched?.(watcherEvent.read(reader))
     // The answers to `auth` and `ping` may overtake others.
     const at = xid < 0 ? this.#calls.findIndex((each) => each.xid === xid) : 0
     const call = this.#calls[at]
@@ -187,10 +181,8 @@ export class ZooKeeperClient {
 
   #keepAlive(everyMs: number): void {
     this.#timer = this.#options.world.timers.after(everyMs, () => {
-      if (++this.#silences > 3) {
-        this.#lose('it has stopped answering')
-        return
-      }
+      this.#silences += 1
+      if (this.#silences > 3) return this.#lose('it has stopped answering')
       // If the ping fails, `lost` fires.
       this.call('ping', {}).catch(() => {})
       this.#keepAlive(everyMs)

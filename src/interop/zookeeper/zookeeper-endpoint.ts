@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
-import { prefixEnd } from '../../core/base/bytes.ts'
+import { prefixRange } from '../../core/base/bytes.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { TokenBucket } from '../../core/base/token-bucket.ts'
 import type { WatchEvent } from '../../core/contracts/store.ts'
@@ -16,7 +16,8 @@ import { sessionsPrefix } from './session.ts'
 import { Sessions } from './sessions.ts'
 import { Traffic } from './traffic.ts'
 import { WatchTable } from './watch-table.ts'
-import { changesOf, znodeKeys, Znodes } from './znodes.ts'
+import { changesOf, znodeKeys } from './znodes-changes.ts'
+import { Znodes } from './znodes.ts'
 
 const checkEveryMs = 200
 /** Clients stay connected through an election. After this long without a leader, they should try another node. */
@@ -57,7 +58,7 @@ class ZooKeeperEndpoint implements EndpointServer, EndpointParts {
     this.#leaderSeenMs = endpointHost.world.clock.monotonicMs()
     this.znodes = new Znodes(endpointHost)
     this.feed = new ChangeFeed(endpointHost.node.host, {
-      needs: [{ key: sessionsPrefix, end: prefixEnd(sessionsPrefix) }, znodeKeys],
+      needs: [prefixRange(sessionsPrefix), znodeKeys],
       changed: (events) => this.#changed(events),
       missed: (cause) => this.#missed(cause),
     })

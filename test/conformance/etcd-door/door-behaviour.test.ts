@@ -24,7 +24,7 @@ async function put(key: string, bytes = 1): Promise<number> {
 
 beforeAll(async () => {
   ticking = setInterval(() => (nowMs += tickMs), tickMs)
-  bed = await EndpointFixture.open({ nodes: 3, doors: ['etcd'], clock })
+  bed = await EndpointFixture.open({ nodes: 3, endpoints: ['etcd'], clock })
   follower = ((await bed.leader()) + 1) % 3
   client = open(follower)
 })
@@ -171,8 +171,8 @@ test('a node that stops ends its streams and finishes its calls, and a chosen le
 })
 
 test('a value over 1 MiB migrates to another cluster', async () => {
-  await using from = await EndpointFixture.open({ doors: ['etcd'], clock })
-  await using to = await EndpointFixture.open({ doors: [], clock })
+  await using from = await EndpointFixture.open({ endpoints: ['etcd'], clock })
+  await using to = await EndpointFixture.open({ endpoints: [], clock })
   using writer = new WireClient(from.address('etcd'))
   await writer.call(methods.put, { key: 'large', value: new Uint8Array(1_500_000) })
   await (await Migration.begin({ from: from.store, to: to.store, world: to.server().world })).cutOver()

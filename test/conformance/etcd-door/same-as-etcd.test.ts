@@ -135,7 +135,7 @@ describe.skipIf(etcdUnavailable() !== undefined)('the etcd door and a real etcd'
     async (form) => {
       const servers = await EtcdServers.start({ members: 1, flags: quickElections })
       await using _stop = { [Symbol.asyncDispose]: () => servers.stop() }
-      await using bed = await EndpointFixture.open({ doors: ['etcd'] })
+      await using bed = await EndpointFixture.open({ endpoints: ['etcd'] })
       using etcd = new WireClient(servers.addresses[0] as string)
       using endpoint = new WireClient(bed.address('etcd'))
       const gateways = [

@@ -21,17 +21,10 @@ export function registerQueueImportCommand(queues: Command): void {
     run: ({ redis, queue, to, prefix, dryRun, ...target }) =>
       withStore(target, async (althing) => {
         const progress = countingProgress('Moving', target.json !== true, String)
-        try {
-          const report = await importQueue(althing, {
-            from: redis,
-            ...{ queue, to, prefix, dryRun },
-            progressed: (jobs) => progress.show(jobs),
-          })
-          progress.end()
-          await print(target.json, report, formatReport(report, dryRun === true))
-        } finally {
-          progress.end()
-        }
+        const progressed = (jobs: number): void => progress.show(jobs)
+        const options = { from: redis, queue, to, prefix, dryRun, progressed }
+        const report = await importQueue(althing, options).finally(() => progress.end())
+        await print(target.json, report, formatReport(report, dryRun === true))
       }),
   })
 }

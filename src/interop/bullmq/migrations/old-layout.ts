@@ -80,7 +80,7 @@ async function convertAll(data: QueueData, range: KeySpan, convert: Convert): Pr
       return []
     })
   for await (const { key } of keysIn(link.store, { ...range, keysOnly: true }))
-    if (page.push(key) >= link.maxStepJobs) await convertPage()
+    if (page.push(key) >= link.maxAtomicJobs) await convertPage()
   if (page.length > 0) await convertPage()
 }
 

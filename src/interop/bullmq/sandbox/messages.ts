@@ -36,7 +36,8 @@ export class Calls {
   async ask(method: string, ...args: unknown[]): Promise<unknown> {
     const answer = createDeferred<unknown>()
     // In a plain list, JSON would turn `undefined` into `null`.
-    this.#send({ id: ++this.#lastId, method, args: args.map((value) => ({ value })) })
+    this.#lastId += 1
+    this.#send({ id: this.#lastId, method, args: args.map((value) => ({ value })) })
     this.#open.set(this.#lastId, answer)
     return await answer.promise
   }

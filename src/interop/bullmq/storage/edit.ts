@@ -11,7 +11,7 @@ import type { QueueLink } from '../../../blocks/queues/queue-link.ts'
 import { type BullEvent, Entry, eventText } from './entry.ts'
 import type { JobPlace } from './job-place.ts'
 
-const maxRead = 500
+const maxJobsPerRead = 500
 
 /**
  * An optimistic transaction over jobs of any queues and keys of the store. It reads its own writes. It commits as one
@@ -42,6 +42,7 @@ export class Edit {
   /** Adds a new or already loaded job to this transaction, and returns the object through which to change it. */
   include(entry: Entry): Entry {
     const known = this.#known.get(nameOf(entry))
+    // A new job may take the id of a job that was just removed, or of which only the result is left.
     if (entry.stored === undefined && (known?.state === 'removed' || known?.isBare)) entry.replace(known)
     else if (known !== undefined) return known
     if (entry.id !== '') this.#known.set(nameOf(entry), entry)
@@ -60,8 +61,8 @@ export class Edit {
     const unknown = places.filter((place) => !this.#known.has(nameOf(place)))
     for (const place of unknown) this.#known.set(nameOf(place), undefined)
     for (const [queue, all] of byQueue(unknown))
-      for (let at = 0; at < all.length; at += maxRead) {
-        const ids = all.slice(at, at + maxRead).map(({ id }) => keySegment('jobId', id))
+      for (let at = 0; at < all.length; at += maxJobsPerRead) {
+        const ids = all.slice(at, at + maxJobsPerRead).map(({ id }) => keySegment('jobId', id))
         for (const stored of await this.link.jobs.get(keySegment('queue', queue), ids))
           if (stored !== undefined) this.include(Entry.of(queue, stored))
       }
@@ -128,6 +129,7 @@ export class Edit {
       return version !== undefined
     }
     if (changed.length > this.link.jobs.atomicJobsMax) throw tooLarge(`it has ${changed.length} jobs`)
+    // One command per queue changes the stored jobs, and then one per queue adds the new jobs.
     const groups = [true, false].flatMap((isStored) => [
       ...byQueue(changed.filter(({ stored }) => (stored !== undefined) === isStored)),
     ])

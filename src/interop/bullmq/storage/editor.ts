@@ -71,7 +71,7 @@ export class Editor {
   async #drainLane(lane: string, waiting: Caller[]): Promise<void> {
     this.#lanes.set(lane, waiting)
     while (waiting.length > 0) {
-      const ids = waiting.slice(0, this.#link.maxStepJobs).map(({ options }) => options.id)
+      const ids = waiting.slice(0, this.#link.maxAtomicJobs).map(({ options }) => options.id)
       const repeated = ids.findIndex((id, i) => id !== undefined && ids.indexOf(id) < i)
       await this.#commitWithRetries(waiting.splice(0, repeated < 0 ? ids.length : repeated))
     }
@@ -85,6 +85,7 @@ export class Editor {
         if (tries >= instantRetries)
           await pause(world, backoffMs(world.random, raceBackoff, tries - instantRetries), undefined, true)
     } catch (error) {
+      // Any other error may come from one caller's work, so each caller then runs alone.
       const concernsAllCallers = isAlthingError(error) && (error.retryable || error.outcome === 'unknown')
       for (const caller of callers) {
         if (concernsAllCallers || callers.length === 1) caller.reject(error)
@@ -114,6 +115,7 @@ export class Editor {
     return true
   }
 
+  /** Updates a claim's cached job after a commit, or marks the claim as over if the job has left its delivery. */
   #refresh(claim: Claim, { versions }: Edit): void {
     for (const [entry, version] of versions) {
       const { stored, queue } = entry

@@ -53,6 +53,7 @@ export interface Family {
 
 export type ChildOutcome = 'processed' | 'ignored' | 'failed' | 'dropped'
 
+/** The changing part of a stored job. Its header and data form the body, which is rarely rewritten. */
 export interface BullNote extends Mutable<JobNote> {
   stacktrace?: string[] | undefined
   /** The number of times the job started without using up an attempt. */

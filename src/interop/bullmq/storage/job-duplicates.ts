@@ -65,7 +65,7 @@ export async function passOnId(edit: Edit, entry: Entry, id: string): Promise<vo
 /** Frees a deduplication id, and returns whether it was taken. With `jobId`, it does so only if that job has it. */
 export async function freeId(edit: Edit, queue: string, id: string, jobId?: string): Promise<boolean> {
   const owner = await ownerOf(edit, queue, id)
-  if (owner === undefined || owner.job !== (jobId ?? owner.job)) return false
+  if (owner === undefined || (jobId !== undefined && owner.job !== jobId)) return false
   edit.write(keyOf(queue, id), undefined)
   return true
 }

@@ -23,6 +23,7 @@ export function familyOf(edit: Edit, parent: Entry): Family {
   return note.family
 }
 
+/** Makes `child` a pending child of `parent`. */
 export function adopt(edit: Edit, parent: Entry, child: Entry): void {
   const family = familyOf(edit, parent)
   child.setBody({ parent: { queue: parent.queue, id: parent.id, family: family.name } })
@@ -34,6 +35,7 @@ export function adopt(edit: Edit, parent: Entry, child: Entry): void {
     edit.write(parent.keys.of('children', parent.id, 'list', String(family.pages++)), family.list.splice(0))
 }
 
+/** Returns the child's parent, unless that is gone or another job has taken its id. */
 export async function parentOf(edit: Edit, child: Entry): Promise<Entry | undefined> {
   const parentRef = child.bull.parent
   const parent = parentRef && (await edit.job(parentRef))

@@ -56,16 +56,16 @@ export async function listJobs(
   const count = start < 0 || end < -1 ? countOf(await link.status(), type) : Infinity
   const offset = start < 0 ? Math.max(0, count + start) : start
   const wanted = (end < 0 ? count + end : end) + 1 - offset
-  const found: Entry[] = []
-  for (let from: Partial<JobQuery> = { offset }; selection !== undefined && found.length < wanted; ) {
-    const limit = Math.min(maxPage, wanted - found.length)
+  const entries: Entry[] = []
+  for (let from: Partial<JobQuery> = { offset }; selection !== undefined && entries.length < wanted; ) {
+    const limit = Math.min(maxPage, wanted - entries.length)
     const query = { ...selection, ...from, limit, isDescending: !isAscending }
     const { jobs, cursor } = await link.jobs.list(link.queue, query)
-    found.push(...jobs.map((job) => Entry.of(name, job)))
+    entries.push(...jobs.map((job) => Entry.of(name, job)))
     if (cursor === undefined) break
     from = { cursor }
   }
-  return found
+  return entries
 }
 
 /** A change to apply to many jobs: to at most `most`, and not to those that it `spares`. */

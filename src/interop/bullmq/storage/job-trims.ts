@@ -38,8 +38,8 @@ export class JobTrims {
   keepWithEnd({ count: keep, age, limit = maxPage }: KeepJobs): Promise<boolean> {
     const { link, keys, world } = this.#data
     // A custom `limit` applies to each finished job, so such a trim cannot be shared.
-    const areWhole = [keep ?? 0, age ?? 0].every((bound) => Number.isSafeInteger(bound) && bound >= 0)
-    if (limit !== maxPage || !areWhole) return Promise.resolve(false)
+    const hasWholeBounds = [keep ?? 0, age ?? 0].every((bound) => Number.isSafeInteger(bound) && bound >= 0)
+    if (limit !== maxPage || !hasWholeBounds) return Promise.resolve(false)
     const name = `${keep} ${age}`
     const send = async (): Promise<boolean> => {
       await new Promise<void>((resolve) => world.timers.immediate(resolve))
@@ -73,16 +73,18 @@ export class JobTrims {
     const { link } = this.#data
     const state = this.#state
     this.#next = undefined
-    for (let [limit, removed] = [Math.min(ends + 1, maxPage), 0]; ; limit = Math.min(limit * 4, maxPage)) {
+    let removed = 0
+    // The first page has one job more than expected, which usually shows that no second page is needed.
+    for (let limit = Math.min(ends + 1, maxPage); ; limit = Math.min(limit * 4, maxPage)) {
       // The count is read after the list, so that a trim by another process makes this one keep more, not less.
       const { jobs, cursor } = await link.jobs.list(link.queue, { state, limit })
       const { counts, nowMs } = await link.status()
-      const old = jobs.filter(
+      const excess = jobs.filter(
         ({ atMs }, i) => i < counts[state] - count || (removed + i < maxAged && atMs <= nowMs - age * 1_000),
       )
-      await this.#remove(old)
-      removed += old.length
-      if (old.length < jobs.length || cursor === undefined || limit === maxPage) return
+      await this.#remove(excess)
+      removed += excess.length
+      if (excess.length < jobs.length || cursor === undefined || limit === maxPage) return
     }
   }
 

@@ -38,9 +38,12 @@ export function countEnd(
   return editor.run(
     async (edit) => {
       const { count = 0, prevTS = atMs, prevCount = 0 } = (await edit.read<Metrics['meta']>(metaKey)) ?? {}
-      const length = Math.min(minuteOf(atMs) - minuteOf(prevTS), maxPoints)
-      if (length <= 0) return edit.write(metaKey, { count: count + 1, prevTS, prevCount })
-      const newer = Array.from({ length }, (_, i) => (i === length - 1 ? count - prevCount : 0))
+      const minutesPassed = Math.min(minuteOf(atMs) - minuteOf(prevTS), maxPoints)
+      if (minutesPassed <= 0) return edit.write(metaKey, { count: count + 1, prevTS, prevCount })
+      // The points are newest first. The jobs since the last point go to the oldest new minute.
+      const newer = Array.from({ length: minutesPassed }, (_, i) =>
+        i === minutesPassed - 1 ? count - prevCount : 0,
+      )
       edit.write(pointsKey, newer.concat((await edit.read<number[]>(pointsKey)) ?? []).slice(0, maxPoints))
       edit.write(metaKey, { count: count + 1, prevTS: atMs, prevCount: count })
     },

@@ -14,7 +14,7 @@ import { enums, messages } from './json-schema.ts'
 const agent = new Agent({ keepAlive: true })
 let bed: EndpointFixture
 
-beforeAll(async () => void (bed = await EndpointFixture.open({ doors: ['etcd'] })))
+beforeAll(async () => void (bed = await EndpointFixture.open({ endpoints: ['etcd'] })))
 afterAll(async () => {
   agent.destroy()
   await bed.close()
@@ -103,7 +103,7 @@ describe('the JSON gateway', () => {
   })
 
   test('needs a token under access control, and ends its watches when the node stops', async () => {
-    await using secured = await EndpointFixture.open({ doors: ['etcd'], hasAccessControl: true })
+    await using secured = await EndpointFixture.open({ endpoints: ['etcd'], hasAccessControl: true })
     const put = (headers: object) => post('v3/kv/put', { key: btoa('a') }, headers, secured)
     expect(await put({})).toMatchObject({ status: 400, error: 'etcdserver: user name is empty' })
     expect(await put({ authorization: 'x.1' })).toMatchObject({ status: 401, code: 16 })

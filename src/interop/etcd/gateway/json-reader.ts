@@ -7,7 +7,8 @@ import type { JsonMessage } from './json-message.ts'
 const maxDepth = 400
 const quote = 0x22
 const backslash = 0x5c
-const space = 0x20
+const openingBrackets = [...Buffer.from('{[')]
+const closingBrackets = [...Buffer.from('}]')]
 
 /** Splits a request body into JSON objects, and translates each to a protocol buffer. */
 export class JsonReader {
@@ -59,11 +60,15 @@ export class JsonReader {
     while (this.#scanned < this.heldBytes) {
       const byte = held[this.#scanned++] ?? 0
       if (byte === quote) this.#isInText = !this.#isInText
-      else if (this.#isInText) this.#scanned += Number(byte === backslash)
-      // Square and curly brackets differ only in the bit 0x20, so each test matches both.
-      else if ((byte | space) === 0x7b && ++this.#depth > maxDepth)
-        throw malformed(`it is nested over ${maxDepth} deep`)
-      else if ((byte | space) === 0x7d && --this.#depth <= 0) return true
+      else if (this.#isInText) {
+        if (byte === backslash) this.#scanned += 1
+      } else if (openingBrackets.includes(byte)) {
+        this.#depth += 1
+        if (this.#depth > maxDepth) throw malformed(`it is nested over ${maxDepth} deep`)
+      } else if (closingBrackets.includes(byte)) {
+        this.#depth -= 1
+        if (this.#depth <= 0) return true
+      }
     }
     return false
   }

@@ -1,4 +1,5 @@
 import type { CallerOrigin } from '../../../cluster/access/access-control.ts'
+import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 import type { CallForm } from './call-form.ts'
 import { timeoutMsOf } from './framing.ts'
@@ -31,13 +32,12 @@ export class GrpcCall implements StreamListener {
   readonly #host: CallHost
   readonly #stream: CallInput
   readonly #form: CallForm
-  readonly #reader: CallForm['reader']
   #deadlineMs: number | undefined
   #timer: Timer | undefined
   #abort: AbortController | undefined
   #wake: (() => void) | undefined
-  #drained: Promise<void> | undefined
-  #releaseSenders: (() => void) | undefined
+  #drained: Deferred<void> | undefined
+  /** This call's share of the server's `roomBytes`. */
   #chargedBytes = 0
   #isInputOver = false
   #isEnded = false
@@ -48,7 +48,6 @@ export class GrpcCall implements StreamListener {
     this.#host = host
     this.#stream = stream
     this.#form = form
-    this.#reader = form.reader
     stream.listener = this
   }
 
@@ -70,9 +69,8 @@ export class GrpcCall implements StreamListener {
 
   /** The time until the client's deadline, if it has set one. */
   get remainingMs(): number | undefined {
-    return this.#deadlineMs === undefined
-      ? undefined
-      : this.#deadlineMs - this.#host.world.clock.monotonicMs()
+    if (this.#deadlineMs === undefined) return undefined
+    return this.#deadlineMs - this.#host.world.clock.monotonicMs()
   }
 
   metadata(name: string): string | undefined {
@@ -94,13 +92,14 @@ export class GrpcCall implements StreamListener {
   /** Returns the next message, or `undefined` after the last. One caller at a time. Rejects with a `GrpcError`. */
   async receive(): Promise<Buffer | undefined> {
     while (!this.#isEnded) {
-      const message = this.#reader.next(this.#isInputOver)
+      const message = this.#form.reader.next(this.#isInputOver)
       if (message !== undefined) {
-        this.#charge(this.#reader.heldBytes)
+        this.#charge(this.#form.reader.heldBytes)
         return message
       }
       if (this.#isInputOver) {
-        if (this.#reader.heldBytes > 0) throw new GrpcError('internal', 'grpc: the last message is cut short')
+        if (this.#form.reader.heldBytes > 0)
+          throw new GrpcError('internal', 'grpc: the last message is cut short')
         break
       }
       this.#stream.resume()
@@ -116,10 +115,8 @@ export class GrpcCall implements StreamListener {
   send(message: Uint8Array): Promise<void> | undefined {
     if (this.#isEnded) return undefined
     if (this.#form.write(message)) return undefined
-    this.#drained ??= new Promise((resolve) => {
-      this.#releaseSenders = resolve
-    })
-    return this.#drained
+    this.#drained ??= createDeferred()
+    return this.#drained.promise
   }
 
   /** Sends the headers, if they have not gone yet. */
@@ -145,8 +142,8 @@ export class GrpcCall implements StreamListener {
 
   received(chunk: Buffer): void {
     if (this.#isEnded) return
-    this.#reader.add(chunk)
-    this.#charge(this.#reader.heldBytes)
+    this.#form.reader.add(chunk)
+    this.#charge(this.#form.reader.heldBytes)
     if (this.#host.roomBytes < 0)
       this.fail(new GrpcError('resourceExhausted', 'grpc: too many unread requests'))
     else if (this.#wake !== undefined) this.#wake()
@@ -160,8 +157,8 @@ export class GrpcCall implements StreamListener {
   }
 
   drained(): void {
+    this.#drained?.resolve()
     this.#drained = undefined
-    this.#releaseSenders?.()
   }
 
   closed(): void {
@@ -181,6 +178,6 @@ export class GrpcCall implements StreamListener {
     this.#abort?.abort()
     this.onEnd?.()
     this.#wake?.()
-    this.#releaseSenders?.()
+    this.#drained?.resolve()
   }
 }

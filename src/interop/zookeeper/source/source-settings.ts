@@ -30,10 +30,7 @@ export function sourceSettingsOf(url: string, prefix: string | undefined, env: E
   }
   const chroot = path.replace(/\/$/, '')
   const top = prefix?.replace(/(?<=.)\/$/, '') ?? '/'
-  for (const [field, each] of [
-    ['the chroot', chroot || '/'],
-    ['--prefix', top],
-  ] as const)
+  for (const [field, each] of Object.entries({ 'the chroot': chroot || '/', '--prefix': top }))
     if (!isPath(each)) throw invalidArgument(field, each, "the path of a node, such as '/app'")
   const digest = env[digestVariable] || undefined
   if (digest?.includes(':') === false)

@@ -34,11 +34,11 @@ export class TreeCopy {
     let differences = 0
     for (let from = 0; from < wanted.length; from += atOnce) {
       const batch = wanted.slice(from, from + atOnce)
-      const found = await this.#transact(batch).catch((error: unknown) => {
+      const changed = await this.#transact(batch).catch((error: unknown) => {
         if (!isAlthingError(error, 'too-large')) throw error
         if (batch.length === 1) throw doesNotFit((batch[0] as Wanted).path, error)
       })
-      differences += found ?? (await this.makeEqual(batch, Math.ceil(batch.length / 2)))
+      differences += changed ?? (await this.makeEqual(batch, Math.ceil(batch.length / 2)))
     }
     return differences
   }
@@ -99,16 +99,16 @@ function restore(plan: TreePlan, node: RestoredNode): void {
   }
 }
 
-function isSame(wanted: RestoredNode | undefined, found: TreeNode | undefined): boolean {
-  if (wanted === undefined) return found === undefined || found.lease !== 0
+function isSame(wanted: RestoredNode | undefined, stored: TreeNode | undefined): boolean {
+  if (wanted === undefined) return stored === undefined || stored.lease !== 0
   return (
-    found?.kind === 'persistent' &&
-    (['ctime', 'mtime', 'version', 'aversion'] as const).every((field) => found[field] === wanted[field]) &&
+    stored?.kind === 'persistent' &&
+    (['ctime', 'mtime', 'version', 'aversion'] as const).every((field) => stored[field] === wanted[field]) &&
     // The counter of created children never decreases, even if the source deleted and created the node again.
-    found.births >= wanted.births &&
-    (found.data === null) === (wanted.data === null) &&
-    equalBytes(found.data ?? noData, wanted.data ?? noData) &&
-    aclText(found.acl) === aclText(wanted.acl)
+    stored.births >= wanted.births &&
+    (stored.data === null) === (wanted.data === null) &&
+    equalBytes(stored.data ?? noData, wanted.data ?? noData) &&
+    aclText(stored.acl) === aclText(wanted.acl)
   )
 }
 

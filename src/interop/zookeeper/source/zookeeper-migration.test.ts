@@ -127,7 +127,7 @@ describe.skipIf(unavailable !== undefined)(
         config: { forceSync: 'no' },
         javaFlags: ['-XX:TieredStopAtLevel=1', '-Djute.maxbuffer=8000000'],
       })
-      bed = await EndpointFixture.open({ doors: ['zookeeper'] })
+      bed = await EndpointFixture.open({ endpoints: ['zookeeper'] })
       old = await ZooKeeperSession.open({ world, address: servers.addresses[0] as string, digest })
       next = await ZooKeeperSession.open({ world, address: bed.address('zookeeper'), digest })
       await old.create('/tests', 'above')

@@ -73,15 +73,15 @@ export class ZooKeeperMigration {
     const { from, to, world } = options
     assertOrdered(to)
     await assertReadable(options)
-    const found = await markerIn(options, to)
-    if (found?.role === 'target' && !isSameSource(found.id, from)) throw filledFromElsewhere()
-    if (found?.role !== 'target' && options.replace !== true) {
-      if (found !== undefined) throw occupied()
+    const foundMarker = await markerIn(options, to)
+    if (foundMarker?.role === 'target' && !isSameSource(foundMarker.id, from)) throw filledFromElsewhere()
+    if (foundMarker?.role !== 'target' && options.replace !== true) {
+      if (foundMarker !== undefined) throw occupied()
       await assertEmpty(options)
     }
     const start = { role: 'target', sequence: 0, phase: 'copy', revision: 0, cursor: '' } as const
     const marker = { ...start, id: sourceId(from), run: randomId(world) }
-    await takeOver(options, found, marker)
+    await takeOver(options, foundMarker, marker)
     return new ZooKeeperMigration(options, marker)
   }
 
@@ -193,7 +193,7 @@ export class ZooKeeperMigration {
     const { top } = this.#options.from
     const revision = await session.catchUp()
     const missing: string[] = []
-    for (const path of ancestorsOf(top)) if (!(await has(this.#options, path))) missing.push(path)
+    for (const path of ancestorsOf(top)) if (!(await existsInTarget(this.#options, path))) missing.push(path)
     await this.#pass(session, signal).visit(missing)
     const pass = this.#pass(session, signal)
     await pass.walk(known, () => this.#report(step, pass.tally.keys))
@@ -226,7 +226,7 @@ async function assertReadable({ from, world }: ZooKeeperMigrationOptions): Promi
 
 async function assertEmpty(options: ZooKeeperMigrationOptions): Promise<void> {
   const { top } = options.from
-  const count = (await pathsBelow(options, top)).length + ((await has(options, top)) ? 1 : 0)
+  const count = (await pathsBelow(options, top)).length + ((await existsInTarget(options, top)) ? 1 : 0)
   if (count === 0) return
   const advice = 'Move another part with --prefix, or let --replace delete them'
   throw refusal(
@@ -235,7 +235,7 @@ async function assertEmpty(options: ZooKeeperMigrationOptions): Promise<void> {
   )
 }
 
-async function has({ to, world }: MigrationTarget, path: string): Promise<boolean> {
+async function existsInTarget({ to, world }: MigrationTarget, path: string): Promise<boolean> {
   return (
     (await patiently(world, undefined, () => to.range({ key: nodeKey(path), countOnly: true }))).count > 0
   )

@@ -10,7 +10,7 @@ let cluster: string
 const folder = (name: string): string => `file:${join(bed.folder, name)}`
 
 beforeAll(async () => {
-  bed = await EndpointFixture.open({ doors: [] })
+  bed = await EndpointFixture.open({ endpoints: [] })
   cluster = `althing://${bed.server().node.address}`
 })
 afterAll(() => bed.close())

@@ -1,3 +1,4 @@
+import { TokenBucket } from '../../../../core/base/token-bucket.ts'
 import type { Clock } from '../../../../core/contracts/world.ts'
 import type { FrameWriter } from './frame-writer.ts'
 import { Http2Error } from './frames.ts'
@@ -13,25 +14,18 @@ const pointsPerReplyFrame = 4
 export class FloodGuard {
   readonly #clock: Clock
   readonly #writer: Pick<FrameWriter, 'replyFrames'>
-  #points = maxPoints
-  #earned: number
+  readonly #points = new TokenBucket({ tokensMax: maxPoints, tokensPerMs: 1 })
 
   constructor(clock: Clock, writer: Pick<FrameWriter, 'replyFrames'>) {
     this.#clock = clock
     this.#writer = writer
-    this.#earned = this.#earnedSoFar()
   }
 
   /** Throws an `Http2Error`. */
   spend(points = 1): void {
-    const earned = this.#earnedSoFar()
-    this.#points = Math.min(maxPoints, this.#points + earned - this.#earned) - points
-    this.#earned = earned
-    if (this.#points < 0)
+    // The bucket's clock is the total of all points earned, so that replies refill it as time does.
+    const earned = this.#clock.monotonicMs() * pointsPerMs + this.#writer.replyFrames * pointsPerReplyFrame
+    if (this.#points.take(earned, points) > 0)
       throw new Http2Error('enhanceYourCalm', 'the client sent too many HTTP/2 frames that carry no request')
-  }
-
-  #earnedSoFar(): number {
-    return this.#clock.monotonicMs() * pointsPerMs + this.#writer.replyFrames * pointsPerReplyFrame
   }
 }

@@ -50,8 +50,8 @@ export class FrameReader {
 
   /** Throws an `Http2Error`. */
   next(): Frame | undefined {
-    for (let frame = this.#cut(); frame !== undefined; frame = this.#cut()) {
-      const whole = this.#join(frame)
+    for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
+      const whole = this.#joinHeaders(frame)
       if (whole !== undefined) return whole
     }
     this.#bytes = this.#at === this.#bytes.length ? nothing : this.#bytes.subarray(this.#at)
@@ -59,7 +59,7 @@ export class FrameReader {
     return undefined
   }
 
-  #cut(): Frame | undefined {
+  #nextFrame(): Frame | undefined {
     if (!this.#hasPreface && !this.#readPreface()) return undefined
     const bytes = this.#bytes
     const at = this.#at
@@ -91,7 +91,7 @@ export class FrameReader {
     return true
   }
 
-  #join(frame: Frame): Frame | undefined {
+  #joinHeaders(frame: Frame): Frame | undefined {
     const { type, flags, streamId, payload } = frame
     const isLast = (flags & frameFlags.endHeaders) !== 0
     const block = this.#unfinished

@@ -53,6 +53,7 @@ export class HeaderDecoder {
   decode(block: Buffer): Field[] | undefined {
     this.#block = block
     this.#at = 0
+    // A block may begin with updates of the table's size, whose first bits are 001.
     while (((block[this.#at] ?? 0) & 0xe0) === 0x20) this.#resize(this.#integer(0x1f))
     const fields: Field[] = []
     let bytes = 0
@@ -64,14 +65,15 @@ export class HeaderDecoder {
     return bytes <= this.#maxListBytes ? fields : undefined
   }
 
+  /** The first bits say how a field is coded: 1 by its index, 01 as a literal to add to the table, 000 as a literal. */
   #field(first: number): Field {
     if (first >= 0x80) return this.#lookUp(this.#integer(0x7f))
-    const isKept = first >= 0x40
-    if (!isKept && first >= 0x20)
+    const isAddedToTable = first >= 0x40
+    if (!isAddedToTable && first >= 0x20)
       throw new Http2Error('compression', 'an HPACK table size update follows a header field')
-    const index = this.#integer(isKept ? 0x3f : 0x0f)
+    const index = this.#integer(isAddedToTable ? 0x3f : 0x0f)
     const field = fieldOf(index === 0 ? this.#text() : this.#lookUp(index).name, this.#text())
-    if (isKept) {
+    if (isAddedToTable) {
       this.#table.push(field)
       this.#tableBytes += bytesOf(field)
       this.#evict()
@@ -99,6 +101,7 @@ export class HeaderDecoder {
     while (this.#tableBytes > this.#maxTableBytes) this.#tableBytes -= bytesOf(this.#table.shift() as Field)
   }
 
+  /** Reads an integer that begins in the bits of `mask`, and continues in groups of 7 bits if those are all set. */
   #integer(mask: number): number {
     let value = this.#byte() & mask
     if (value < mask) return value

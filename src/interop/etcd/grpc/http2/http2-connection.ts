@@ -62,6 +62,7 @@ export class Http2Connection implements StreamHost {
   #lastServedId = 0
   /** Requests for which `done` has not been called. */
   #serving = 0
+  /** The bytes that were received, and not yet given back to the client's window. */
   #owedBytes = 0
   #isPingAnswered = true
 
