@@ -44,7 +44,7 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'ring-candidate-leads-though-it-passed-a-greater-one-on',
     file: 'protocols/election/ring.ts',
-    find: "if (isLatest && this.#bestCandidate === id && this.#position.role === 'candidate') this.#lead()",
+    find: "if (isLatest && this.#bestCandidate === id && this.#standing.role === 'candidate') this.#lead()",
     replace: 'if (isLatest) this.#lead()',
     source: 'Chang and Roberts 1979 with nodes that crash and come back',
     test: 'protocols/election/election.test.ts',
@@ -228,8 +228,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'next-in-line-does-not-look-at-the-line-again',
     file: 'blocks/locks/lock-queue.ts',
-    find: 'if (isOver && waitsFor.grantsTurn === true) place.takeTurn()',
-    replace: 'if (isOver) place.takeTurn()',
+    find: "if (seen !== 'nothing' && waitsFor.grantsTurn === true) return place.takeTurn()",
+    replace: "if (seen !== 'nothing') return place.takeTurn()",
     source: 'etcd3 issue 176: who watches a waiter that gives up believes that its turn has come',
     expected: ['first-in-line', 'lock-exclusive'],
     recipe: 'lock',
@@ -384,8 +384,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'barrier-opens-for-the-dead',
     file: 'blocks/primitives/gathering.ts',
-    find: 'compare: complete.map(',
-    replace: 'compare: complete.slice(0, 0).map(',
+    find: 'compare: readyParties.map(',
+    replace: 'compare: readyParties.slice(0, 0).map(',
     source: 'who is seen to wait may be gone by the time that the others are let through',
     expected: ['barrier-generations', 'nothing-left-behind'],
     recipe: 'barriers',

@@ -1,6 +1,7 @@
+import { recordIn } from '../../core/block/key-operations.ts'
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { Block } from '../declaration.ts'
 import type { LateCommand } from '../late-parts.ts'
-import { configInventory } from './config-inventory.ts'
 import { configRequirements, ConfigService } from './config.ts'
 import { nodeSecrets } from './adapters/config-keys.ts'
 
@@ -19,7 +20,14 @@ export const config = {
     },
     'config-reader': { write: ['config/instances/NAME/'], read: ['config/current/NAME', 'config/current/*'] },
   },
-  data: { config: () => configInventory },
+  data: {
+    config: (): BlockData => ({
+      keys: [
+        { prefix: '/althing/config/', lifetime: 'durable', decode: recordIn },
+        { prefix: '/althing/config/instances/', lifetime: 'process' },
+      ],
+    }),
+  },
   operations: { config: () => import('./config-operations.ts') },
   workloads: { config: () => import('./sim/config.ts') },
   operationContext: { secrets: (file?: string) => nodeSecrets(file) },

@@ -45,6 +45,7 @@ export function refusedBySchema(
   issues: readonly SchemaIssue[],
   secrets: ReadonlySet<string>,
 ): AlthingError {
+  // The details list 50 issues, and the message names the first five.
   const safeIssues = issues.slice(0, 50).map(({ path, message }) => {
     const [key = ''] = path
     return {
@@ -53,7 +54,8 @@ export function refusedBySchema(
     }
   })
   const [first] = safeIssues
-  const where = `${name.service === globalScope ? 'the global layer' : name.service}${name.instance === undefined ? '' : ` at instance ${name.instance}`}`
+  const scope = name.service === globalScope ? 'the global layer' : name.service
+  const where = name.instance === undefined ? scope : `${scope} at instance ${name.instance}`
   const text = safeIssues
     .slice(0, 5)
     .map(({ field, message }) => (field === '' ? message : `${field}: ${message}`))
@@ -90,17 +92,15 @@ export interface ViewChecks {
 export async function assertServiceFits(
   service: string,
   version: StoredVersion,
-  stored: ConfigRecord['schema'],
+  storedSchema: ConfigRecord['schema'],
   global: ConfigRecord | undefined,
   checks: ViewChecks,
 ): Promise<void> {
-  const check = stored === undefined ? undefined : new JsonSchemaCheck(stored)
+  const check = storedSchema === undefined ? undefined : new JsonSchemaCheck(storedSchema)
   if (check === undefined && checks.schema === undefined) return
-  const globals = [
-    global?.stable ?? emptyVersion,
-    ...(global?.staged === undefined ? [] : [global.staged.version]),
-  ]
-  for (const shared of globals) {
+  const globalVersions = [global?.stable ?? emptyVersion]
+  if (global?.staged !== undefined) globalVersions.push(global.staged.version)
+  for (const shared of globalVersions) {
     for (const instance of [undefined, ...Object.keys(version.instances)]) {
       const merged = mergeLayers({ global: globalScope, service }, shared, version, instance)
       await assertFits({ service, instance }, merged, check, checks)
@@ -111,10 +111,10 @@ export async function assertServiceFits(
 /** Throws `invalid-argument` if the global layer on its own violates its stored schema or the writer's. */
 export async function assertGlobalFits(
   version: StoredVersion,
-  stored: ConfigRecord['schema'],
+  storedSchema: ConfigRecord['schema'],
   checks: ViewChecks,
 ): Promise<void> {
-  const check = stored === undefined ? undefined : new JsonSchemaCheck(stored)
+  const check = storedSchema === undefined ? undefined : new JsonSchemaCheck(storedSchema)
   const merged = mergeLayers({ global: globalScope, service: globalScope }, version, emptyVersion, undefined)
   await assertFits({ service: globalScope }, merged, check, checks)
 }

@@ -51,19 +51,21 @@ export function changedContent(
 ): Pick<StoredVersion, 'values' | 'instances'> {
   const { instance, set, unset } = change
   for (const key of Object.keys(set)) checkedKey('key', key)
-  const old = layerOf(before, instance)
+  const oldLayer = layerOf(before, instance)
   for (const key of unset) {
-    if (!Object.hasOwn(old, checkedKey('unset', key)))
+    if (!Object.hasOwn(oldLayer, checkedKey('unset', key)))
       throw refusal(
         'not-found',
-        `there is no value ${key} to unset${instance === undefined ? '' : ` at instance ${instance}`}${didYouMean(key, Object.keys(old))}`,
+        `there is no value ${key} to unset${instance === undefined ? '' : ` at instance ${instance}`}${didYouMean(key, Object.keys(oldLayer))}`,
         { field: key },
       )
     if (Object.hasOwn(set, key))
       throw invalidArgument(key, 'set and unset', 'either set or unset in one change, not both')
   }
   const removed = new Set(unset)
-  const layer = Object.fromEntries(Object.entries({ ...old, ...set }).filter(([key]) => !removed.has(key)))
+  const layer = Object.fromEntries(
+    Object.entries({ ...oldLayer, ...set }).filter(([key]) => !removed.has(key)),
+  )
   if (instance === undefined) return { values: layer, instances: before.instances }
   registryName('instance', instance)
   const others = Object.entries(before.instances).filter(([id]) => id !== instance)
@@ -90,12 +92,12 @@ export function differences(before: StoredVersion, after: StoredVersion): readon
     ...new Set([...Object.keys(before.instances), ...Object.keys(after.instances)]),
   ].toSorted()
   return [undefined, ...instances].flatMap((instance) => {
-    const old = layerOf(before, instance)
-    const now = layerOf(after, instance)
-    const keys = [...new Set([...Object.keys(old), ...Object.keys(now)])].toSorted()
+    const oldLayer = layerOf(before, instance)
+    const newLayer = layerOf(after, instance)
+    const keys = [...new Set([...Object.keys(oldLayer), ...Object.keys(newLayer)])].toSorted()
     return keys.flatMap((key): StoredDifference[] => {
-      const oldValue = Object.hasOwn(old, key) ? old[key] : undefined
-      const newValue = Object.hasOwn(now, key) ? now[key] : undefined
+      const oldValue = Object.hasOwn(oldLayer, key) ? oldLayer[key] : undefined
+      const newValue = Object.hasOwn(newLayer, key) ? newLayer[key] : undefined
       if (oldValue !== undefined && newValue !== undefined && isSameStored(oldValue, newValue)) return []
       return [{ key, instance, before: oldValue, after: newValue }]
     })
@@ -104,8 +106,6 @@ export function differences(before: StoredVersion, after: StoredVersion): readon
 
 /** Compares secrets by their ciphertext, so the same secret written twice counts as different. */
 export function isSameStored(a: StoredValue, b: StoredValue): boolean {
-  if ('secret' in a || 'secret' in b) {
-    return 'secret' in a && 'secret' in b && a.secret.data === b.secret.data
-  }
-  return equalJson(a.value, b.value)
+  if ('value' in a && 'value' in b) return equalJson(a.value, b.value)
+  return 'secret' in a && 'secret' in b && a.secret.data === b.secret.data
 }

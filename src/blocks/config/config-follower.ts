@@ -35,6 +35,9 @@ export interface FollowerOptions<Values> extends StoreParts {
 }
 
 type ScopeName = keyof Records
+type Source = ConfigState['source']
+
+const scopes = ['global', 'service'] as const
 
 /** The latest record of one scope that was received from the store. */
 interface Received {
@@ -47,8 +50,9 @@ interface Received {
 /**
  * The live configuration reader behind `config.open()`. It watches and polls two records: the global one and the
  * service's. On each change it picks this instance's versions, merges them, decrypts secrets and validates the
- * result. A valid result is published, saved to the local copy and reported. Otherwise the last valid one stays.
- * Until the store answers, the reader uses the local copy.
+ * result. A valid result is published, saved to the local copy (a file) and reported. Otherwise the last valid one
+ * stays. Until the store answers, the reader uses the local copy. A record's `lineage` changes when its scope is
+ * removed and recreated, and version numbers compare only within one lineage.
  */
 export class ConfigFollower<Values> implements ConfigReader<Values> {
   readonly service: string
@@ -59,15 +63,15 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   readonly #states = new Conflated<ConfigState<Values>>()
   readonly #closing = new AbortController()
   readonly #silence: Silence
-  readonly #latest = new Map<ScopeName, Received>()
+  readonly #received = new Map<ScopeName, Received>()
   /** The records from which the current state was built. */
-  #applied: { readonly records: Records; readonly isLocal: boolean } | undefined
+  #applied: { readonly records: Records; readonly source: Source } | undefined
   #problem: ConfigProblem | undefined
   #copyProblem: ConfigProblem | undefined
   #evaluating: Promise<void> | undefined
-  #isDirty = false
-  #confirmedAtMs: number | undefined
-  #sinceMs = 0
+  #hasNewRecords = false
+  #copyConfirmedAtMs: number | undefined
+  #appliedAtMs = 0
 
   constructor(options: FollowerOptions<Values>) {
     this.#options = options
@@ -78,7 +82,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     this.#silence = new Silence(options.world, options.staleAfterMs, (isSilent) => this.#setStale(isSilent))
     this.#report()
     void detached(() => this.#useLocalCopy())
-    for (const scope of ['global', 'service'] as const) this.#follow(scope)
+    for (const scope of scopes) this.#follow(scope)
     void detached(() => this.#pullForever())
   }
 
@@ -96,10 +100,10 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
 
   get ageMs(): number | undefined {
     const { world } = this.#options
-    if (this.#applied?.isLocal === false) return this.#isConfirmed ? this.#silence.lengthMs() : undefined
-    return this.#confirmedAtMs === undefined
+    if (this.#applied?.source === 'store') return this.#isConfirmed ? this.#silence.lengthMs() : undefined
+    return this.#copyConfirmedAtMs === undefined
       ? undefined
-      : Math.max(0, world.clock.wallMs() - this.#confirmedAtMs)
+      : Math.max(0, world.clock.wallMs() - this.#copyConfirmedAtMs)
   }
 
   get problem(): ConfigProblem | undefined {
@@ -127,21 +131,16 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   async pull(): Promise<void> {
     this.#closing.signal.throwIfAborted()
     const { store } = this.#options
-    const before = new Map([...this.#latest].map(([scope, { revision }]) => [scope, revision]))
-    const scopes = ['global', 'service'] as const
-    const keys = scopes.map((scope) => this.#keyOf(scope))
-    const reply = await store.txn(
-      { then: keys.map((key) => ({ op: 'range', key })) },
-      { signal: this.#closing.signal },
-    )
+    const before = new Map([...this.#received].map(([scope, { revision }]) => [scope, revision]))
+    const then = scopes.map((scope) => ({ op: 'range', key: this.#keyOf(scope) }) as const)
+    const reply = await store.txn({ then }, { signal: this.#closing.signal })
     scopes.forEach((scope, i) => {
       const [kv] = kvsOf(reply, i)
       // The store's revision went back, because it was restored or replaced. Accept what it holds now.
-      if (reply.revision < (before.get(scope) ?? 0)) this.#latest.delete(scope)
+      if (reply.revision < (before.get(scope) ?? 0)) this.#received.delete(scope)
       this.#receive(scope, kv, reply.revision)
     })
-    this.#silence.heard('global')
-    this.#silence.heard('service')
+    for (const scope of scopes) this.#silence.heard(scope)
     await this.#evaluating
   }
 
@@ -163,9 +162,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   }
 
   get #isConfirmed(): boolean {
-    return (
-      this.#latest.get('global')?.isConfirmed === true && this.#latest.get('service')?.isConfirmed === true
-    )
+    return scopes.every((scope) => this.#received.get(scope)?.isConfirmed === true)
   }
 
   #keyOf(scope: ScopeName): string {
@@ -187,8 +184,8 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       onState: ({ revision, kvs }) => this.#receive(scope, kvs.get(key), revision),
       onLastKnown: ({ revision, kvs }) => {
         // A lone replica may be older than the local copy, so use it only if nothing else has loaded.
-        if (this.#applied === undefined && !this.#latest.has(scope))
-          this.#receive(scope, kvs.get(key), revision, false)
+        if (this.#applied === undefined && !this.#received.has(scope))
+          this.#receive(scope, kvs.get(key), revision, { isConfirmed: false })
       },
     })
     following.catch((error: unknown) => {
@@ -217,14 +214,15 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     }
   }
 
-  async #useLocalCopy(isLastResort = false): Promise<void> {
+  /** Applies the local copy, unless the store has answered first. As a last resort, it applies it even then. */
+  async #useLocalCopy({ isLastResort = false } = {}): Promise<void> {
     const { localCopy, world } = this.#options
     try {
       const copy = await localCopy?.read(this.service)
       const isNeeded = !this.#isConfirmed || isLastResort
       if (copy === undefined || !isNeeded || this.#closing.signal.aborted) return
-      await this.#evaluate(copy.records, true)
-      if (this.#applied?.isLocal === true) this.#confirmedAtMs = copy.confirmedAtMs
+      await this.#evaluate(copy.records, 'local-copy')
+      if (this.#applied?.source === 'local-copy') this.#copyConfirmedAtMs = copy.confirmedAtMs
     } catch (error) {
       const { message } = asAlthingError(error)
       this.#copyProblem = { kind: 'local-copy', message }
@@ -236,34 +234,35 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     }
   }
 
-  #receive(scope: ScopeName, kv: KeyValue | undefined, revision: number, isConfirmed = true): void {
-    const previous = this.#latest.get(scope)
+  /** Notes a scope's newest record, and starts an evaluation once both scopes are known. */
+  #receive(scope: ScopeName, kv: KeyValue | undefined, revision: number, { isConfirmed = true } = {}): void {
+    const previous = this.#received.get(scope)
     if (previous?.isConfirmed === true && revision < previous.revision) return
     try {
       const record = kv === undefined ? undefined : decodeRecord(kv.key, kv.value)
-      this.#latest.set(scope, { record, revision, isConfirmed })
+      this.#received.set(scope, { record, revision, isConfirmed })
     } catch (error) {
       this.#recordProblem({ kind: 'unreadable', message: asAlthingError(error).message })
       if (isConfirmed && this.#options.localCopy === undefined) this.#failStart()
       return
     }
     // A replica that lacks both records may only be behind. Applying the schema's defaults would then be wrong.
-    const known = [...this.#latest.values()]
+    const known = [...this.#received.values()]
     if (known.some((each) => !each.isConfirmed) && known.every((each) => each.record === undefined)) return
     // Wait for both records, or the view would lack a layer.
-    if (this.#latest.size < 2) return
-    this.#isDirty = true
+    if (this.#received.size < scopes.length) return
+    this.#hasNewRecords = true
     this.#evaluating ??= detached(() => this.#evaluateNewest())
   }
 
   async #evaluateNewest(): Promise<void> {
-    while (this.#isDirty && !this.#closing.signal.aborted) {
-      this.#isDirty = false
+    while (this.#hasNewRecords && !this.#closing.signal.aborted) {
+      this.#hasNewRecords = false
       const records = {
-        global: this.#latest.get('global')?.record,
-        service: this.#latest.get('service')?.record,
+        global: this.#received.get('global')?.record,
+        service: this.#received.get('service')?.record,
       }
-      await this.#evaluate(records, false).catch((error: unknown) => {
+      await this.#evaluate(records, 'store').catch((error: unknown) => {
         this.#recordProblem({ kind: 'schema', message: asAlthingError(error).message }, error)
       })
       if (this.#applied === undefined && this.#isConfirmed) await this.#startWithoutLatest(records)
@@ -286,7 +285,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     try {
       for await (const each of earlier) {
         const result = await evaluateView({ service, records: each, identity, box, schema }).catch(() => ({}))
-        if ('view' in result) await this.#evaluate(each, false)
+        if ('view' in result) await this.#evaluate(each, 'store')
         if (this.#applied !== undefined) break
       }
     } catch (error) {
@@ -296,9 +295,9 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
         error: String(error),
       })
     }
-    if (this.#applied === undefined) await this.#useLocalCopy(true)
+    if (this.#applied === undefined) await this.#useLocalCopy({ isLastResort: true })
     this.#recordProblem(problem)
-    if (!this.#isDirty) this.#failStart()
+    if (!this.#hasNewRecords) this.#failStart()
   }
 
   #failStart(): void {
@@ -309,7 +308,8 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   }
 
   /** Builds a view from the records and publishes it if it is valid. No other method publishes new values. */
-  async #evaluate(records: Records, isLocal: boolean): Promise<void> {
+  async #evaluate(records: Records, source: Source): Promise<void> {
+    const isLocal = source === 'local-copy'
     const { service, box, schema, identity } = this.#options
     const behind = this.#checkNotOlder(records, !isLocal && this.#isConfirmed)
     if (behind !== undefined) return this.#recordProblem(behind)
@@ -319,20 +319,18 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     if (isLocal && this.#applied !== undefined) return
     if ('problem' in result) return this.#recordProblem(result.problem)
     const isSame =
-      this.#applied?.isLocal === isLocal && this.#isPublished(this.#applied.records, records, result.view)
-    this.#applied = { records, isLocal }
+      this.#applied?.source === source && this.#isPublished(this.#applied.records, records, result.view)
+    this.#applied = { records, source }
     this.#problem = undefined
     if (!isLocal && this.#isConfirmed) {
       this.#copyProblem = undefined
       this.#saveLocalCopy()
     }
     if (isSame) return
-    this.#sinceMs = this.#options.world.clock.wallMs()
-    this.#states.set({
-      ...result.view,
-      source: isLocal ? 'local-copy' : 'store',
-      stale: isLocal || this.#silence.isSilent || (this.#isDirty && this.current?.stale === true),
-    })
+    this.#appliedAtMs = this.#options.world.clock.wallMs()
+    // Stale values stay marked as stale while newer records wait to be evaluated.
+    const staysStale = this.#hasNewRecords && this.current?.stale === true
+    this.#states.set({ ...result.view, source, stale: isLocal || this.#silence.isSilent || staysStale })
     this.#report()
     this.#ready.resolve()
   }
@@ -353,13 +351,13 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
 
   // Reports a problem if the store has an older version than this instance has run, so that it keeps the newer one. A
   // version written after a restore counts as newer, despite its lower number.
-  #checkNotOlder(records: Records, isCurrent: boolean): ConfigProblem | undefined {
-    for (const scope of ['global', 'service'] as const) {
+  #checkNotOlder(records: Records, isConfirmed: boolean): ConfigProblem | undefined {
+    for (const scope of scopes) {
       const known = this.#applied?.records[scope]
       const next = records[scope]
       if (known === undefined || next === undefined || known.lineage !== next.lineage) continue
       if (next.latest >= known.latest) continue
-      const isWrittenAfterRestore = isCurrent && writtenMs(next) > writtenMs(known)
+      const isWrittenAfterRestore = isConfirmed && writtenMs(next) > writtenMs(known)
       if (isWrittenAfterRestore) continue
       const name = scope === 'global' ? 'the global layer' : this.service
       const message = `the store has version ${next.latest} of ${name}, older than ${known.latest}, which this instance has seen`
@@ -415,12 +413,12 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   #report(): void {
     const { latest } = this.#states
     const { problem } = this
-    this.#options.reporter?.tell({
+    this.#options.reporter?.report({
       labels: this.#options.identity.labels,
       version: latest?.version ?? 0,
       globalVersion: latest?.globalVersion ?? 0,
       source: latest?.source ?? 'none',
-      sinceMs: this.#sinceMs,
+      sinceMs: this.#appliedAtMs,
       problem,
     })
   }

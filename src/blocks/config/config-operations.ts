@@ -245,7 +245,7 @@ export async function scopeSuggestion({ store }: OperationContext, scope: string
 const { read, change } = operationsOn((context) => new ConfigOperator(context))
 
 /** Common to all changes. They may carry secrets, so they skip the audit log. The history records their authors. */
-const written = {
+const commonToChanges = {
   answer: configDocument,
   isAudited: false,
   show: ({ latest, staged }: ConfigDocument) =>
@@ -258,7 +258,7 @@ const maxSmallBodyBytes = 64 * 1_024
 
 const endOfRelease = (end: 'promote' | 'abort', summary: string) =>
   change({
-    ...written,
+    ...commonToChanges,
     http: `POST /config/{scope}/${end}`,
     id: `${end}ConfigRelease`,
     summary,
@@ -335,7 +335,7 @@ export const operations = {
     run: async (config, { scope, from, to }, call) => config.service.diff(scope, from, to, call),
   }),
   change: change({
-    ...written,
+    ...commonToChanges,
     http: 'POST /config/{scope}/change',
     id: 'changeConfig',
     summary: 'set and remove values atomically, in one new version',
@@ -365,7 +365,7 @@ export const operations = {
       ),
   }),
   schema: change({
-    ...written,
+    ...commonToChanges,
     http: 'PUT /config/{scope}/schema',
     id: 'setConfigSchema',
     summary: 'set or remove the JSON Schema (2020-12) that validates later writes',
@@ -375,7 +375,7 @@ export const operations = {
       config.service.setSchema(scope, (schema ?? undefined) as JsonSchema, config.signed(rest, call)),
   }),
   rollback: change({
-    ...written,
+    ...commonToChanges,
     http: 'POST /config/{scope}/rollback',
     id: 'rollbackConfig',
     summary: 'restore the values and secrets of an older version, as a new version',
@@ -385,7 +385,7 @@ export const operations = {
       config.suggesting(scope, config.service.rollback(scope, to, { ...config.signed(rest, call), release })),
   }),
   release: change({
-    ...written,
+    ...commonToChanges,
     http: 'POST /config/{scope}/release',
     id: 'widenConfigRelease',
     summary: 'release the staged version to more instances; a release cannot shrink',

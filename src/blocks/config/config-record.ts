@@ -1,5 +1,5 @@
 import { type ByteString, prefixRange, type KeySpan } from '../../core/base/bytes.ts'
-import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { registryName } from '../discovery/instance-entry.ts'
 import type { JsonSchema } from '../../core/schemas/json-schema.ts'
@@ -127,10 +127,6 @@ export function instancesRange(scope: string): KeySpan {
 
 export function instanceReportKey(service: string, instance: string, reader: string): ByteString {
   return `${instancesRange(registryName('service', service)).key}${instance}/${reader}`
-}
-
-export function encodeRecord(record: ConfigRecord | HistoryEntry): Uint8Array {
-  return jsonBytes(record)
 }
 
 /** Parses a scope's current record. Throws `corrupt`, naming the key. */

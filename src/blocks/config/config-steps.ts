@@ -1,14 +1,9 @@
-// The steps that change a scope: write a version, and widen, promote or abort a staged one. `writeConfig` applies them.
+// The steps that change a scope: write a version, and widen, promote or abort a staged one (a gradual rollout). Each
+// returns the new record, its history `entries`, and the versions `toCheck` against the schema. `writeConfig` applies
+// it.
 import { refusal } from '../../core/contracts/errors.ts'
 import type { ConfigStep, NextRecord, Signature } from './config-writer.ts'
-import type {
-  ConfigRecord,
-  HistoryEntry,
-  ReleaseRule,
-  ReleaseStep,
-  StoredVersion,
-  VersionCause,
-} from './config-record.ts'
+import type { ConfigRecord, ReleaseRule, ReleaseStep, StoredVersion, VersionCause } from './config-record.ts'
 import { checkedRule, widenedRule } from './staged-release.ts'
 
 export interface ReleaseRequest {
@@ -38,7 +33,7 @@ export function newVersion(
       const record = { ...before, latest, stable: version }
       return { record, entries: [{ ...version, steps: [] }], toCheck: [version] }
     }
-    const steps = [stepOf('staged', rule, signature)]
+    const steps = withStep([], 'staged', rule, signature)
     const record = { ...before, latest, staged: { version, rule, steps } }
     return { record, entries: [{ ...version, steps }], toCheck: [version] }
   }
@@ -49,45 +44,43 @@ export function widen(release: ReleaseRequest): ConfigStep {
   return (before, signature) => {
     const staged = stagedOf(before)
     const rule = widenedRule(staged.rule, release)
-    const steps = [...staged.steps, stepOf('widened', rule, signature)].slice(-maxSteps)
+    const steps = withStep(staged.steps, 'widened', rule, signature)
     const record = { ...before, staged: { ...staged, rule, steps } }
     return { record, entries: [{ ...staged.version, steps }], toCheck: [] }
   }
 }
 
 /** Makes the staged version the stable one. */
-export function promote(): ConfigStep {
-  return (before, signature) => {
-    const { version, rule, steps } = stagedOf(before)
-    const { staged: _, ...rest } = before
-    const entry = { ...version, steps: [...steps, stepOf('promoted', rule, signature)].slice(-maxSteps) }
-    return { record: { ...rest, stable: version }, entries: [entry], toCheck: [version] }
-  }
+export function promote(before: ConfigRecord, signature: Signature): NextRecord {
+  const { version, rule, steps } = stagedOf(before)
+  const { staged: _, ...rest } = before
+  const entry = { ...version, steps: withStep(steps, 'promoted', rule, signature) }
+  return { record: { ...rest, stable: version }, entries: [entry], toCheck: [version] }
 }
 
 /** Republishes the stable values under a new number, so that no instance sees its version number decrease. */
-export function abort(): ConfigStep {
-  return (before, signature) => {
-    const { version, rule, steps } = stagedOf(before)
-    const { staged: _, ...rest } = before
-    const { values, instances } = before.stable
-    const cause: VersionCause = { kind: 'abort', of: before.stable.version }
-    const stable: StoredVersion = { version: before.latest + 1, values, instances, cause, ...signature }
-    const ended: HistoryEntry = {
-      ...version,
-      steps: [...steps, stepOf('aborted', rule, signature)].slice(-maxSteps),
-    }
-    // The stable values are not validated again, because an abort must always be possible.
-    return {
-      record: { ...rest, latest: stable.version, stable },
-      entries: [ended, { ...stable, steps: [] }],
-      toCheck: [],
-    } satisfies NextRecord
+export function abort(before: ConfigRecord, signature: Signature): NextRecord {
+  const { version, rule, steps } = stagedOf(before)
+  const { staged: _, ...rest } = before
+  const { values, instances } = before.stable
+  const cause: VersionCause = { kind: 'abort', of: before.stable.version }
+  const stable: StoredVersion = { version: before.latest + 1, values, instances, cause, ...signature }
+  const ended = { ...version, steps: withStep(steps, 'aborted', rule, signature) }
+  // The stable values are not validated again, because an abort must always be possible.
+  return {
+    record: { ...rest, latest: stable.version, stable },
+    entries: [ended, { ...stable, steps: [] }],
+    toCheck: [],
   }
 }
 
-function stepOf(step: ReleaseStep['step'], rule: ReleaseRule, signature: Signature): ReleaseStep {
-  return { step, ...rule, ...signature }
+function withStep(
+  steps: readonly ReleaseStep[],
+  step: ReleaseStep['step'],
+  rule: ReleaseRule,
+  by: Signature,
+) {
+  return [...steps, { step, ...rule, ...by }].slice(-maxSteps)
 }
 
 function stagedOf({ staged }: ConfigRecord): NonNullable<ConfigRecord['staged']> {

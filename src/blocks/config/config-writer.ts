@@ -66,7 +66,8 @@ export interface Signature {
 
 export type ConfigStep = (before: ConfigRecord, signature: Signature) => NextRecord | Promise<NextRecord>
 
-interface Read {
+/** The scope's record and the global one as a write has read them, with the revisions that its commit compares. */
+interface CurrentRecords {
   readonly record: ConfigRecord | undefined
   readonly modRevision: number
   readonly global: ConfigRecord | undefined
@@ -93,12 +94,12 @@ export async function writeConfig(
   const signature = signatureOf(world, options)
   const call = callOf(options)
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
-    const read = await readForWrite(store, scope, call)
-    const before = read.record ?? newRecord(world)
+    const current = await readForWrite(store, scope, call)
+    const before = current.record ?? newRecord(world)
     assertExpected(scope, before, options.expectedVersion)
     const next = await step(before, signature)
-    await checkNext(parts, scope, next, read, options)
-    const reply = await apply(parts, scope, next, read, options)
+    await assertValid(parts, scope, next, current, options)
+    const reply = await commit(parts, scope, next, current, options)
     if (reply.succeeded) return next.record
   }
   throw refusal(
@@ -117,11 +118,11 @@ export async function readRecord(
   return kvs[0] === undefined ? undefined : decodeRecord(key, kvs[0].value)
 }
 
-async function readForWrite(store: Store, scope: string, options: CallOptions): Promise<Read> {
-  const [own, global] = await readKeys(store, [currentKey(scope), currentKey(globalScope)], options)
+async function readForWrite(store: Store, scope: string, options: CallOptions): Promise<CurrentRecords> {
+  const [record, global] = await readKeys(store, [currentKey(scope), currentKey(globalScope)], options)
   return {
-    record: own && decodeRecord(own.key, own.value),
-    modRevision: own?.modRevision ?? 0,
+    record: record && decodeRecord(record.key, record.value),
+    modRevision: record?.modRevision ?? 0,
     global: global && decodeRecord(global.key, global.value),
     globalModRevision: global?.modRevision ?? 0,
   }
@@ -155,11 +156,11 @@ function assertExpected(scope: string, { latest }: ConfigRecord, expected: numbe
   )
 }
 
-async function checkNext(
+async function assertValid(
   parts: WriterParts,
   scope: string,
   next: NextRecord,
-  read: Read,
+  current: CurrentRecords,
   options: ConfigWriteOptions,
 ): Promise<void> {
   const checks = { box: parts.box, schema: options.schema }
@@ -176,7 +177,7 @@ async function checkNext(
     if (scope === globalScope) {
       await assertGlobalFits(version, next.record.schema, checks)
       await assertAllServicesFit(parts, { ...next.record, stable: version }, callOf(options))
-    } else await assertServiceFits(scope, version, next.record.schema, read.global, checks)
+    } else await assertServiceFits(scope, version, next.record.schema, current.global, checks)
   }
 }
 
@@ -197,11 +198,11 @@ async function assertAllServicesFit(
   }
 }
 
-async function apply(
+async function commit(
   parts: WriterParts,
   scope: string,
   next: NextRecord,
-  read: Read,
+  current: CurrentRecords,
   options: ConfigWriteOptions,
 ): Promise<TxnReply> {
   const { store, maxHistory = next.record.maxHistory } = parts
@@ -220,8 +221,8 @@ async function apply(
         `the configuration of ${scope} is too large for this store (${valueBytesMax} bytes)`,
       )
   const compare = [
-    writtenAt(key, read.modRevision),
-    ...(scope === globalScope ? [] : [writtenAt(currentKey(globalScope), read.globalModRevision)]),
+    writtenAt(key, current.modRevision),
+    ...(scope === globalScope ? [] : [writtenAt(currentKey(globalScope), current.globalModRevision)]),
   ]
   const request = { compare, then }
   if (options.fence === undefined) return await store.txn(request, callOf(options))

@@ -49,6 +49,7 @@ import {
   readRecord,
   type WriterParts,
   writeConfig,
+  type ConfigStep,
 } from './config-writer.ts'
 import { decodeReport, InstanceReporter } from './instance-reporter.ts'
 import {
@@ -315,7 +316,7 @@ export class ConfigService extends Service {
    * ```
    */
   promote(scope: string, options: ConfigWriteOptions): Promise<ConfigDocument> {
-    return this.#write(scope, options, promote())
+    return this.#write(scope, options, promote)
   }
 
   /**
@@ -323,7 +324,7 @@ export class ConfigService extends Service {
    * @throws `not-found` if no version is staged.
    */
   abort(scope: string, options: ConfigWriteOptions): Promise<ConfigDocument> {
-    return this.#write(scope, options, abort())
+    return this.#write(scope, options, abort)
   }
 
   /** Reads a scope's stable version, staged version and schema. */
@@ -336,7 +337,7 @@ export class ConfigService extends Service {
         return shownDocument(
           scope,
           record ?? { lineage: '', latest: 0, stable: emptyVersion },
-          this.#revealer(options),
+          this.#boxIfRevealing(options),
         )
       },
       ({ latest }) => latest > 0,
@@ -359,13 +360,10 @@ export class ConfigService extends Service {
       (call) => Promise.all([globalScope, service].map((scope) => readRecord(this.#openStore, scope, call))),
       (records) => records.some(Boolean),
     )
-    const [global, serviceRecord] = found
-    const records = { global, service: serviceRecord }
     // Without an instance id, ignore staged versions, which only go to particular instances.
-    const shown =
-      instance === '' ? { global: stableOnly(global), service: stableOnly(serviceRecord) } : records
-    const chosen = chosenVersions(service, shown, { instance, labels })
-    const box = this.#revealer(options)
+    const [global, serviceRecord] = instance === '' ? found.map(stableOnly) : found
+    const chosen = chosenVersions(service, { global, service: serviceRecord }, { instance, labels })
+    const box = this.#boxIfRevealing(options)
     const values = [...chosen.merged].map(
       ([key, { stored, place, layer }]) => [key, { ...shownValue(stored, place, box), layer }] as const,
     )
@@ -435,7 +433,7 @@ export class ConfigService extends Service {
    */
   async version(scope: string, version: number, options: ReadConfigOptions = {}): Promise<ConfigVersion> {
     options = callOptions(options, revealNames)
-    return shownVersion(scope, await this.#version(scope, version, options), this.#revealer(options))
+    return shownVersion(scope, await this.#version(scope, version, options), this.#boxIfRevealing(options))
   }
 
   /** Compares two versions. Version 0 is the empty configuration. */
@@ -445,7 +443,12 @@ export class ConfigService extends Service {
       const [before, after] = await Promise.all(
         [from, to].map((version) => this.#version(scope, version, options)),
       )
-      return shownDifferences(scope, before ?? emptyVersion, after ?? emptyVersion, this.#revealer(options))
+      return shownDifferences(
+        scope,
+        before ?? emptyVersion,
+        after ?? emptyVersion,
+        this.#boxIfRevealing(options),
+      )
     })
   }
 
@@ -495,11 +498,7 @@ export class ConfigService extends Service {
     return this.store
   }
 
-  async #write(
-    scope: string,
-    options: ConfigWriteOptions,
-    step: Parameters<typeof writeConfig>[3],
-  ): Promise<ConfigDocument> {
+  async #write(scope: string, options: ConfigWriteOptions, step: ConfigStep): Promise<ConfigDocument> {
     this.assertOpen()
     assertAuthor(options)
     options = callOptions(options, changeNames)
@@ -523,6 +522,7 @@ export class ConfigService extends Service {
     )
   }
 
+  /** Converts new values to their stored form. It encrypts those that are marked as secret, or were secret before. */
   #storedValues(
     scope: string,
     before: ConfigRecord,
@@ -546,7 +546,7 @@ export class ConfigService extends Service {
     return Object.fromEntries(stored)
   }
 
-  #revealer({ reveal }: ReadConfigOptions): SecretBox | undefined {
+  #boxIfRevealing({ reveal }: ReadConfigOptions): SecretBox | undefined {
     return reveal === true ? this.#parts.box : undefined
   }
 }

@@ -25,18 +25,18 @@ export async function* earlierRecords(
       end = kv.key
     }
   }
-  let state = records
+  let current = records
   let scopes = (['service', 'global'] as const).filter((scope) => records[scope] !== undefined)
   const writtenMs = (scope: keyof Records): number =>
-    (state[scope]?.staged?.version ?? state[scope]?.stable)?.atMs ?? 0
+    (current[scope]?.staged?.version ?? current[scope]?.stable)?.atMs ?? 0
   for (;;) {
     const [scope] = scopes.toSorted((a, b) => writtenMs(b) - writtenMs(a))
-    const record = scope && state[scope]
+    const record = scope && current[scope]
     if (scope === undefined || record === undefined) return
     const stable = record.staged
       ? record.stable
       : await previousStable(scope === 'global' ? globalScope : service, record.stable)
     if (stable === undefined) scopes = scopes.filter((each) => each !== scope)
-    else yield (state = { ...state, [scope]: { ...record, stable, staged: undefined } })
+    else yield (current = { ...current, [scope]: { ...record, stable, staged: undefined } })
   }
 }

@@ -41,7 +41,7 @@ export class InstanceReporter {
     this.#running = detached(() => this.#run())
   }
 
-  tell(report: ReportBody): void {
+  report(report: ReportBody): void {
     this.#latest = report
     this.#changed.resolve()
   }
@@ -52,6 +52,7 @@ export class InstanceReporter {
     await this.#running
   }
 
+  /** Waits for the first report, then writes each change. After a lost lease, it starts over on a new one. */
   async #run(): Promise<void> {
     const { world, keeper } = this.#options
     const { signal } = this.#closing

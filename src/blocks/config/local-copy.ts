@@ -15,7 +15,7 @@ export interface LocalCopy {
   readonly confirmedAtMs: number
 }
 
-const head = 'althing config copy 1 '
+const headerPrefix = 'althing config copy 1 '
 
 // Caches a configuration in a file, for starting while the store is down. The file has the line `althing config copy
 // 1 SHA256` and then JSON. It is replaced atomically, and the checksum detects other damage.
@@ -58,7 +58,7 @@ export class LocalCopyFile {
 
   async #write(copy: LocalCopy): Promise<void> {
     const body = jsonBytes(copy)
-    const bytes = Buffer.concat([bytesFromText(`${head}${checksum(body)}\n`), body])
+    const bytes = Buffer.concat([bytesFromText(`${headerPrefix}${checksum(body)}\n`), body])
     const folder = folderOf(this.#path)
     if (folder !== '.') await this.#world.disk.makeDirectory(folder)
     // The temporary name is random, since the processes of one application may share the path.
@@ -72,11 +72,12 @@ export class LocalCopyFile {
   }
 
   #decode(bytes: Uint8Array): LocalCopy {
-    const end = bytes.indexOf(10)
-    const first = end < 0 ? '' : Buffer.from(bytes.subarray(0, end)).toString('latin1')
+    const end = bytes.indexOf('\n'.charCodeAt(0))
+    const header = end < 0 ? '' : Buffer.from(bytes.subarray(0, end)).toString('latin1')
     const body = bytes.subarray(end + 1)
-    if (!first.startsWith(head)) throw this.#damaged('its header is invalid')
-    if (first.slice(head.length) !== checksum(body)) throw this.#damaged('its checksum does not match')
+    if (!header.startsWith(headerPrefix)) throw this.#damaged('its header is invalid')
+    if (header.slice(headerPrefix.length) !== checksum(body))
+      throw this.#damaged('its checksum does not match')
     const { service, records, confirmedAtMs } = JSON.parse(textFromBytes(body)) as LocalCopy
     const validated = (record: ConfigRecord | undefined): ConfigRecord | undefined =>
       record === undefined ? undefined : decodeRecord(this.#path, jsonBytes(record))

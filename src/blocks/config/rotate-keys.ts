@@ -1,17 +1,15 @@
 import type { ByteString } from '../../core/base/bytes.ts'
+import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { mapValues } from '../../core/base/map-values.ts'
 import { isAsRead } from '../../core/block/key-operations.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
+import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
-import type { SecretPlace } from './config-document.ts'
 import {
   type ConfigRecord,
   currentKey,
   decodeHistoryEntry,
   decodeRecord,
-  encodeRecord,
-  type HistoryEntry,
   historyRange,
   type StoredValues,
   type StoredVersion,
@@ -35,31 +33,45 @@ export async function rotateScope(
   scope: string,
   options?: CallOptions,
 ): Promise<Rotation> {
-  const resealer = new Resealer(box, scope)
-  const key = currentKey(scope)
-  await rewrite(store, key, (value) => encodeRecord(resealer.record(decodeRecord(key, value))), options)
+  const count = { resealed: 0, unchanged: 0 }
+  const reseal = (values: StoredValues, instance?: string): StoredValues =>
+    mapValues(values, (stored, key) => {
+      if ('value' in stored) return stored
+      if (stored.secret.key === box.sealsWith) {
+        count.unchanged++
+        return stored
+      }
+      count.resealed++
+      const place = { scope, instance, key }
+      return { secret: box.seal(place, box.open(place, stored.secret)) }
+    })
+  const resealVersion = (version: StoredVersion): StoredVersion => {
+    const instances = mapValues(version.instances, reseal)
+    return { ...version, values: reseal(version.values), instances }
+  }
+  const resealRecord = (record: ConfigRecord): ConfigRecord => ({
+    ...record,
+    stable: resealVersion(record.stable),
+    staged: record.staged && { ...record.staged, version: resealVersion(record.staged.version) },
+  })
+
+  await rewrite(store, currentKey(scope), (key, value) => resealRecord(decodeRecord(key, value)), options)
   const { kvs } = await readWholeRange(store, { ...historyRange(scope), keysOnly: true }, options)
   for (const kv of kvs)
-    await rewrite(
-      store,
-      kv.key,
-      (value) => encodeRecord(resealer.version(decodeHistoryEntry(kv.key, value))),
-      options,
-    )
-  return resealer.count
+    await rewrite(store, kv.key, (key, value) => resealVersion(decodeHistoryEntry(key, value)), options)
+  return count
 }
 
 async function rewrite(
   store: Store,
   key: ByteString,
-  change: (value: Uint8Array) => Uint8Array,
+  change: (key: ByteString, value: Uint8Array) => object,
   options?: CallOptions,
 ): Promise<void> {
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
-    const { kvs } = await store.range({ key }, options)
-    const kv: KeyValue | undefined = kvs[0]
+    const [kv] = (await store.range({ key }, options)).kvs
     if (kv === undefined) return
-    const value = change(kv.value)
+    const value = jsonBytes(change(key, kv.value))
     if (Buffer.from(kv.value).equals(value)) return
     const compare = [isAsRead(key, kv)]
     const reply = await store.txn({ compare, then: [{ op: 'put', key, value }] }, options)
@@ -69,49 +81,4 @@ async function rewrite(
     'conflict',
     `could not re-encrypt ${key}: all ${maxAttempts} attempts conflicted with other writers; try again`,
   )
-}
-
-class Resealer {
-  readonly #box: SecretBox
-  readonly #scope: string
-  #resealed = 0
-  #unchanged = 0
-
-  constructor(box: SecretBox, scope: string) {
-    this.#box = box
-    this.#scope = scope
-  }
-
-  get count(): Rotation {
-    return { resealed: this.#resealed, unchanged: this.#unchanged }
-  }
-
-  record(record: ConfigRecord): ConfigRecord {
-    const { stable, staged } = record
-    return {
-      ...record,
-      stable: this.version(stable),
-      ...(staged === undefined ? {} : { staged: { ...staged, version: this.version(staged.version) } }),
-    }
-  }
-
-  version<Version extends StoredVersion | HistoryEntry>(version: Version): Version {
-    const instances = mapValues(version.instances, (values, instance) =>
-      this.#values(values, { scope: this.#scope, instance }),
-    )
-    return { ...version, values: this.#values(version.values, { scope: this.#scope }), instances }
-  }
-
-  #values(values: StoredValues, place: Omit<SecretPlace, 'key'>): StoredValues {
-    return mapValues(values, (stored, key) => {
-      if ('value' in stored) return stored
-      if (stored.secret.key === this.#box.sealsWith) {
-        this.#unchanged += 1
-        return stored
-      }
-      this.#resealed += 1
-      const at = { ...place, key }
-      return { secret: this.#box.seal(at, this.#box.open(at, stored.secret)) }
-    })
-  }
 }

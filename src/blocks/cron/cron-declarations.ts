@@ -1,3 +1,4 @@
+// Merges the options that running instances declare for a schedule. `stated` options are those set explicitly in code.
 import { grouped } from '../../core/base/grouped.ts'
 import { textHash } from '../../core/base/text-hash.ts'
 import { commandLine } from '../../core/block/stuck-work.ts'
@@ -38,9 +39,12 @@ export function definitionAmong(
   const declared = oldestFirst(others.map(declarationIn)).flatMap(
     ({ definitions }) => definitions.find((each) => each.name === name)?.stated ?? [],
   )
-  const last = state?.registered
-  const isRunning = last !== undefined && last.id !== id && kvs?.has(clocksPrefix + last.id) === true
-  return cronDefinition(stated, isRunning ? [last.stated, ...declared] : declared)
+  const lastRegistered = state?.registered
+  const isRunning =
+    lastRegistered !== undefined &&
+    lastRegistered.id !== id &&
+    kvs?.has(clocksPrefix + lastRegistered.id) === true
+  return cronDefinition(stated, isRunning ? [lastRegistered.stated, ...declared] : declared)
 }
 
 function oldestFirst(declarations: readonly Declaration[]): Declaration[] {
@@ -53,30 +57,35 @@ function withOthersOptions(declarations: readonly Declaration[]): readonly Decla
     oldestFirst(declarations).flatMap(({ definitions }) => definitions),
     ({ name }) => name,
   )
-  const filled = (own: Definition): Definition => {
-    const others = byName.get(own.name)?.flatMap(({ stated }) => stated ?? []) ?? []
-    return own.stated === undefined
-      ? own
-      : { ...definitionOf(own.name, cronDefinition(own.stated, others)), ownHash: own.hash }
+  const filled = (definition: Definition): Definition => {
+    const statedOptions = byName.get(definition.name)?.flatMap(({ stated }) => stated ?? []) ?? []
+    return definition.stated === undefined
+      ? definition
+      : {
+          ...definitionOf(definition.name, cronDefinition(definition.stated, statedOptions)),
+          ownHash: definition.hash,
+        }
   }
   const conflicting = new Set(
     [...byName].filter(([, all]) => all.some(({ hash }) => hash !== all[0]?.hash)).map(([name]) => name),
   )
   return declarations.map((each) => ({
     ...each,
-    definitions: each.definitions.map((own) => (conflicting.has(own.name) ? filled(own) : own)),
+    definitions: each.definitions.map((definition) =>
+      conflicting.has(definition.name) ? filled(definition) : definition,
+    ),
   }))
 }
 
 /** Summarizes cron's keys. An instance that has a clock key but no declaration may be running any schedule. */
 export function cronSchedules(kvs: ReadonlyMap<string, KeyValue>, nowMs: number): Schedules {
-  const under = (prefix: string) => [...kvs.values()].filter(({ key }) => key.startsWith(prefix))
-  const undeclared = under(clocksPrefix).filter(
+  const keysUnder = (prefix: string) => [...kvs.values()].filter(({ key }) => key.startsWith(prefix))
+  const undeclared = keysUnder(clocksPrefix).filter(
     ({ key }) => !kvs.has(declaredPrefix + key.slice(clocksPrefix.length)),
   )
-  const declarations = withOthersOptions([...under(declaredPrefix), ...undeclared].map(declarationIn))
+  const declarations = withOthersOptions([...keysUnder(declaredPrefix), ...undeclared].map(declarationIn))
   return {
-    stored: under(schedulesPrefix).map(storedIn),
+    stored: keysUnder(schedulesPrefix).map(storedIn),
     declarations,
     isServed: declarations.some(({ sinceMs }) => nowMs - sinceMs >= settleMs),
     comparesOptions: true,

@@ -75,7 +75,8 @@ export function cronDefinition(own: StatedSchedule, others: readonly StatedSched
   }))
   const stated = mergeStated<StatedSchedule>(statements).options
   const { delivery = cronDefaults.delivery, timeoutMs } = stated
-  const isRetried = stated.attemptsMax !== undefined || stated.backoff !== undefined
+  // Without `attempts` or `backoff`, only crashes are retried, and `attemptsMax` then limits those.
+  const retriesErrors = stated.attemptsMax !== undefined || stated.backoff !== undefined
   // Instances compare the hashes of their definitions, so the order of these fields must stay.
   return {
     ...(schedule === undefined ? { everyMs } : { schedule }),
@@ -87,8 +88,9 @@ export function cronDefinition(own: StatedSchedule, others: readonly StatedSched
     runsMax: stated.runsMax ?? cronDefaults.maxRuns,
     delivery,
     attemptsMax:
-      stated.attemptsMax ?? (isRetried || delivery === 'at-most-once' ? cronDefaults.attempts : maxCrashes),
-    ...(isRetried && { backoff: stated.backoff ?? runBackoff }),
+      stated.attemptsMax ??
+      (retriesErrors || delivery === 'at-most-once' ? cronDefaults.attempts : maxCrashes),
+    ...(retriesErrors && { backoff: stated.backoff ?? runBackoff }),
     ...(timeoutMs === undefined ? {} : { timeoutMs }),
     ttlMs: stated.ttlMs ?? leaseTtlMs('ttl', cronDefaults.ttl),
     historyMax: stated.historyMax ?? cronDefaults.maxHistory,

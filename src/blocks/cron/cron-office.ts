@@ -114,6 +114,7 @@ export class CronOffice {
       if (last === undefined) throw refusal('not-found', `the history has no ${what}`)
       if (last.outcome === 'succeeded') throw refusal('conflict', `${what} has succeeded`)
       const { kind, scheduledMs, count, attempt = 0 } = last
+      // The attempt number goes on, but the earlier attempts no longer count against the limit.
       const run = { id, kind, scheduledMs, missed: count - 1, attempt: attempt + 1, uncounted: attempt }
       if (!isDryRun && !change.request(run)) throw tooManyQueued(name)
       return run

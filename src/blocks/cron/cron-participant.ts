@@ -20,7 +20,7 @@ import { wasLost } from '../../core/block/lost-key.ts'
 import type { Shifts } from '../../core/contracts/shifts.ts'
 
 /** The schedule's state as the watch last showed it. */
-interface Seen {
+interface SeenState {
   readonly state: CronState
   readonly modRevision: number
 }
@@ -61,7 +61,8 @@ const removedWarning =
 
 /**
  * Runs one schedule on one instance. Whenever the stored state changes or an occurrence is due, it computes the next
- * change and tries to write it. All instances do the same, and a compare-and-swap lets only one of them succeed.
+ * change and tries to write it. All instances do the same, and a compare-and-swap lets only one of them succeed. It
+ * first "installs" the schedule, by storing this instance's definition.
  */
 export class CronParticipant {
   readonly #options: ParticipantOptions
@@ -71,13 +72,13 @@ export class CronParticipant {
   #changed: Deferred<void> = createDeferred()
   #isInstalled = false
   #isRemovedHere = false
-  /** The revision on which this instance has just acted. It does nothing more until the state changes. */
-  #actedOn = 0
+  /** The revision on which this instance has just tried a write, or 0. It then waits for the state to change. */
+  #writtenRevision = 0
   #seenRevision: number | undefined
   #running: Promise<void> = Promise.resolve()
-  #seen: Seen | undefined
-  /** When this instance may try the change that follows this revision. See `#untilTurnMs`. */
-  #turn: { readonly modRevision: number; readonly at: number; readonly atMs: number } | undefined
+  #lastSeen: SeenState | undefined
+  /** When this instance may try the change that takes this revision to `decidedUntilMs`. See `#untilTurnMs`. */
+  #turn: { readonly modRevision: number; readonly decidedUntilMs: number; readonly atMs: number } | undefined
   #times: { readonly definition: string; readonly times: CronTimes } | undefined
 
   constructor(options: ParticipantOptions) {
@@ -92,7 +93,7 @@ export class CronParticipant {
   }
 
   nextMs(): number | undefined {
-    const state = this.#state()?.state
+    const state = this.#currentState()?.state
     if (state === undefined || state.paused !== undefined) return undefined
     return this.#timesOf(state.definition).next(Math.max(state.decidedUntilMs, this.#options.clock.nowMs()))
   }
@@ -107,15 +108,16 @@ export class CronParticipant {
     return this.#running
   }
 
-  /** Replaces `start` in a serverless client, which works only during calls of `work()`. `read` refreshes the view. */
+  /** Replaces `start` in a serverless client, which works only in shifts (calls of `work()`). `read` polls the keys. */
   async startInShifts(shifts: Shifts, read: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { signal } = this.#stopping
     const runDueSteps = async (): Promise<number> => {
       while (!signal.aborted && !shifts.isShort) {
         await read(signal)
-        this.#actedOn = 0
+        this.#writtenRevision = 0
         const waitMs = await this.#step()
-        if (this.#actedOn === 0) return waitMs
+        const hasWritten = this.#writtenRevision !== 0
+        if (!hasWritten) return waitMs
       }
       return signal.aborted ? Infinity : 0
     }
@@ -123,7 +125,7 @@ export class CronParticipant {
     this.#running = untilFired(signal).then(() => runner.untilAllEnded())
     try {
       await this.#installOnce(read)
-      shifts.due(this.#untilNextMs(this.#state()?.state, this.#options.clock.nowMs()))
+      shifts.due(this.#untilNextMs(this.#currentState()?.state, this.#options.clock.nowMs()))
       await shifts.tell()
       const isBusy = (): boolean => runner.runningIds.length > 0
       const remove = shifts.add({ look: runDueSteps, isBusy, handOver: () => runner.handOver() })
@@ -137,15 +139,15 @@ export class CronParticipant {
   async #installOnce(read: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { signal } = this.#stopping
     do await read(signal)
-    while (!(await this.#install(this.#state(), this.#options.clock.nowMs())))
-    if (this.#seen === undefined) await read(signal)
+    while (!(await this.#install(this.#currentState(), this.#options.clock.nowMs())))
+    if (this.#lastSeen === undefined) await read(signal)
   }
 
   /** Called at each change of cron's keys. Wakes the loop if the change concerns this schedule. */
   onView(): void {
-    const seen = this.#state()
+    const seen = this.#currentState()
     const isNew = seen?.modRevision !== this.#seenRevision
-    if (isNew || (seen !== undefined && this.#interrupted(seen.state).length > 0)) this.#changed.resolve()
+    if (isNew || (seen !== undefined && this.#interruptedRuns(seen.state).length > 0)) this.#changed.resolve()
   }
 
   /** Starts no more runs, and waits for those in flight. */
@@ -209,19 +211,22 @@ export class CronParticipant {
   /** Does whatever is due now, and returns the time until the next step. */
   async #step(): Promise<number> {
     const { clock, view } = this.#options
-    const seen = this.#state()
+    const seen = this.#currentState()
     this.#seenRevision = view.kvs === undefined ? nothingSeen : seen?.modRevision
     if (view.kvs === undefined) return Infinity
     const modRevision = seen?.modRevision ?? 0
-    if (modRevision !== 0 && modRevision === this.#actedOn) {
+    if (modRevision !== 0 && modRevision === this.#writtenRevision) {
       // Wait only once: a failover may have lost the write, and then no change will come.
-      this.#actedOn = 0
+      this.#writtenRevision = 0
       return maxSleepMs
     }
     const nowMs = clock.nowMs()
     if (!this.#isInstalled) return (await this.#install(seen, nowMs)) ? 0 : maxSleepMs
-    // The watch may show a new schedule meanwhile, which must not count as removed.
-    if (seen === undefined && ((await this.#restoreIfLost()) || this.#state())) return maxSleepMs
+    if (seen === undefined) {
+      if (await this.#restoreIfLost()) return maxSleepMs
+      // The watch may have shown a new schedule during that check, which must not count as removed.
+      if (this.#currentState() !== undefined) return maxSleepMs
+    }
     const plan = this.#plan(seen?.state, nowMs)
     if (plan === undefined) return this.#untilNextMs(seen?.state, nowMs)
     const turnMs = this.#untilTurnMs(modRevision, plan.change)
@@ -230,16 +235,16 @@ export class CronParticipant {
     return maxSleepMs
   }
 
-  #state(): Seen | undefined {
+  #currentState(): SeenState | undefined {
     const kv = this.#options.view.kvs?.get(scheduleKey(this.#options.name))
     if (kv === undefined) return undefined
-    if (this.#seen?.modRevision !== kv.modRevision)
-      this.#seen = { state: decodeState(kv), modRevision: kv.modRevision }
-    return this.#seen
+    if (this.#lastSeen?.modRevision !== kv.modRevision)
+      this.#lastSeen = { state: decodeState(kv), modRevision: kv.modRevision }
+    return this.#lastSeen
   }
 
   /** Stores this instance's definition, if it differs. Returns false if the view was stale. */
-  async #install(seen: Seen | undefined, nowMs: number): Promise<boolean> {
+  async #install(seen: SeenState | undefined, nowMs: number): Promise<boolean> {
     const { store, view, name, id, stated } = this.#options
     const definition = definitionAmong(view.kvs, this.#options, seen?.state)
     if (isDeepStrictEqual(seen?.state.definition, definition)) {
@@ -257,7 +262,7 @@ export class CronParticipant {
         change.redefine(definition, this.#timesOf(seen.state.definition), nowMs, startMs)
       if (!(await this.#write(change, seen?.modRevision ?? 0)).succeeded) return false
       // The state seen so far may belong to a removed schedule of the same name.
-      this.#seen = undefined
+      this.#lastSeen = undefined
     }
     this.#isInstalled = true
     if (this.#options.world.shifts === undefined) this.#installed.resolve()
@@ -267,8 +272,8 @@ export class CronParticipant {
   /** Stores the schedule again if a failover lost it. It continues from now, since its earlier runs are unknown. */
   async #restoreIfLost(): Promise<boolean> {
     const { store, world, clock, name } = this.#options
-    if (this.#seen === undefined || this.#isRemovedHere) return false
-    const { state, modRevision } = this.#seen
+    if (this.#lastSeen === undefined || this.#isRemovedHere) return false
+    const { state, modRevision } = this.#lastSeen
     if (!(await wasLost(store, { key: scheduleKey(name), modRevision }, { signal: this.#stopping.signal })))
       return false
     const restored = {
@@ -280,24 +285,27 @@ export class CronParticipant {
     return true
   }
 
-  /** Returns `undefined` if there is nothing to do. */
+  /**
+   * Computes the next change, or `undefined` if there is none. If the schedule was removed, it stops this
+   * participant.
+   */
   #plan(state: CronState | undefined, nowMs: number): Plan | undefined {
     if (state === undefined) {
-      if (this.#seen === undefined) return undefined
+      if (this.#lastSeen === undefined) return undefined
       const { world, name } = this.#options
       if (!this.#isRemovedHere) world.logger.log('warn', removedWarning, { name })
       this.fail(refusal('closed', `schedule "${name}" was removed`))
       return undefined
     }
     const change = new CronChange(state)
-    for (const run of this.#interrupted(state)) change.interrupt(run)
+    for (const run of this.#interruptedRuns(state)) change.interrupt(run)
     change.decide(this.#timesOf(state.definition), nowMs)
     const starting = change.start(this.#options.instance, nowMs)
     return change.isEmpty ? undefined : { change, starting }
   }
 
   /** A run's key is written together with the state. So a running run without its key has lost its lease. */
-  #interrupted(state: CronState): CronActive[] {
+  #interruptedRuns(state: CronState): CronActive[] {
     const { name, view } = this.#options
     return state.running.filter((run) => view.kvs?.has(runKey(name, run)) === false).slice(0, maxInterrupts)
   }
@@ -306,10 +314,10 @@ export class CronParticipant {
   #untilTurnMs(modRevision: number, change: CronChange): number {
     const { clock, world } = this.#options
     const nowMs = world.clock.monotonicMs()
-    const at = change.state.decidedUntilMs
-    if (this.#turn?.modRevision !== modRevision || this.#turn.at !== at) {
+    const { decidedUntilMs } = change.state
+    if (this.#turn?.modRevision !== modRevision || this.#turn.decidedUntilMs !== decidedUntilMs) {
       const rank = Math.min(maxRank, clock.rankFor(`${this.#options.name} ${modRevision}`))
-      this.#turn = { modRevision, at, atMs: nowMs + rank * rankDelayMs }
+      this.#turn = { modRevision, decidedUntilMs, atMs: nowMs + rank * rankDelayMs }
     }
     return this.#turn.atMs - nowMs
   }
@@ -332,7 +340,7 @@ export class CronParticipant {
     const reply = await writeChange(store, name, change, modRevision, more)
     if (reply.succeeded) reportDroppedRuns(world, name, change)
     // Whether or not this write won, the state has changed, and the watch will show that.
-    this.#actedOn = modRevision
+    this.#writtenRevision = modRevision
     return reply
   }
 

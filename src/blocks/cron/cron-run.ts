@@ -1,3 +1,4 @@
+// Calls the handler of one cron run, and stops it at a timeout, a lost lease or a close. `hold` is the run's lease.
 import { anySignal } from '../../core/base/any-signal.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
@@ -56,6 +57,7 @@ export interface PerformOptions {
   readonly active: CronActive
   readonly hold: ExclusiveHold
   readonly timeoutMs: number | undefined
+  /** Returns the log level of a failure, which depends on whether a retry follows. */
   readonly levelOf: (retryHint: CronEnd['retryHint']) => FailureLevel
   /** If the error is a resilience policy's refusal, returns the wait before the retry. */
   readonly waitFor: (error: unknown) => CronEnd['retryHint']
@@ -70,12 +72,10 @@ export async function perform(options: PerformOptions): Promise<CronEnd> {
   const ended = new AbortController()
   const startMs = world.clock.monotonicMs()
   const stop = (reason: unknown): void => stopping.abort(reason)
-  const onClosing = (): void => stop(closing.reason)
-  const onLost = (): void => stop(hold.lost.reason)
-  hold.lost.addEventListener('abort', onLost, { once: true, signal: ended.signal })
-  closing.addEventListener('abort', onClosing, { once: true, signal: ended.signal })
-  if (hold.lost.aborted) onLost()
-  if (closing.aborted) onClosing()
+  for (const source of [hold.lost, closing]) {
+    source.addEventListener('abort', () => stop(source.reason), { once: true, signal: ended.signal })
+    if (source.aborted) stop(source.reason)
+  }
   const timer =
     timeoutMs === undefined
       ? undefined
@@ -101,9 +101,9 @@ async function callHandler(
     const result = await handleTraced(traced, () => asAttempt(handle, () => run(handle)))
     return { outcome: 'succeeded', result: resultText(unlessFailedResponse(result)) }
   } catch (error) {
-    const wait = waitFor(error)
-    const retryHint = wait ?? retryHintFor(error)
-    if (wait === undefined && !isAbortOf(handle.signal, error))
+    const refusalWait = waitFor(error)
+    const retryHint = refusalWait ?? retryHintFor(error)
+    if (refusalWait === undefined && !isAbortOf(handle.signal, error))
       logUserError(
         world,
         handle.signal.aborted ? 'warn' : levelOf(retryHint),
@@ -111,7 +111,7 @@ async function callHandler(
         error,
         { name, run: handle.id, outcome: 'failed' },
       )
-    return { outcome: 'failed', error: shortText(error), cause: storedError(error), retryHint }
+    return { outcome: 'failed', error: truncatedError(error), cause: storedError(error), retryHint }
   }
 }
 
@@ -125,7 +125,7 @@ async function givenUp(
   if (!stop.aborted)
     await new Promise((resolve) => stop.addEventListener('abort', resolve, { once: true, signal: ended }))
   if (!lost.aborted) await pause(world, stopGraceMs, anySignal([lost, ended]))
-  return { outcome: 'interrupted', error: `the handler kept running after ${shortText(stop.reason)}` }
+  return { outcome: 'interrupted', error: `the handler kept running after ${truncatedError(stop.reason)}` }
 }
 
 /**
@@ -135,7 +135,7 @@ async function givenUp(
 function outcomeAfterStop(end: CronEnd, stop: AbortSignal): CronEnd {
   if (!stop.aborted) return end
   if (isAlthingError(stop.reason, 'timeout')) {
-    const error = end.error ?? shortText(stop.reason)
+    const error = end.error ?? truncatedError(stop.reason)
     return { ...end, outcome: 'timed-out', error }
   }
   if (end.outcome === 'succeeded') return end
@@ -162,6 +162,6 @@ function resultText(result: unknown): string | undefined {
   }
 }
 
-function shortText(error: unknown): string {
+function truncatedError(error: unknown): string {
   return errorText(error).slice(0, maxTextChars)
 }

@@ -96,9 +96,10 @@ export class CronRunner {
     try {
       reply = await write([{ op: 'put', key, value: jsonBytes({ instance }), lease: lease.id }])
     } catch (error) {
-      const found = isAlthingError(error) && error.outcome === 'none' ? undefined : await resolveClaim()
-      if (found === undefined) throw error
-      return found
+      if (isAlthingError(error) && error.outcome === 'none') throw error
+      const fence = await resolveClaim()
+      if (fence === undefined) throw error
+      return fence
     }
     if (!reply.succeeded) return undefined
     return lease.isValid ? { key, token: reply.revision } : await resolveClaim()
@@ -136,12 +137,15 @@ export class CronRunner {
     return wait
   }
 
-  /** A serverless call's deadline interrupts the run. That uses an attempt only if the run had the whole call. */
+  /**
+   * Runs the handler. In a serverless client, the end of the `work()` call interrupts it. That uses an attempt only
+   * if the run had the whole call to itself, and after `maxOverruns` such attempts the run counts as timed out.
+   */
   async #perform(options: Omit<PerformOptions, 'closing'>): Promise<CronEnd> {
     const { shifts, clock } = options.world
     if (shifts === undefined) return await perform({ ...options, closing: this.#closing.signal })
     const sinceMs = clock.monotonicMs()
-    const late = new AbortController()
+    const outOfTime = new AbortController()
     const end = createDeferred<CronEnd>()
     const interrupt = (): void => {
       const { id, attempt, uncounted = 0 } = options.active
@@ -152,10 +156,10 @@ export class CronRunner {
           ? { outcome: 'interrupted', error: reason.message, retryHint: { isUncounted } }
           : { outcome: 'timed-out', error: neverFits(`the run ${id} of "${options.name}"`, shifts) },
       )
-      late.abort(reason)
+      outOfTime.abort(reason)
     }
     this.#interrupters.add(interrupt)
-    return await withAnySignal([this.#closing.signal, late.signal], (closing) =>
+    return await withAnySignal([this.#closing.signal, outOfTime.signal], (closing) =>
       Promise.race([end.promise, perform({ ...options, closing })]),
     ).finally(() => this.#interrupters.delete(interrupt))
   }
@@ -163,6 +167,7 @@ export class CronRunner {
   async #run(definition: CronDefinition, active: CronActive, hold: ExclusiveHold): Promise<void> {
     const { store, world, name, run } = this.#options
     const { timeoutMs, backoff, attemptsMax } = definition
+    // A schedule without a backoff does not retry a handler that throws.
     const maxAttempts = backoff === undefined ? 1 : attemptsMax
     const waitFor: PerformOptions['waitFor'] = (error) => this.#waitFor(error, active, maxAttempts)
     const levelOf: PerformOptions['levelOf'] = (retryHint) =>

@@ -40,6 +40,7 @@ export type CronEnd = Pick<CronRecord, 'outcome' | 'durationMs' | 'result' | 'er
 
 /**
  * Builds one change of a schedule's state, without I/O. The caller writes the result with a compare-and-swap.
+ * The definition's `missed` policy handles occurrences that are late, and `overlap` those that meet an unfinished run.
  *
  *     occurrences ── decide ──▶ waiting ── start ──▶ running ── finish ──▶ records
  *                        └──▶ records      ▲             └── interrupt ──▶ records
@@ -68,8 +69,8 @@ export class CronChange {
     if (paused !== undefined) return
     const { missed, missedMax, runsMax } = definition
     const catchesUp = missed === 'run-all'
-    const max = catchesUp ? missedMax + catchUpRoom : Math.max(missedMax, runsMax) + 1
-    const due = times.between(decidedUntilMs, nowMs, max)
+    const maxDue = catchesUp ? missedMax + catchUpRoom : Math.max(missedMax, runsMax) + 1
+    const due = times.between(decidedUntilMs, nowMs, maxDue)
     const last = due.at(-1)
     if (last === undefined) return
     this.#set({ decidedUntilMs: last })
@@ -80,7 +81,11 @@ export class CronChange {
       late.length > 0 || due.length > 1 || (isCatchingUp && waiting.length + running.length > 0)
     this.#set({ isCatchingUp: (catchesUp && isBehind) || undefined })
     this.#decideMissed(late, onTime)
-    const skipped = onTime.filter((atMs, index) => !this.#admit(atMs, index === 0 ? late.length : 0))
+    const skipped: number[] = []
+    for (const atMs of onTime) {
+      const coveredCount = missed === 'run-once' && atMs === onTime[0] ? late.length : 0
+      if (!this.#admit(atMs, coveredCount)) skipped.push(atMs)
+    }
     // The skipped run would have covered the missed occurrences, so those need a record of their own.
     if (missed === 'run-once' && skipped[0] !== undefined && skipped[0] === onTime[0])
       this.#recordUnrun('missed', late)
@@ -90,6 +95,7 @@ export class CronChange {
   /** Starts the first queued run, if it may run now. While the schedule is paused, only manual runs start. */
   start(by: string, nowMs: number): CronActive | undefined {
     const { definition, waiting, running, paused } = this.#state
+    // Only concurrent runs may overtake a retry that is still backing off.
     const first = waiting.find(
       ({ kind, notBeforeMs = nowMs }) =>
         (paused === undefined || kind === 'manual') &&
@@ -170,35 +176,36 @@ export class CronChange {
       for (const atMs of late.slice(droppedCount)) this.#enqueue(pendingAt(atMs, 'missed', 0))
     } else if (missed === 'skip') {
       this.#recordUnrun('missed', late)
-    } else if (onTime.length === 0 && this.#state.waiting.every(({ attempt }) => attempt > 1)) {
-      this.#enqueue(pendingAt(last, 'missed', late.length - 1))
     } else if (onTime.length === 0) {
-      this.#recordUnrun('missed', late)
+      const isFirstAttemptQueued = this.#state.waiting.some(({ attempt }) => attempt <= 1)
+      if (isFirstAttemptQueued) this.#recordUnrun('missed', late)
+      else this.#enqueue(pendingAt(last, 'missed', late.length - 1))
     }
   }
 
-  /** Queues an occurrence that is on time. Returns false if the `overlap` policy skips it. */
-  #admit(atMs: number, lateBefore: number): boolean {
+  /** Queues an occurrence that is on time, and that covers some missed ones. Returns false if `overlap` skips it. */
+  #admit(atMs: number, coveredCount: number): boolean {
     const { definition, waiting, running } = this.#state
-    const { overlap, runsMax, missed, missedMax } = definition
+    const { overlap, runsMax, missedMax } = definition
     // Runs that take longer than their interval would never catch up.
     if (waiting.length >= missedMax + 2 * catchUpRoom) this.#set({ isCatchingUp: undefined })
     const busy = waiting.length + running.length
     const isFull = { skip: busy > 0, queue: waiting.length >= runsMax, allow: busy >= runsMax }
     if (isFull[overlap] && this.#state.isCatchingUp !== true) return false
-    this.#enqueue(pendingAt(atMs, 'scheduled', missed === 'run-once' ? lateBefore : 0))
+    this.#enqueue(pendingAt(atMs, 'scheduled', coveredCount))
     return true
   }
 
+  /** Queues the next attempt of a failed or interrupted run, if one is left. `uncounted` earlier ones were free. */
   #queueRetry(run: CronActive, { outcome, durationMs = 0 }: CronEnd, retryHint: RetryHint): void {
     const { id, kind, scheduledMs, missed, attempt, startedMs, uncounted = 0 } = run
     const { definition, waiting } = this.#state
-    const isLost = outcome === 'interrupted'
-    const backoff = isLost ? { minMs: 0, maxMs: 0 } : definition.backoff
-    if (backoff === undefined || (isLost && definition.delivery !== 'at-least-once')) return
+    const isInterrupted = outcome === 'interrupted'
+    const backoff = isInterrupted ? { minMs: 0, maxMs: 0 } : definition.backoff
+    if (backoff === undefined || (isInterrupted && definition.delivery !== 'at-least-once')) return
     const policy = { attempts: definition.attemptsMax, backoff }
     // A run that was handed back uses no attempt, but `attempts: 1` rules out any second one.
-    const hint = isLost ? { isUncounted: retryHint.isUncounted && policy.attempts > 1 } : retryHint
+    const hint = isInterrupted ? { isUncounted: retryHint.isUncounted && policy.attempts > 1 } : retryHint
     const { attempts, delayMs } = decideRetry(policy, attempt - 1 - uncounted, hint)
     if (delayMs === undefined) return
     const { refusedSinceMs = run.refusedSinceMs } = retryHint

@@ -56,7 +56,8 @@ export function cronTimes(schedule: string, timeZone: string): CronTimes {
   return {
     next,
     between: (afterMs, untilMs, max) =>
-      upTo(next, afterMs, untilMs, max) ?? newest(next, calendar, zone, afterMs, untilMs, max),
+      occurrencesUpTo(next, afterMs, untilMs, max) ??
+      newestOccurrences(next, calendar, zone, afterMs, untilMs, max),
   }
 }
 
@@ -66,15 +67,17 @@ function nextIn(zone: ZoneOffsets, calendar: Cron, isFixed: boolean, afterMs: nu
   let offsetMs = zone.at(fromMs)
   let localMs = fromMs + offsetMs
   if (isFixed) localMs = Math.max(localMs, localTimeBeforeChange(zone, fromMs))
+  // Finds the next match at the current UTC offset. If the clocks change before it, it searches on from the change.
   for (;;) {
     const matchLocalMs = nextLocalMatch(calendar, localMs)
     if (matchLocalMs === undefined) return Number.POSITIVE_INFINITY
     const changeMs = zone.changeBetween(fromMs, matchLocalMs - offsetMs)
     if (changeMs === undefined) return matchLocalMs - offsetMs
-    const formerMs = offsetMs
+    const formerOffsetMs = offsetMs
     offsetMs = zone.at(changeMs)
+    // A fixed time in a skipped hour fires at the change. After a step back, the repeated hour is left out.
     if (isFixed && matchLocalMs < changeMs + offsetMs) return changeMs
-    localMs = changeMs + (isFixed ? Math.max(formerMs, offsetMs) : offsetMs) - 1
+    localMs = changeMs + (isFixed ? Math.max(formerOffsetMs, offsetMs) : offsetMs) - 1
     fromMs = changeMs
   }
 }
@@ -90,7 +93,7 @@ function nextLocalMatch(calendar: Cron, localMs: number): number | undefined {
 }
 
 /** Lists the occurrences up to `untilMs`. Returns `undefined` if there are more than `max`. */
-function upTo(
+function occurrencesUpTo(
   next: (afterMs: number) => number,
   afterMs: number,
   untilMs: number,
@@ -108,7 +111,7 @@ function upTo(
  * The newest `max` occurrences. The calendar, read backwards, gives a rough start. Times in a gap merge into one, so
  * it may have to go further back.
  */
-function newest(
+function newestOccurrences(
   next: (afterMs: number) => number,
   calendar: Cron,
   zone: ZoneOffsets,
@@ -120,7 +123,7 @@ function newest(
   for (let count = max; ; count *= 2) {
     const first = calendar.previousRuns(count, isoSeconds(untilMs + offsetMs + 1_000))[count - 1]
     const fromMs = first === undefined ? afterMs : Math.max(afterMs, first.getTime() - offsetMs - 1)
-    const times = upTo(next, fromMs, untilMs, Number.POSITIVE_INFINITY) ?? []
+    const times = occurrencesUpTo(next, fromMs, untilMs, Number.POSITIVE_INFINITY) ?? []
     if (times.length >= max || fromMs === afterMs) return times.slice(-max)
   }
 }

@@ -90,6 +90,7 @@ export class CronService extends Service {
     const { name, signal } = options
     const run = inHandlerContext(this.world, options.run)
     if (signal?.aborted === true) throw abortedError(signal)
+    // With `replace`, first stop this instance's earlier registrations of the name.
     while (replaces(options)) {
       const old = this.#participantIn(name)
       if (old === undefined) break
@@ -99,10 +100,11 @@ export class CronService extends Service {
     }
     this.assertOpen()
     if (this.#participantIn(name) !== undefined) throw alreadyRegistered(name)
+    // Only a serverless client has `shifts`.
     const { shifts } = this.world
     if (shifts === undefined) detached(() => this.#start())
     const { view, read } = shifts === undefined ? { view: this.#view, read: undefined } : readView(this.store)
-    const own = { id: this.#id, name, stated }
+    const identity = { id: this.#id, name, stated }
     const participant = new CronParticipant({
       store: this.store,
       world: this.world,
@@ -110,17 +112,18 @@ export class CronService extends Service {
       clock: this.#clock,
       view,
       instance: this.#instance,
-      ...own,
+      ...identity,
       isTtlGiven: options.ttl !== undefined,
       run,
     })
     this.#participants.add(participant)
     this.held.set(participant, () => participant.close())
     const declared = { ...definitionOf(name, cronDefinition(stated)), stated }
+    // The declarer calls back if the store has a definition that no running instance declares any more.
     this.#declarer?.declare(declared, (hash) =>
       this.#office.redefine(
         name,
-        definitionAmong(this.#view.kvs, own),
+        definitionAmong(this.#view.kvs, identity),
         (stored) => definitionOf(name, stored).hash === hash,
         this.#clock,
       ),
@@ -132,14 +135,14 @@ export class CronService extends Service {
       this.held.delete(participant)
       this.#participants.delete(participant)
     })
-    const end = (): Promise<void> => keepingAlive(this.world, participant.stop())
+    const stop = (): Promise<void> => keepingAlive(this.world, participant.stop())
     try {
       await keepingAlive(this.world, untilAborted(participant.installed, signal))
     } catch (error) {
-      await end()
+      await stop()
       throw error
     }
-    return { name, nextMs: () => participant.nextMs(), stop: end, close: end, [Symbol.asyncDispose]: end }
+    return { name, nextMs: () => participant.nextMs(), stop, close: stop, [Symbol.asyncDispose]: stop }
   }
 
   /** Lists all schedules by name, with their running and queued runs and next occurrence. */
@@ -238,6 +241,9 @@ export class CronService extends Service {
     this.held.set(this.#view, () => this.#following)
   }
 
+  /**
+   * Watches cron's keys for all participants. A permanent error, such as a denial, fails only pending registrations.
+   */
   async #follow(): Promise<void> {
     const { store, world, closing: signal } = this
     const onState = ({ kvs, changed }: RangeState): void => {

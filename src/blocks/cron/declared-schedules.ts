@@ -71,7 +71,7 @@ const maxDefinitions = 1_000
 export class Declarer {
   readonly closed: Promise<unknown>
   readonly #parts: DeclarerParts
-  readonly #own = new Map<string, { readonly definition: Definition; readonly reinstate: Reinstate }>()
+  readonly #declared = new Map<string, { readonly definition: Definition; readonly reinstate: Reinstate }>()
   #isPartial = false
   #changed = new AbortController()
 
@@ -81,22 +81,22 @@ export class Declarer {
   }
 
   declare(definition: Definition, reinstate: Reinstate): void {
-    if (this.#own.size >= maxDefinitions && !this.#own.has(definition.name)) this.#isPartial = true
-    else this.#own.set(definition.name, { definition, reinstate })
+    if (this.#declared.size >= maxDefinitions && !this.#declared.has(definition.name)) this.#isPartial = true
+    else this.#declared.set(definition.name, { definition, reinstate })
     this.#changed.abort()
   }
 
   withdraw(name: string): void {
-    if (this.#own.delete(name)) this.#changed.abort()
+    if (this.#declared.delete(name)) this.#changed.abort()
   }
 
   #publish(signal: AbortSignal): Promise<void> {
     const { store, world, keeper, program, key } = this.#parts
-    const lasting = { world, keeper, ttl: '30s', retryMs: 1_000, what: 'the schedules of this process' }
-    return onOwnLease(lasting, signal, async (lease, ended) => {
+    const leaseOptions = { world, keeper, ttl: '30s', retryMs: 1_000, what: 'the schedules of this process' }
+    return onOwnLease(leaseOptions, signal, async (lease, ended) => {
       for (const sinceMs = world.clock.wallMs(); !ended.aborted; ) {
         const changed = (this.#changed = new AbortController()).signal
-        const definitions = [...this.#own.values()].map(({ definition }) => definition)
+        const definitions = [...this.#declared.values()].map(({ definition }) => definition)
         const declaration: Declaration = { program, sinceMs, definitions, isPartial: this.#isPartial }
         await untilAborted(store.txn({ then: [putJson(key, declaration, lease.id)] }), signal)
         await pause(forUpkeep(world), publishGapMs, ended)
@@ -107,7 +107,10 @@ export class Declarer {
     })
   }
 
-  /** Acts only on what two checks in a row have shown, since a process stores a schedule before it declares it. */
+  /**
+   * Logs stuck schedules, and replaces outdated definitions. It replaces only what two checks in a row have shown,
+   * since a process stores a schedule before it declares it.
+   */
   async #review(signal: AbortSignal): Promise<void> {
     const { world } = this.#parts
     let outdated = new Map<string, number>()
@@ -118,14 +121,14 @@ export class Declarer {
       try {
         const view = this.#parts.view()
         if (view === undefined) continue
-        const found = stuckSchedules(view, world.clock.wallMs())
-        for (const each of found) if (!logged.has(each.subject)) logStuck(world, each)
-        logged = new Set(found.map(({ subject }) => subject))
-        const before = outdated
-        const now = this.#outdated(view)
-        outdated = new Map(now.map(({ name, hash }) => [name, hash]))
-        for (const stored of now)
-          if (before.get(stored.name) === stored.hash)
+        const stuck = stuckSchedules(view, world.clock.wallMs())
+        for (const each of stuck) if (!logged.has(each.subject)) logStuck(world, each)
+        logged = new Set(stuck.map(({ subject }) => subject))
+        const previouslyOutdated = outdated
+        const outdatedNow = this.#outdated(view)
+        outdated = new Map(outdatedNow.map(({ name, hash }) => [name, hash]))
+        for (const stored of outdatedNow)
+          if (previouslyOutdated.get(stored.name) === stored.hash)
             await untilAborted(this.#reinstate(view, stored), signal)
       } catch (error) {
         await loopFailed(world, signal, 'could not compare the schedules with the code; retrying', error)
@@ -139,14 +142,16 @@ export class Declarer {
     const declared = byName(declarations)
     return stored.filter(({ name, times, hash }) => {
       const live = declared.get(name) ?? []
-      const own = live.find((each) => (each.ownHash ?? each.hash) === this.#own.get(name)?.definition.hash)
+      const own = live.find(
+        (each) => (each.ownHash ?? each.hash) === this.#declared.get(name)?.definition.hash,
+      )
       if (own === undefined || live.some((each) => each.hash === hash)) return false
       return own.times === times || live.every((each) => each.times !== times)
     })
   }
 
   async #reinstate(view: Schedules, { name, times, hash }: StoredSchedule): Promise<void> {
-    const own = this.#own.get(name)
+    const own = this.#declared.get(name)
     await own?.reinstate(hash)
     if (own === undefined || own.definition.times === times) return
     const message = `no running process has the stored times of ${view.describe(name).title}; this process's apply again`
@@ -170,25 +175,30 @@ export function declarationIn(kv: KeyValue): Declaration {
 export function stuckSchedules(schedules: Schedules, nowMs: number): StuckWork[] {
   const { stored, declarations, isServed, comparesOptions } = schedules
   const declared = byName(declarations)
-  const isKnown = !declarations.some(({ isPartial }) => isPartial)
+  const areAllDeclared = !declarations.some(({ isPartial }) => isPartial)
   return stored.flatMap(({ name, times, nextMs }): StuckWork[] => {
     const live = declared.get(name) ?? []
     const settled = live.filter(({ sinceMs }) => nowMs - sinceMs >= 2 * settleMs)
-    const kinds = new Map(settled.map((each) => [comparesOptions ? each.hash : each.times, each]))
+    const variants = new Map(
+      settled.map((descriptions) => [comparesOptions ? descriptions.hash : descriptions.times, descriptions]),
+    )
     const isOrphan =
-      live.length === 0 && isKnown && nextMs !== undefined && (isServed || nowMs - nextMs > 3 * settleMs)
-    if (kinds.size < 2 && !isOrphan) return []
+      live.length === 0 &&
+      areAllDeclared &&
+      nextMs !== undefined &&
+      (isServed || nowMs - nextMs > 3 * settleMs)
+    if (variants.size < 2 && !isOrphan) return []
     const { title, list, remove } = schedules.describe(name)
     if (isOrphan) {
       const advice = 'start the process that has it; if its code is gone, remove it with this command'
       const message = `no running process declares ${title}`
       return [{ subject: `${title} (undeclared)`, message, advice, command: remove }]
     }
-    const each = [...kinds.values()]
+    const descriptions = [...variants.values()]
       .slice(0, 3)
       .map(({ times, program }) => `${times} in ${program || 'a process'}`)
     const what = settled.every((other) => other.times === times) ? 'options' : 'times'
-    const message = `running processes give ${title} different ${what}: ${each.join(', and ')}; in use is ${times}`
+    const message = `running processes give ${title} different ${what}: ${descriptions.join(', and ')}; in use is ${times}`
     const advice =
       'finish the deploy, and the remaining definition applies; if two services share the name, rename one'
     return [{ subject: `${title} (conflict)`, message, advice, command: list }]

@@ -27,7 +27,7 @@ interface Sample {
   readonly baseMs: number
   readonly seenMs: number
   /** True if a read found the report, instead of the watch. Its age is then unknown. */
-  readonly isStored: boolean
+  readonly isFromRead: boolean
 }
 
 const leaseTtl = '30s'
@@ -70,7 +70,8 @@ export class AgreedClock {
     return this.#joined.signal
   }
 
-  observe(kvs: ReadonlyMap<ByteString, KeyValue>, isStored = false): void {
+  /** Takes the other instances' reports from cron's keys. `isFromRead` is true for a full read, not a watch event. */
+  observe(kvs: ReadonlyMap<ByteString, KeyValue>, isFromRead = false): void {
     const samples = new Map<ByteString, Sample>()
     const seenMs = this.#clock.monotonicMs()
     const revision = kvs.get(this.#ownKey)?.createRevision ?? 0
@@ -78,10 +79,10 @@ export class AgreedClock {
     for (const [key, kv] of kvs) {
       if (!key.startsWith(clocksPrefix) || key === this.#ownKey || samples.size >= maxInstances) continue
       const known = this.#samples.get(key)
-      const sample = known?.modRevision === kv.modRevision ? known : sampleOf(kv, seenMs, isStored)
+      const sample = known?.modRevision === kv.modRevision ? known : sampleOf(kv, seenMs, isFromRead)
       if (sample === undefined) continue
       samples.set(key, sample)
-      if (known === undefined && !isStored) this.#joined.abort()
+      if (known === undefined && !isFromRead) this.#joined.abort()
     }
     this.#samples = samples
   }
@@ -102,17 +103,19 @@ export class AgreedClock {
     return this.#medianMs(maxReportAgeMs)
   }
 
+  /** The median of all clocks. A report of unknown age that lags by at most `maxAgeMs` counts as agreeing with ours. */
   #medianMs(maxAgeMs: number): number {
     const nowMs = this.#clock.monotonicMs()
     const ownMs = this.#clock.wallMs()
     const times = [ownMs]
     // Every live instance reports again when this one joins. One that has not done so by now has probably crashed.
     const overdueBefore = nowMs - this.#arrival.seenMs >= greetingMs ? this.#arrival.revision : 0
-    for (const { baseMs, seenMs, isStored, modRevision } of this.#samples.values()) {
+    for (const { baseMs, seenMs, isFromRead, modRevision } of this.#samples.values()) {
       if (nowMs - seenMs >= silentMs) continue
       const otherMs = baseMs + nowMs
-      const ageMs = modRevision < overdueBefore ? maxReportAgeMs : maxAgeMs
-      times.push(isStored && ownMs - otherMs <= ageMs ? Math.max(ownMs, otherMs) : otherMs)
+      const allowedLagMs = modRevision < overdueBefore ? maxReportAgeMs : maxAgeMs
+      const isLagExplained = isFromRead && ownMs - otherMs <= allowedLagMs
+      times.push(isLagExplained ? Math.max(ownMs, otherMs) : otherMs)
     }
     times.sort((a, b) => a - b)
     return times[Math.floor((times.length - 1) / 2)] as number
@@ -120,9 +123,9 @@ export class AgreedClock {
 
   /** This instance's position, from 0, in the order in which instances try an occurrence. Each has its own order. */
   rankFor(occurrence: string): number {
-    const own = spread(this.#ownKey + occurrence)
+    const own = mixedHash(this.#ownKey + occurrence)
     let before = 0
-    for (const key of this.#samples.keys()) if (spread(key + occurrence) < own) before += 1
+    for (const key of this.#samples.keys()) if (mixedHash(key + occurrence) < own) before += 1
     return before
   }
 }
@@ -139,8 +142,8 @@ export interface ClockBeaconOptions extends LeaseParts {
  */
 export async function beaconClock(options: ClockBeaconOptions, signal: AbortSignal): Promise<void> {
   const { world, keeper } = options
-  const lasting = { world, keeper, ttl: leaseTtl, retryMs, what: 'the clock of this instance' }
-  await onOwnLease(lasting, signal, async (lease, ended) => {
+  const leaseOptions = { world, keeper, ttl: leaseTtl, retryMs, what: 'the clock of this instance' }
+  await onOwnLease(leaseOptions, signal, async (lease, ended) => {
     while (!ended.aborted) {
       const { joined } = options.clock
       const report = await untilAborted(reportClock(options, lease), signal)
@@ -176,13 +179,13 @@ async function untilStale(world: World, report: Report, signal: AbortSignal): Pr
   }
 }
 
-function sampleOf(kv: KeyValue, seenMs: number, isStored: boolean): Sample | undefined {
+function sampleOf(kv: KeyValue, seenMs: number, isFromRead: boolean): Sample | undefined {
   const { wallMs } = objectFromBytes<ClockEntry>(kv.value) ?? {}
   if (typeof wallMs !== 'number') return undefined
-  return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs, isStored }
+  return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs, isFromRead }
 }
 
 /** A well-mixed hash, so that the order changes even between occurrences that differ only in their last digits. */
-function spread(text: string): number {
+function mixedHash(text: string): number {
   return hashOf(text) >>> 0
 }

@@ -1,4 +1,5 @@
 import { crashReason } from '../../core/block/interrupted-work.ts'
+import { writtenAt } from '../../core/block/key-operations.ts'
 import type { Operation, Store, TxnReply } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { changeOperations, scheduleKey } from './cron-keys.ts'
@@ -14,7 +15,7 @@ export async function writeChange(
   more: readonly Operation[] = [],
 ): Promise<TxnReply> {
   return await store.txn({
-    compare: [{ target: 'modRevision', key: scheduleKey(name), op: '=', value: modRevision }],
+    compare: [writtenAt(scheduleKey(name), modRevision)],
     then: [...changeOperations(name, change), ...more],
   })
 }

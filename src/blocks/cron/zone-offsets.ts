@@ -17,26 +17,26 @@ export class ZoneOffsets {
     const [, sign, hours, minutes, seconds = 0] =
       /GMT([+\-\u2212])(\d+):(\d+)(?::(\d+))?$/.exec(this.#format.format(ms)) ?? []
     if (sign === undefined) return 0
-    const size = (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds)) * 1_000
-    return sign === '+' ? size : -size
+    const offsetMs = (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds)) * 1_000
+    return sign === '+' ? offsetMs : -offsetMs
   }
 
   /** The time of the first change of offset after `afterMs`, up to `untilMs`. */
   changeBetween(afterMs: number, untilMs: number): number | undefined {
     const offsetMs = this.at(afterMs)
-    let same = afterMs
-    while (same < untilMs) {
-      const probe = Math.min(same + probeMs, untilMs)
-      if (this.at(probe) !== offsetMs) return this.#bisect(same, probe, offsetMs)
-      same = probe
+    let unchangedMs = afterMs
+    while (unchangedMs < untilMs) {
+      const probe = Math.min(unchangedMs + probeMs, untilMs)
+      if (this.at(probe) !== offsetMs) return this.#bisect(unchangedMs, probe, offsetMs)
+      unchangedMs = probe
     }
     return undefined
   }
 
   /** Finds the change by bisection. Changes fall on whole seconds. */
-  #bisect(same: number, other: number, offsetMs: number): number {
-    let low = Math.floor(same / 1_000)
-    let high = Math.ceil(other / 1_000)
+  #bisect(unchangedMs: number, changedMs: number, offsetMs: number): number {
+    let low = Math.floor(unchangedMs / 1_000)
+    let high = Math.ceil(changedMs / 1_000)
     while (high - low > 1) {
       const middle = Math.floor((low + high) / 2)
       if (this.at(middle * 1_000) === offsetMs) low = middle

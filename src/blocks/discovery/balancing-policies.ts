@@ -74,37 +74,34 @@ export function placeOnRing(ring: HashRing, weights: ReadonlyMap<string, number>
 
 /** Picks the first candidate in the key's ring order, so excluding an instance moves only that instance's keys. */
 class ConsistentHashBalancer implements Balancer {
-  readonly #ring: HashRing
-  readonly #loadFactor: number | undefined
-  readonly #sessionsOn: (instanceId: string) => number
+  readonly #dependencies: BalancerDependencies
 
   constructor(dependencies: BalancerDependencies) {
-    this.#ring = dependencies.ring
-    this.#loadFactor = dependencies.loadFactor
-    this.#sessionsOn = dependencies.sessionsOn
+    this.#dependencies = dependencies
   }
 
   pick(candidates: readonly Candidate[], key: string): Candidate | undefined {
+    const { ring, sessionsOn } = this.#dependencies
     const byId = new Map(candidates.map((candidate) => [candidate.id, candidate]))
     let preferred: Candidate | undefined
     const capacityOf = this.#capacity(candidates)
-    for (const id of this.#ring.walk(key)) {
+    for (const id of ring.walk(key)) {
       const candidate = byId.get(id)
       if (candidate === undefined) continue
       preferred ??= candidate
-      if (this.#sessionsOn(id) + 1 <= capacityOf(candidate)) return candidate
+      if (sessionsOn(id) + 1 <= capacityOf(candidate)) return candidate
     }
     return preferred
   }
 
   /** Each candidate's session limit, by hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2016). */
   #capacity(candidates: readonly Candidate[]): (candidate: Candidate) => number {
-    const factor = this.#loadFactor
+    const { loadFactor: factor, sessionsOn } = this.#dependencies
     if (factor === undefined) return () => Number.POSITIVE_INFINITY
-    let sessions = 1
+    let sessions = 1 // The one that is being placed.
     let weights = 0
     for (const candidate of candidates) {
-      sessions += this.#sessionsOn(candidate.id)
+      sessions += sessionsOn(candidate.id)
       weights += candidate.weight
     }
     return (candidate) => Math.ceil((factor * sessions * candidate.weight) / weights)

@@ -1,7 +1,9 @@
+import { recordIn } from '../../core/block/key-operations.ts'
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
-import { discoveryInventory } from './discovery-inventory.ts'
 import { Discovery, discoveryRequirements } from './discovery.ts'
+import { decodeInstanceEntry } from './instance-entry.ts'
 
 export const discovery = {
   services: {
@@ -14,7 +16,19 @@ export const discovery = {
     discovery: { write: ['services/NAME/'], read: ['services/'] },
     'discovery-reader': { read: ['services/'] },
   },
-  data: { discovery: () => discoveryInventory },
+  data: {
+    discovery: (): BlockData => ({
+      keys: [
+        {
+          prefix: '/althing/services/',
+          lifetime: ({ value }) => (decodeInstanceEntry(value)?.registrar === 'api' ? 'expiring' : 'process'),
+          isRenewable: true,
+          order: { by: 'createRevision' },
+          decode: recordIn,
+        },
+      ],
+    }),
+  },
   reserve: { discovery: { start: ['services/'] } },
   operations: { service: () => import('./service-operations.ts') },
   workloads: { discovery: () => import('./sim/discovery.ts') },

@@ -10,10 +10,9 @@ import { ElectionService } from '../elections/election.ts'
 import type { Leadership } from '../elections/election-types.ts'
 import type { Guarantee } from '../../core/block/guarantees.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
-import { followRange, type RangeState } from '../../core/block/range-follower.ts'
+import { followRange } from '../../core/block/range-follower.ts'
 import { CheckedInstance } from './checked-instance.ts'
-import type { CheckSpec } from './check-types.ts'
-import { decodeInstanceEntry, idOfKey, serviceOfKey, servicesPrefix } from './instance-entry.ts'
+import { decodeInstanceEntry, serviceOfKey, servicesPrefix } from './instance-entry.ts'
 
 /** The leader of this election runs the health checks. */
 const checkDutyElection = 'althing/health-checks'
@@ -102,22 +101,22 @@ export class CheckDuty {
   /** Watches the registry and checks its instances, until the leadership is lost or this object is closed. */
   async #serve(leadership: Leadership): Promise<void> {
     const { store, world } = this.#options
-    const over = new LinkedSignal([this.#closing.signal, leadership.lost])
+    const dutyEnded = new LinkedSignal([this.#closing.signal, leadership.lost])
     try {
       await followRange({
         store,
         world,
         range: prefixRange(servicesPrefix),
-        signal: over.signal,
+        signal: dutyEnded.signal,
         onState: (state) => {
           for (const key of state.changed ?? []) this.#logChange(key, state.kvs.get(key))
-          for (const key of state.changed ?? this.#allKeys(state)) {
-            this.#updateCheck(key, state.kvs.get(key), leadership, over.signal)
-          }
+          // A full reload lists no changes, so every key is looked at, including those that are gone.
+          for (const key of state.changed ?? new Set([...state.kvs.keys(), ...this.#checked.keys()]))
+            this.#updateCheck(key, state.kvs.get(key), leadership, dutyEnded.signal)
         },
       })
     } finally {
-      over.release()
+      dutyEnded.release()
       for (const checked of this.#checked.values()) checked.stop()
       this.#checked.clear()
       await leadership.resign().catch(() => {})
@@ -132,40 +131,36 @@ export class CheckDuty {
     this.#options.world.logger.log('info', message, { instance: key.slice(servicesPrefix.length) })
   }
 
-  #allKeys({ kvs }: RangeState): Iterable<ByteString> {
-    return new Set([...kvs.keys(), ...this.#checked.keys()])
-  }
-
-  #updateCheck(key: ByteString, kv: KeyValue | undefined, leadership: Leadership, over: AbortSignal): void {
-    const known = this.#checked.get(key)
+  #updateCheck(
+    key: ByteString,
+    kv: KeyValue | undefined,
+    leadership: Leadership,
+    dutyEnded: AbortSignal,
+  ): void {
+    const running = this.#checked.get(key)
     const entry = kv === undefined ? undefined : decodeInstanceEntry(kv.value)
     const spec = entry?.check
     if (kv === undefined || entry === undefined || spec?.by !== 'cluster') {
-      known?.stop()
+      running?.stop()
       this.#checked.delete(key)
       return
     }
-    if (known?.isOf(kv, spec) === true) return
-    known?.stop()
+    if (running?.isOf(kv, spec) === true) return
+    running?.stop()
     const { store, world, allowScripts = false } = this.#options
-    const instance = { key, service: serviceOfKey(key), id: idOfKey(key), kv, entry, spec }
+    const instance = { key, service: serviceOfKey(key), kv, entry, spec }
+    const isForbidden = spec.kind === 'script' && !allowScripts
     const checked = new CheckedInstance({
       store,
       world,
       leadership,
-      over,
+      dutyEnded,
       instance,
-      refusal: refusalOf(spec, allowScripts),
+      refusal: isForbidden ? 'script checks are not enabled on the node that checks' : undefined,
       take: () => this.#slots.take(),
     })
     this.#checked.set(key, checked)
   }
-}
-
-function refusalOf({ kind }: CheckSpec, allowScripts: boolean): string | undefined {
-  return kind === 'script' && !allowScripts
-    ? 'script checks are not enabled on the node that checks'
-    : undefined
 }
 
 /** A first-in, first-out semaphore that bounds the probes in flight. */

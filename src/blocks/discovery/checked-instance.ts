@@ -16,11 +16,10 @@ import { decodeInstanceEntry, encodeInstanceEntry, type InstanceEntry } from './
 export interface CheckedInstanceOptions extends StoreParts {
   /** The health checker's leadership, which fences the writes. */
   readonly leadership: Leadership
-  readonly over: AbortSignal
+  readonly dutyEnded: AbortSignal
   readonly instance: {
     readonly key: ByteString
     readonly service: string
-    readonly id: string
     readonly kv: KeyValue
     readonly entry: InstanceEntry
     readonly spec: CheckSpec
@@ -45,11 +44,11 @@ export class CheckedInstance {
 
   constructor(options: CheckedInstanceOptions) {
     this.#options = options
-    const { world, over, instance } = options
+    const { world, dutyEnded, instance } = options
     const { entry, spec } = instance
     this.#specText = JSON.stringify(spec)
     this.#tracker = new HealthTracker(entry.health, spec, world.clock.monotonicMs())
-    const signal = anySignal([over, this.#stopping.signal])
+    const signal = anySignal([dutyEnded, this.#stopping.signal])
     void runHealthChecks({
       world,
       timing: spec,
@@ -98,17 +97,23 @@ export class CheckedInstance {
   async #publish(): Promise<void> {
     if (this.#isWriting) return
     this.#isWriting = true
-    const { world, over, instance } = this.#options
+    const { world, dutyEnded, instance } = this.#options
     try {
-      while (!over.aborted && !this.#stopping.signal.aborted) {
+      while (!dutyEnded.aborted && !this.#stopping.signal.aborted) {
         try {
           if (await this.#write()) return
         } catch (error) {
           if (isAlthingError(error, 'stale-token') || isAlthingError(error, 'lost')) return
-          await loopFailed(world, over, 'could not store the result of a health check; retrying', error, {
-            service: instance.service,
-          })
-          await pause(world, retryMs, over)
+          await loopFailed(
+            world,
+            dutyEnded,
+            'could not store the result of a health check; retrying',
+            error,
+            {
+              service: instance.service,
+            },
+          )
+          await pause(world, retryMs, dutyEnded)
         }
       }
     } finally {
@@ -126,14 +131,11 @@ export class CheckedInstance {
     if (current.createRevision !== instance.kv.createRevision) return true
     const { health } = this.#tracker
     const removes = this.#isDueForRemoval(world.clock.monotonicMs())
-    const put = encodeInstanceEntry({ ...entry, health })
-    const change: Operation = removes ? { op: 'delete', key } : { op: 'put', key, value: put, lease: 'keep' }
+    const value = encodeInstanceEntry({ ...entry, health })
+    const change: Operation = removes ? { op: 'delete', key } : { op: 'put', key, value, lease: 'keep' }
     const reply = await leadership.txn({ compare: [isAsRead(key, current)], then: [change] })
-    return reply.succeeded && (removes || health === this.#tracker.health || !this.#differs(health))
-  }
-
-  #differs(written: InstanceEntry['health']): boolean {
+    // The health may have changed again during the write.
     const { state, flapping } = this.#tracker.health
-    return written.state !== state || written.flapping !== flapping
+    return reply.succeeded && (removes || (health.state === state && health.flapping === flapping))
   }
 }

@@ -15,7 +15,6 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import { checkFields, checkSpec, checkTiming } from './check-plan.ts'
 import { HealthTracker } from './health-tracker.ts'
 import {
-  decodeInstance,
   describeInstance,
   type InstanceEntry,
   instanceDefaults,
@@ -29,6 +28,7 @@ import { leaseTtlMs, randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { RegistrationHandle } from './registration.ts'
 import { assertBalancerOptions, type BalancerOptions, ServiceBalancer } from './service-balancer.ts'
+import { instancesIn } from './service-view.ts'
 import { SharedLeases } from './shared-leases.ts'
 import { type MaybeStale, readOrLastKnown } from '../../core/block/last-known.ts'
 import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
@@ -131,7 +131,7 @@ export class Discovery extends Service implements ServiceDirectory {
         options,
         async (call) => {
           const { kvs } = await readWholeRange(this.store, serviceRange(service), call)
-          return kvs.flatMap((kv) => decodeInstance(kv) ?? [])
+          return instancesIn(kvs)
         },
         ({ length }) => length > 0,
       )

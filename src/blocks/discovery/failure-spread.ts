@@ -17,20 +17,21 @@ export function routeOf(target: string): string {
 /** Tracks whether an instance's consecutive failures all share one route, or all share one client. */
 export class FailureSpread {
   #lastServed: string | undefined
-  /** Positive while a recent success had a different route or client than `#lastServed`. */
-  #variety = 0
+  /** Counts down from `soleAfter` since a success last had a different route or client than the one before it. */
+  #varietyCountdown = 0
   /** The route or client that all consecutive failures share. Undefined once they differ. */
   #failing: string | undefined
 
   /** True if the failures share one value, and the instance has recently served another. */
   get isConfined(): boolean {
     if (this.#failing === undefined || this.#lastServed === undefined) return false
-    return this.#lastServed !== this.#failing || this.#variety > 0
+    return this.#lastServed !== this.#failing || this.#varietyCountdown > 0
   }
 
   succeeded(value: string | undefined): void {
     if (value === undefined) return
-    this.#variety = value === (this.#lastServed ?? value) ? Math.max(0, this.#variety - 1) : soleAfter
+    this.#varietyCountdown =
+      value === (this.#lastServed ?? value) ? Math.max(0, this.#varietyCountdown - 1) : soleAfter
     this.#lastServed = value
   }
 

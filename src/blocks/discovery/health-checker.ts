@@ -32,10 +32,10 @@ export function runHealthChecks(options: HealthCheckerOptions): Promise<void> {
 async function keepChecking(options: HealthCheckerOptions): Promise<void> {
   const { world, timing, signal } = options
   while (!signal.aborted) {
-    const endTurn = await options.takeTurn?.()
-    if (signal.aborted) return endTurn?.()
+    const releaseSlot = await options.takeTurn?.()
+    if (signal.aborted) return releaseSlot?.()
     const { ok, note } = await runOnce(options)
-    endTurn?.()
+    releaseSlot?.()
     if (signal.aborted) return
     if (ok === undefined)
       world.logger.log(
@@ -53,6 +53,7 @@ async function keepChecking(options: HealthCheckerOptions): Promise<void> {
   }
 }
 
+/** Runs the check within its timeout. `ok` is absent if the check could not run here, which is no verdict. */
 async function runOnce(
   options: HealthCheckerOptions,
 ): Promise<{ readonly ok?: boolean; readonly note?: string }> {

@@ -7,7 +7,7 @@ import { fenceCompare } from '../../core/block/fencing.ts'
 import { leaseTtlMs, shortText } from '../../core/block/names.ts'
 import { checkSpec } from './check-plan.ts'
 import type { ActiveCheck } from './check-types.ts'
-import type { HealthState, InstanceHealth, RegisterOptions, ServiceInstance } from './discovery-types.ts'
+import type { RegisterOptions, ServiceInstance } from './discovery-types.ts'
 import {
   decodeInstanceEntry,
   describeInstance,
@@ -86,16 +86,16 @@ export class HostedRegistrations {
       const former = await this.#find(key, call)
       this.#assertMayReplace(options, former?.entry)
       if (former !== undefined && former.entry.registrar !== 'api') {
-        // Delete the entry instead of overwriting it, so that the former owner's fencing token becomes invalid.
+        // Take over from a process. Deleting its entry, rather than overwriting it, invalidates its fencing token.
         await this.#remove(former.kv, call)
         continue
       }
+      const hasSameCheck = former !== undefined && JSON.stringify(former.entry.check) === JSON.stringify(spec)
+      const state = spec === undefined ? 'healthy' : 'unknown'
       const entry: InstanceEntry = {
         ...described,
         state: 'up',
-        health: sameCheck(former?.entry, spec)
-          ? (former?.entry.health as InstanceHealth)
-          : newHealth(spec === undefined ? 'healthy' : 'unknown'),
+        health: hasSameCheck ? former.entry.health : { state, flapping: false, results: [] },
         registeredAtMs: former?.entry.registeredAtMs ?? this.#world.clock.wallMs(),
         registrar: 'api',
         check: spec,
@@ -184,9 +184,7 @@ export class HostedRegistrations {
 
   async #findHosted(place: HostedPlace, call: CallOptions): Promise<{ kv: KeyValue; entry: InstanceEntry }> {
     const found = await this.#find(instanceKey(place.service, place.id), call)
-    if (found === undefined) {
-      throw await notRegistered(this.#store, place, call)
-    }
+    if (found === undefined) throw await notRegistered(this.#store, place, call)
     this.#assertMayReplace({ ...place, takeOver: false }, found.entry)
     return found
   }
@@ -228,11 +226,12 @@ export class HostedRegistrations {
         },
         call,
       )
-      if (!reply.succeeded) this.#dropLease(lease)
-      else if (former !== undefined) this.#dropLease(former.lease)
-      const { revision } = reply
-      const createRevision = former?.createRevision ?? revision
-      return reply.succeeded ? { createRevision, modRevision: revision } : undefined
+      if (!reply.succeeded) {
+        this.#dropLease(lease)
+        return undefined
+      }
+      if (former !== undefined) this.#dropLease(former.lease)
+      return { createRevision: former?.createRevision ?? reply.revision, modRevision: reply.revision }
     } catch (error) {
       this.#dropLease(lease)
       throw error
@@ -262,12 +261,4 @@ export async function notRegistered(
   const ids = kvs.map(({ key }) => key.slice(range.key.length))
   const hint = ids.length === 0 ? `; ${service} has no instances` : didYouMean(id, ids)
   return refusal('not-found', `${service}/${id} is not registered${hint}`)
-}
-
-function newHealth(state: HealthState): InstanceHealth {
-  return { state, flapping: false, results: [] }
-}
-
-function sameCheck(former: InstanceEntry | undefined, spec: InstanceEntry['check']): boolean {
-  return former?.registrar === 'api' && JSON.stringify(former.check) === JSON.stringify(spec)
 }

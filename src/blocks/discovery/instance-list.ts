@@ -1,5 +1,6 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { firstWhere } from '../../core/base/first-where.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import type { Logger } from '../../core/contracts/world.ts'
 import type { RangeState } from '../../core/block/range-follower.ts'
 import type { ServiceInstance } from './discovery-types.ts'
@@ -18,6 +19,7 @@ export class InstanceList {
   /** Returns the list for `state`. Lists returned earlier are never modified. */
   take(state: RangeState): readonly ServiceInstance[] {
     const { kvs, changed } = state
+    // When over a quarter of the entries have changed, sorting again is cheaper than splicing each in.
     if (changed === undefined || changed.length > kvs.size / 4) this.#instances = this.#decodeAll(state)
     else this.#instances = this.#withChanges(state, changed)
     return this.#instances
@@ -38,7 +40,7 @@ export class InstanceList {
     const instances = [...this.#instances]
     for (const key of new Set(changed)) {
       const id = idOfKey(key)
-      const at = placeOf(instances, id)
+      const at = firstWhere(instances.length, (i) => (instances[i] as ServiceInstance).id >= id)
       const kv = kvs.get(key)
       const instance = kv === undefined ? undefined : this.#decode(kv)
       instances.splice(at, instances[at]?.id === id ? 1 : 0, ...(instance === undefined ? [] : [instance]))
@@ -46,16 +48,11 @@ export class InstanceList {
     return instances
   }
 
-  #decode(kv: Parameters<typeof decodeInstance>[0]): ServiceInstance | undefined {
+  #decode(kv: KeyValue): ServiceInstance | undefined {
     const instance = decodeInstance(kv)
     if (instance === undefined) {
       this.#logger.log('warn', 'ignoring a malformed entry in the service registry', { key: kv.key })
     }
     return instance
   }
-}
-
-/** The index at which the id is, or would be inserted. */
-function placeOf(instances: readonly ServiceInstance[], id: string): number {
-  return firstWhere(instances.length, (at) => (instances[at] as ServiceInstance).id >= id)
 }

@@ -16,7 +16,7 @@ export interface LiveSetOptions extends StoreParts {
   readonly onClose: () => void
 }
 
-const unknown: LiveSetState = { instances: [], stale: true, revision: 0 }
+const notLoaded: LiveSetState = { instances: [], stale: true, revision: 0 }
 
 /** Implements `discovery.watch()`: a service's instances, updated by a watch and kept while the store is down. */
 export class WatchedLiveSet implements LiveSet {
@@ -26,7 +26,7 @@ export class WatchedLiveSet implements LiveSet {
   readonly #states = new Conflated<LiveSetState>()
   readonly #closing = new AbortController()
   readonly #list: InstanceList
-  #heardMs = 0
+  #lastHeardMs = 0
   #revision = 0
   #staleTimer: Timer | undefined
 
@@ -34,7 +34,7 @@ export class WatchedLiveSet implements LiveSet {
     this.service = options.service
     this.#options = options
     this.#list = new InstanceList(options.world.logger)
-    this.#states.set(unknown)
+    this.#states.set(notLoaded)
     const ready = createDeferred<void>()
     this.ready = ready.promise
     ready.promise.catch(() => {})
@@ -76,7 +76,7 @@ export class WatchedLiveSet implements LiveSet {
 
   /** The latest state, with the newest revision at which it is known to be correct. */
   get current(): LiveSetState {
-    const state = this.#states.latest ?? unknown
+    const state = this.#states.latest ?? notLoaded
     return state.revision >= this.#revision ? state : { ...state, revision: this.#revision }
   }
 
@@ -106,7 +106,7 @@ export class WatchedLiveSet implements LiveSet {
 
   #onHeard(revision: number): void {
     const { world, staleAfterMs } = this.#options
-    this.#heardMs = world.clock.monotonicMs()
+    this.#lastHeardMs = world.clock.monotonicMs()
     this.#revision = Math.max(this.#revision, revision)
     const state = this.#states.latest
     if (state?.stale === true) this.#states.set({ ...state, stale: false })
@@ -116,7 +116,7 @@ export class WatchedLiveSet implements LiveSet {
 
   #checkStale(): void {
     const { world, staleAfterMs } = this.#options
-    const leftMs = this.#heardMs + staleAfterMs - world.clock.monotonicMs()
+    const leftMs = this.#lastHeardMs + staleAfterMs - world.clock.monotonicMs()
     this.#staleTimer =
       leftMs > 0 ? forUpkeep(world).timers.after(leftMs, () => this.#checkStale()) : undefined
     if (leftMs <= 0) this.#markStale()

@@ -19,6 +19,7 @@ interface Health {
   failures: number
   /** When the consecutive failures began. */
   failingSinceMs: number | undefined
+  /** Whether the failures are confined to one route, or one client. Then the instance itself is not to blame. */
   readonly routes: FailureSpread
   readonly clients: FailureSpread
   /** The number of recent ejections. It resets once the instance has been healthy for as long as its last one. */
@@ -28,7 +29,8 @@ interface Health {
   cause: string
 }
 
-const maxShortened = 0.2
+/** The largest share by which an ejection is shortened at random. */
+const maxJitter = 0.2
 /** An instance that has only failed for this long is ejected, even if all those requests had the same route. */
 const maxConfinedMs = 30_000
 
@@ -108,7 +110,7 @@ export class OutlierEjection {
       health.failingSinceMs = undefined
       health.routes.succeeded(scope?.route)
       health.clients.succeeded(scope?.client)
-      if (nowMs - health.ejectedUntilMs > this.#lengthOf(health.ejections)) health.ejections = 0
+      if (nowMs - health.ejectedUntilMs > this.#ejectionMs(health.ejections)) health.ejections = 0
       return false
     }
     health.failures += 1
@@ -117,7 +119,8 @@ export class OutlierEjection {
     if (health.ejectedUntilMs > nowMs || !this.#mayEject(nowMs)) return false
     health.ejections += 1
     health.ejectedUntilMs =
-      nowMs + this.#lengthOf(health.ejections) * (1 - maxShortened * this.#random.float())
+      nowMs + this.#ejectionMs(health.ejections) * (1 - maxJitter * this.#random.float())
+    // One more failure after the ejection is enough to eject it again.
     health.failures = this.#options.maxFailures - 1
     health.cause = cause
     return true
@@ -132,7 +135,7 @@ export class OutlierEjection {
     return ejected < allowed
   }
 
-  #lengthOf(ejections: number): number {
+  #ejectionMs(ejections: number): number {
     const doublings = Math.min(20, Math.max(0, ejections - 1))
     return Math.min(this.#options.ejectMsMax, this.#options.ejectMs * 2 ** doublings)
   }

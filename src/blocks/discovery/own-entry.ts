@@ -95,11 +95,11 @@ export class OwnEntry {
     const { key } = hold.fence
     this.#stored = undefined
     try {
+      // A checking node writes the key too, so its revision is read first. After a conflict, it always is.
       const isCheckedByCluster = entry.check?.by === 'cluster'
       for (let mustRead = isCheckedByCluster; this.#stored === undefined; mustRead = true) {
-        const compare = [
-          writtenAt(key, mustRead ? await this.#read(key, isCheckedByCluster) : this.#revision),
-        ]
+        const revision = mustRead ? await this.#read(key, isCheckedByCluster) : this.#revision
+        const compare = [writtenAt(key, revision)]
         const value = encodeInstanceEntry(this.#withHealth(entry))
         const reply = await hold.txn({ compare, then: [{ op: 'put', key, value, lease: 'keep' }] })
         if (!reply.succeeded || hold !== this.#hold) continue

@@ -92,10 +92,10 @@ export class ServiceBalancer {
   readonly #latencies = new LatencyAverages()
   readonly #candidates = new Map<string, Candidate>()
   /** The eligible instances: those in the preferred zone, and all of them. */
-  #near: readonly Candidate[] = []
-  #all: readonly Candidate[] = []
+  #inZone: readonly Candidate[] = []
+  #eligible: readonly Candidate[] = []
   /** The number of instances in the preferred zone, eligible or not. */
-  #nearCount = 0
+  #zoneSize = 0
 
   constructor(world: World, liveSet: LiveSet, hash: KeyHash, options: BalancerOptions) {
     this.service = liveSet.service
@@ -123,7 +123,7 @@ export class ServiceBalancer {
 
   /** The number of instances currently available for selection. */
   get size(): number {
-    return this.#all.length
+    return this.#eligible.length
   }
 
   /**
@@ -140,10 +140,10 @@ export class ServiceBalancer {
     const usable = this.#usable(nowMs)
     const untried = tried === undefined ? usable : usable.filter(({ id }) => !tried.has(id))
     const candidates = untried.length > 0 ? untried : usable
-    const hashed = key ?? (this.#isHashed ? String(this.#world.random.float()) : '')
+    const hashKey = key ?? (this.#isHashed ? String(this.#world.random.float()) : '')
     if (this.#policy === 'least-latency')
       for (const each of candidates) each.latencyMs = this.#latencies.of(each.id, nowMs)
-    const chosen = this.#balancer.pick(candidates, hashed) as Candidate | undefined
+    const chosen = this.#balancer.pick(candidates, hashKey) as Candidate | undefined
     if (chosen === undefined) throw this.#noInstanceError()
     return this.#pickOf(chosen, route === undefined ? undefined : { route, client: key })
   }
@@ -165,20 +165,20 @@ export class ServiceBalancer {
   #setInstances(instances: readonly ServiceInstance[]): void {
     const present = new Set(instances.map(({ id }) => id))
     for (const id of this.#candidates.keys()) if (!present.has(id)) this.#candidates.delete(id)
-    const usable: Candidate[] = []
+    const eligible: Candidate[] = []
     const { zone } = this.#options
-    this.#nearCount = 0
+    this.#zoneSize = 0
     for (const instance of instances) {
       if (!this.#hasVersion(instance)) continue
-      if (zone !== undefined && instance.zone === zone) this.#nearCount++
+      if (zone !== undefined && instance.zone === zone) this.#zoneSize++
       const candidate = this.#candidateOf(instance)
-      if (isEligible(instance)) usable.push(candidate)
+      if (isEligible(instance)) eligible.push(candidate)
     }
-    this.#all = usable
-    this.#near = zone === undefined ? [] : usable.filter(({ instance }) => instance.zone === zone)
-    this.#ejection.retain(new Set(usable.map(({ id }) => id)))
+    this.#eligible = eligible
+    this.#inZone = zone === undefined ? [] : eligible.filter(({ instance }) => instance.zone === zone)
+    this.#ejection.retain(new Set(eligible.map(({ id }) => id)))
     this.#latencies.retain(present)
-    if (this.#isHashed) placeOnRing(this.#ring, new Map(usable.map(({ id, weight }) => [id, weight])))
+    if (this.#isHashed) placeOnRing(this.#ring, new Map(eligible.map(({ id, weight }) => [id, weight])))
   }
 
   #candidateOf(instance: ServiceInstance): Candidate {
@@ -206,11 +206,11 @@ export class ServiceBalancer {
 
   /** Prefers the zone while enough of it is usable. Returns ejected instances only if there are no others. */
   #usable(nowMs: number): readonly Candidate[] {
-    const near = this.#available(this.#near, nowMs)
-    const share = this.#nearCount === 0 ? 0 : near.length / this.#nearCount
-    if (near.length > 0 && share >= (this.#options.zoneShareMin ?? 0.5)) return near
-    const available = this.#available(this.#all, nowMs)
-    return available.length > 0 ? available : this.#all.filter((candidate) => this.#hasRoom(candidate))
+    const inZone = this.#available(this.#inZone, nowMs)
+    const share = this.#zoneSize === 0 ? 0 : inZone.length / this.#zoneSize
+    if (inZone.length > 0 && share >= (this.#options.zoneShareMin ?? 0.5)) return inZone
+    const available = this.#available(this.#eligible, nowMs)
+    return available.length > 0 ? available : this.#eligible.filter((candidate) => this.#hasRoom(candidate))
   }
 
   #available(candidates: readonly Candidate[], nowMs: number): readonly Candidate[] {
@@ -251,7 +251,7 @@ export class ServiceBalancer {
     const { instances, stale } = this.#liveSet.current
     let why = 'all are at their limit of calls in flight (maxPicksPerInstance)'
     if (instances.length === 0) why = 'it has none'
-    else if (this.#all.length === 0)
+    else if (this.#eligible.length === 0)
       why = 'none is healthy, has the requested version and has a weight above 0'
     return refusal('unavailable', `no instance of service "${this.service}" can be picked: ${why}`, {
       instances: instances.length,
@@ -272,6 +272,7 @@ export function assertBalancerOptions(options: BalancerOptions): void {
     'staleAfter',
     'signal',
   ])
+  // These stand-ins for absent options only have to be valid. They are not the defaults.
   const { policy = 'random', zoneShareMin = 0, loadFactor = 2 } = options
   if (!Object.hasOwn(policies, policy)) {
     throw invalidArgument('policy', policy, `one of ${Object.keys(policies).join(', ')}`)

@@ -9,7 +9,8 @@ test('services whose names differ only in case answer to either, also when one o
     const catalogue = new ServiceCatalogue({ store, world })
     const first = await discovery.register({ service: 'Shop.main', id: 'a', address: 'a:1' })
     await discovery.register({ service: 'shop.MAIN', id: 'b', address: 'b:1' })
-    const ids = (name: string): string[] | undefined => catalogue.instancesFolded(name)?.map(({ id }) => id)
+    const ids = (name: string): string[] | undefined =>
+      catalogue.instancesIgnoringCase(name)?.map(({ id }) => id)
     await eventually(world, () => expect(ids('SHOP.main')).toEqual(['a', 'b']))
     expect(catalogue.hasNameBelow('Main')).toBe(true)
     expect(catalogue.hasNameBelow('hop.main')).toBe(false)

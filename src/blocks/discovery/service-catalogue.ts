@@ -36,7 +36,7 @@ export class ServiceCatalogue {
   readonly #closing = new AbortController()
   readonly #services = new Map<string, Service>()
   /** Service names by their lower-case form, since DNS ignores case. */
-  readonly #folded = new Map<string, Set<string>>()
+  readonly #namesByLowerCase = new Map<string, Set<string>>()
   readonly #following: Promise<void>
   #checkedCount = 0
   #revision = 0
@@ -94,15 +94,15 @@ export class ServiceCatalogue {
   }
 
   /** Like {@link instances}, but ignores case, and so covers every service whose name matches. */
-  instancesFolded(service: string): readonly ServiceInstance[] | undefined {
-    const names = this.#folded.get(service.toLowerCase())
+  instancesIgnoringCase(service: string): readonly ServiceInstance[] | undefined {
+    const names = this.#namesByLowerCase.get(service.toLowerCase())
     return names === undefined ? undefined : [...names].flatMap((name) => this.instances(name) ?? [])
   }
 
   /** Whether some service's name ends with a dot and this name, ignoring case: `db.main` does for `main`. */
   hasNameBelow(name: string): boolean {
     const end = `.${name.toLowerCase()}`
-    return [...this.#folded.keys()].some((folded) => folded.endsWith(end))
+    return [...this.#namesByLowerCase.keys()].some((lowerCase) => lowerCase.endsWith(end))
   }
 
   async close(): Promise<void> {
@@ -124,7 +124,7 @@ export class ServiceCatalogue {
     this.#heardMs ??= this.#options.world.clock.monotonicMs()
     if (changed === undefined) {
       this.#services.clear()
-      this.#folded.clear()
+      this.#namesByLowerCase.clear()
       this.#checkedCount = 0
       for (const [key, kv] of kvs) this.#applyChange(key, kv)
     } else {
@@ -142,15 +142,15 @@ export class ServiceCatalogue {
     service.sorted = undefined
     if (instance === undefined) service.instances.delete(key)
     else service.instances.set(key, instance)
-    const folded = name.toLowerCase()
-    const sameFolded = this.#folded.get(folded) ?? new Set()
+    const lowerCase = name.toLowerCase()
+    const spellings = this.#namesByLowerCase.get(lowerCase) ?? new Set()
     if (service.instances.size > 0) {
       this.#services.set(name, service)
-      this.#folded.set(folded, sameFolded.add(name))
+      this.#namesByLowerCase.set(lowerCase, spellings.add(name))
     } else {
       this.#services.delete(name)
-      sameFolded.delete(name)
-      if (sameFolded.size === 0) this.#folded.delete(folded)
+      spellings.delete(name)
+      if (spellings.size === 0) this.#namesByLowerCase.delete(lowerCase)
     }
   }
 }

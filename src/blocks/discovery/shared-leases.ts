@@ -50,7 +50,7 @@ export class SharedLeases {
 class SharedLease {
   readonly dependencies: LeaseParts
   readonly lease: KeptLease
-  /** False once a share has left while its key may still be in the store. */
+  /** False once a share has left while its key may still be in the store. The lease must then not be reused. */
   isClean = true
   readonly #shares = new Set<LeaseShare>()
   #taken = 0
@@ -135,7 +135,7 @@ export class LeaseShare implements KeptLease {
     this.#owned = owned
   }
 
-  /** Ends a share that has no key left in the store. */
+  /** Ends a share that has no key left in the store. The last share returns a clean lease to the keeper, for reuse. */
   giveBack(): void {
     this.#owned = undefined
     const { lease, isClean } = this.#shared
@@ -144,6 +144,7 @@ export class LeaseShare implements KeptLease {
     else lease.abandon()
   }
 
+  /** Ends a share whose key may still be in the store. The key is deleted in the background, or ends with the lease. */
   abandon(): void {
     this.#shared.isClean = false
     if (this.#hasLeft) return
@@ -158,6 +159,7 @@ export class LeaseShare implements KeptLease {
     return this.#shared.leave(this)
   }
 
+  /** Ends the share and deletes its key now. The last share releases the whole lease instead. */
   async release(options?: CallOptions): Promise<void> {
     this.#released ??= this.#release(options).catch((error: unknown) => {
       // Let a later call try again.

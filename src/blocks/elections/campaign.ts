@@ -12,7 +12,7 @@ import {
   type ElectionKeys,
   type ElectionView,
   isTurnOf,
-  takeSeat,
+  becomeLeaderTxn,
 } from './election-view.ts'
 import type { ElectionViews } from './election-views.ts'
 import { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
@@ -130,7 +130,7 @@ export class Campaign {
     ownKv: KeyValue,
   ): Promise<ExclusiveHold | 'wait' | undefined> {
     const { keys, election } = this.#request
-    const reply = await this.#parts.store.txn(takeSeat(keys, view, ownKv, this.#entry()))
+    const reply = await this.#parts.store.txn(becomeLeaderTxn(keys, view, ownKv, this.#entry()))
     // The view was stale. The watch will deliver what has happened since.
     if (!reply.succeeded) return 'wait'
     // By this process's clock, the lease may have expired during the transaction.

@@ -64,7 +64,7 @@ export function isTurnOf(view: ElectionView, own: KeyValue): boolean {
 }
 
 /** The transaction that makes a candidate the leader, if nobody leads and the candidate's key still exists. */
-export function takeSeat(
+export function becomeLeaderTxn(
   keys: ElectionKeys,
   view: ElectionView,
   own: KeyValue,

@@ -52,7 +52,7 @@ export class ElectionService extends Service {
     assertKnownOptions(options, ['candidate', 'value', 'ttl', 'signal'])
     const keys = electionKeys(name)
     const candidate = options.candidate ?? randomId(this.world)
-    keys.candidate(candidate)
+    keys.candidate(candidate) // Validates the name.
     const { store, world, keeper } = this
     const request = {
       election: name,

@@ -77,8 +77,8 @@ export async function explainIdIn(
   options?: CallOptions,
 ): Promise<IdExplanation> {
   const keys = new WorkerKeys(namespace)
-  const kept = (await store.range({ key: keys.layout }, options)).kvs[0]
-  const explanation = explainId(id, kept === undefined ? defaultLayout : decodeLayout(kept))
+  const storedLayout = (await store.range({ key: keys.layout }, options)).kvs[0]
+  const explanation = explainId(id, storedLayout === undefined ? defaultLayout : decodeLayout(storedLayout))
   if (explanation.kind !== 'snowflake') return explanation
   const holder = await holderOf(store, keys, explanation, options)
   return holder === undefined ? explanation : { ...explanation, holder }
@@ -96,14 +96,14 @@ async function holderOf(
   const until = decodeMark(mark).until
   const time = timeMs - layout.epochMs
   const tenures = decodeHistory(history)
-  const at = tenures.findLastIndex((tenure) => tenure.from <= time && time < (tenure.until ?? until))
-  const found = tenures[at]
+  const index = tenures.findLastIndex((tenure) => tenure.from <= time && time < (tenure.until ?? until))
+  const found = tenures[index]
   if (found === undefined) return undefined
   return {
     label: found.label,
     fromMs: layout.epochMs + found.from,
     untilMs: layout.epochMs + (found.until ?? until),
-    isLatest: at === tenures.length - 1,
+    isLatest: index === tenures.length - 1,
   }
 }
 

@@ -28,6 +28,7 @@ export class FixedWorker implements TenureSource {
   async claim({ now, after, beforeRenewal, reserveMs, lateMs }: TenureRequest): Promise<Tenure> {
     const directory = this.#directory
     if (directory === undefined) {
+      // Without a mark, continue after the last used timestamp, unless the clock has stepped far back from it.
       const from = Math.max(now, after + 1, beforeRenewal - now <= lateMs ? beforeRenewal + 1 : 0)
       return new FixedTenure(this.#worker, { from, until: Number.MAX_SAFE_INTEGER })
     }

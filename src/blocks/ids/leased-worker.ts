@@ -62,7 +62,8 @@ export class LeasedWorker implements Tenure {
   async extend(until: number, options?: CallOptions): Promise<void> {
     try {
       // The second write is needed if an earlier, unanswered write turns out to have been applied.
-      if (!(await this.#write(until, options)) && !(await this.#write(until, options))) throw this.#stale()
+      const isWritten = (await this.#write(until, options)) || (await this.#write(until, options))
+      if (!isWritten) throw this.#stale()
     } catch (error) {
       if (isAlthingError(error, 'stale-token')) this.#lose(error)
       throw error

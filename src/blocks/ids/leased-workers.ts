@@ -28,7 +28,10 @@ interface Candidate {
   readonly until: number
 }
 
-/** Claims a free Snowflake worker ID of one datacentre from the store, on a lease. See `LeasedWorker`. */
+/**
+ * Claims a free Snowflake worker ID of one datacentre from the store, on a lease. Each ID has a high-water "mark":
+ * all timestamps used with it are below the mark's `until`, so a new holder starts there. See `LeasedWorker`.
+ */
 export class LeasedWorkers implements TenureSource {
   readonly #options: LeasedWorkersOptions
 
@@ -41,7 +44,7 @@ export class LeasedWorkers implements TenureSource {
     const lease = await this.#options.keeper.keep(this.#options.ttlMs, options)
     try {
       for (let tries = 0; tries < maxTries; tries++) {
-        const candidate = this.#choose(await this.#free(options), request)
+        const candidate = this.#choose(await this.#freeWorkers(options), request)
         const tenure = await this.#tryClaim(lease, candidate, request, options)
         if (tenure !== undefined) return tenure
       }
@@ -54,7 +57,7 @@ export class LeasedWorkers implements TenureSource {
 
   async close(): Promise<void> {}
 
-  async #free(options?: CallOptions): Promise<readonly Candidate[]> {
+  async #freeWorkers(options?: CallOptions): Promise<readonly Candidate[]> {
     const { store, keys, datacentre, workers } = this.#options
     const read = async (prefix: string, keysOnly: boolean): Promise<ReadonlyMap<number, KeyValue>> => {
       const { kvs } = await readWholeRange(store, { ...prefixRange(prefix), keysOnly }, options)
@@ -110,9 +113,9 @@ export class LeasedWorkers implements TenureSource {
     const heldKey = keys.held(datacentre, worker)
     const markKey = keys.mark(datacentre, worker)
     const historyKey = keys.history(datacentre, worker)
-    const former = (await store.range({ key: historyKey }, options)).kvs[0]
+    const historyKv = (await store.range({ key: historyKey }, options)).kvs[0]
     const nonce = nonceOf(world)
-    const history = decodeHistory(former).map((tenure) => ({
+    const history = decodeHistory(historyKv).map((tenure) => ({
       ...tenure,
       until: tenure.until ?? candidate.until,
     }))
@@ -121,7 +124,7 @@ export class LeasedWorkers implements TenureSource {
         compare: [
           { target: 'createRevision', key: heldKey, op: '=', value: 0 },
           writtenAt(markKey, mark?.modRevision ?? 0),
-          writtenAt(historyKey, former?.modRevision ?? 0),
+          writtenAt(historyKey, historyKv?.modRevision ?? 0),
         ],
         then: [
           putJson(heldKey, [{ label, from }], lease.id),

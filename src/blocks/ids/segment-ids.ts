@@ -36,7 +36,7 @@ export interface NextSegmentIdOptions {
 /** The default options of number sequences. */
 export const segmentDefaults = { step: 1_000, maxStepSize: 1_000_000, start: 1n, timeout: '5s' } as const
 
-const stepBound = 10_000_000
+const maxStep = 10_000_000
 const minRetryMs = 20
 const maxRetryMs = 2_000
 /** How often a reservation is tried, if other processes keep reserving first. */
@@ -76,12 +76,12 @@ export class SegmentIds {
     this.#parts = parts
     this.tag = tag
     this.#key = `/althing/ids/segments/${keySegment('tag', tag)}`
-    const min = wholeNumber('step', options.step ?? segmentDefaults.step, 1, stepBound)
+    const min = wholeNumber('step', options.step ?? segmentDefaults.step, 1, maxStep)
     const max = wholeNumber(
       'maxStepSize',
       options.maxStepSize ?? Math.max(min, segmentDefaults.maxStepSize),
       min,
-      stepBound,
+      maxStep,
     )
     this.#steps = { min, max }
     this.#buffer = new SegmentBuffer(this.#steps)
@@ -222,9 +222,11 @@ export class SegmentIds {
    * covers 100 processes that have just started, and blocks that have grown with the sequence.
    */
   async #gapAfterFailover(revision: number, next: bigint): Promise<bigint> {
-    const asking = this.#parts.store.control?.incarnation?.()
-    const found = asking && (await untilAborted(asking, this.#closing.signal, ({ reason }) => reason))
-    if (revision >= (found?.lostBefore ?? 0)) return 0n
+    const incarnationRequest = this.#parts.store.control?.incarnation?.()
+    const incarnation =
+      incarnationRequest &&
+      (await untilAborted(incarnationRequest, this.#closing.signal, ({ reason }) => reason))
+    if (revision >= (incarnation?.lostBefore ?? 0)) return 0n
     const { min, max } = this.#steps
     return BigInt(100 * min + Math.min(Math.abs(Number(next - this.#start)), 10 * max))
   }

@@ -94,7 +94,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
       if (id !== undefined) return id
     }
     const id = this.#tryNext()
-    if (id === undefined) return this.#afterRefusal()
+    if (id === undefined) return this.#spinForId()
     this.#giveCredit()
     return id
   }
@@ -134,19 +134,20 @@ export class TenuredGenerator implements SnowflakeGenerator {
     const limit = new WaitLimit()
       .endWith(options.signal)
       .endWith(this.#closing.signal, ({ reason }) => reason)
-    let last: AlthingError | undefined
-    limit.endAfter(world, timeoutMs, () => idTimedOut(timeoutMs, last))
+    let lastRefusal: AlthingError | undefined
+    limit.endAfter(world, timeoutMs, () => idTimedOut(timeoutMs, lastRefusal))
     try {
       for (;;) {
         limit.throwIfEnded()
         const id = this.#tryNext()
         if (id !== undefined) return id
-        last = this.#refusal()
-        const waitMs = last.details?.['retryAfterMs']
+        lastRefusal = this.#refusal()
+        const waitMs = lastRefusal.details?.['retryAfterMs']
         if (typeof waitMs === 'number') {
-          if (timing.onClockBack === 'throw' && last.details?.['cause'] === 'clock-back') throw last
+          if (timing.onClockBack === 'throw' && lastRefusal.details?.['cause'] === 'clock-back')
+            throw lastRefusal
           await pause(world, waitMs, limit.signal)
-        } else if (!last.retryable) throw last
+        } else if (!lastRefusal.retryable) throw lastRefusal
         else await limit.race(this.#progress.promise)
       }
     } finally {
@@ -217,14 +218,14 @@ export class TenuredGenerator implements SnowflakeGenerator {
   }
 
   /** The slow path of {@link next}: spins for up to `maxSpinMs` if waiting helps, and otherwise throws. */
-  #afterRefusal(): bigint {
+  #spinForId(): bigint {
     const { timing, world } = this.#parts
     const startMs = world.clock.monotonicMs()
     for (;;) {
       const refusal = this.#refusal()
       const waitMs = refusal.details?.['retryAfterMs']
-      const isAwaited = refusal.details?.['cause'] === 'ahead' || timing.onClockBack === 'wait'
-      if (typeof waitMs !== 'number' || !isAwaited) throw refusal
+      const maySpin = refusal.details?.['cause'] === 'ahead' || timing.onClockBack === 'wait'
+      if (typeof waitMs !== 'number' || !maySpin) throw refusal
       const endMs = startMs + timing.maxSpinMs
       if (world.clock.monotonicMs() + waitMs > endMs || !this.#awaitTick(endMs)) throw refusal
       const id = this.#tryNext()
@@ -250,7 +251,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     if (this.#closing.signal.aborted) return this.#closing.signal.reason as AlthingError
     if (this.#tenure?.isHeld !== true) return this.#noWorker()
     const { refusal } = this.#sequence
-    if (refusal.kind === 'window') void this.#keepAhead()
+    if (refusal.kind === 'window') void this.#extendReservation()
     return refusedIds(refusal, this.#parts.timing.maxClockBackMs)
   }
 
@@ -333,11 +334,11 @@ export class TenuredGenerator implements SnowflakeGenerator {
   #schedule(delayMs: number): void {
     this.#timer?.cancel()
     if (!this.#closing.signal.aborted)
-      this.#timer = forUpkeep(this.#parts.world).timers.after(delayMs, () => void this.#keepAhead())
+      this.#timer = forUpkeep(this.#parts.world).timers.after(delayMs, () => void this.#extendReservation())
   }
 
   /** Reserves further timestamps before the current ones run out. Calls share one request. */
-  #keepAhead(): Promise<void> {
+  #extendReservation(): Promise<void> {
     this.#extending ??= detached(() => this.#extend()).finally(() => {
       this.#extending = undefined
     })
@@ -351,6 +352,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     const time = Math.max(this.#now(), this.#sequence.time)
     const until = Math.min(time + reserveMs, 2 ** this.layout.timeBits)
     let retryMs = reserveMs / 2
+    // A gain of less than a quarter of the reserve is not worth a write.
     if (until - this.#sequence.until >= reserveMs / 4) {
       try {
         await tenure.extend(until, { signal: this.#closing.signal })

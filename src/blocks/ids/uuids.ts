@@ -54,8 +54,10 @@ export class Uuids {
   readonly #base32: readonly string[]
   /** The start of a version 7 UUID, up to the last 16 bits of its counter. */
   #prefix = ''
+  /** The upper 26 and lower 16 bits of that counter. */
   #counterHigh = 0
   #counterLow = 0
+  /** The same for a ULID, whose counter has two halves of 20 bits. */
   #ulidPrefix = ''
   #ulidHigh = 0
   #ulidLow = 0
@@ -180,9 +182,16 @@ export function parseUuid(text: string): UuidParts {
   if (!isUuid(text)) throw invalidArgument('uuid', text, '8-4-4-4-12 hexadecimal digits')
   const version = Number.parseInt(text.charAt(14), 16)
   const bits = Number.parseInt(text.charAt(19), 16)
-  const variant = bits < 8 ? 'ncs' : bits < 12 ? 'rfc9562' : bits < 14 ? 'microsoft' : 'reserved'
+  const variant = variantOf(bits)
   if (version !== 7 || variant !== 'rfc9562') return { version, variant }
   return { version, variant, timeMs: Number.parseInt(text.slice(0, 8) + text.slice(9, 13), 16) }
+}
+
+/** The variant is given by the leading bits of a hexadecimal digit: 0, 10, 110 or 111. */
+function variantOf(digit: number): UuidParts['variant'] {
+  if (digit < 0b1000) return 'ncs'
+  if (digit < 0b1100) return 'rfc9562'
+  return digit < 0b1110 ? 'microsoft' : 'reserved'
 }
 
 const ulidPattern = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i

@@ -9,7 +9,7 @@ export class AwakeWaiters {
   readonly #ends = new Map<Place, Deferred<void>>()
 
   add(place: Place): void {
-    if (place.queue.hasManyHolders) this.#ends.set(place, createDeferred())
+    if (place.queue.isSemaphore) this.#ends.set(place, createDeferred())
   }
 
   /** Call it when the waiter has got its turn, has given up, or sleeps again. */

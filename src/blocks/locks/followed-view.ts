@@ -4,40 +4,45 @@ import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
 import type { WaitQueue, QueueView } from './line.ts'
 
 /** A view of a wait queue, with the revision at which it was read. */
-export interface Sighting {
+export interface ViewAtRevision {
   readonly view: QueueView
   readonly revision: number
 }
 
-/** Keeps a waiter's view of its queue current from watch events, so that it needs no read when its turn comes. */
+/**
+ * Keeps a semaphore waiter's view of its queue current from watch events, so that its turn needs no read. The view
+ * splits the queue's keys by create revision: `before` the waiter's own token, and `later`.
+ */
 export class FollowedView {
   readonly #queue: WaitQueue
-  readonly #token: number
+  readonly #ownToken: number
   readonly #counts: readonly number[]
   readonly #hasLater: boolean
   readonly #kvs = new Map<ByteString, KeyValue>()
   #revision: number
 
-  constructor(queue: WaitQueue, own: Fence, { view, revision }: Sighting) {
-    const { before, later = [], setting, counts } = view
+  constructor(queue: WaitQueue, own: Fence, { view, revision }: ViewAtRevision) {
+    const { before, later = [], storedLimit, counts } = view
     this.#queue = queue
-    this.#token = own.token
+    this.#ownToken = own.token
     this.#counts = counts
     // The first read comes before this waiter's key exists. Without that key, later waiters would seem to be holders.
     this.#hasLater = later.some(({ key }) => key === own.key)
     this.#revision = revision
     for (const kv of [...before, ...later]) this.#kvs.set(kv.key, kv)
-    if (setting !== undefined) this.#kvs.set(setting.key, setting)
+    if (storedLimit !== undefined) this.#kvs.set(storedLimit.key, storedLimit)
   }
 
-  get sighting(): Sighting {
+  get snapshot(): ViewAtRevision {
     const kvs = [...this.#kvs.values()]
     const view = {
-      before: kvs.filter(({ createRevision }) => createRevision < this.#token),
+      before: kvs.filter(({ createRevision }) => createRevision < this.#ownToken),
       hasAllBefore: true,
       counts: this.#counts,
-      later: this.#hasLater ? kvs.filter(({ createRevision }) => createRevision >= this.#token) : undefined,
-      setting: kvs.find(({ key }) => key === this.#queue.setting),
+      later: this.#hasLater
+        ? kvs.filter(({ createRevision }) => createRevision >= this.#ownToken)
+        : undefined,
+      storedLimit: kvs.find(({ key }) => key === this.#queue.limitKey),
     }
     return { view, revision: this.#revision }
   }

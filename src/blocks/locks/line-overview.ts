@@ -58,7 +58,7 @@ export class QueueOverview<P extends Party, Explanation> {
     return [...grouped(kvs, ({ key }) => nameOfKey(prefix, key))]
       .filter(([name]) => name !== '')
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([name, own]) => this.#explain(name, revision, own, leases))
+      .map(([name, nameKvs]) => this.#explain(name, revision, nameKvs, leases))
   }
 
   async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedRelease<P>> {
@@ -87,6 +87,7 @@ export class QueueOverview<P extends Party, Explanation> {
     const { prefix } = this.#kind
     const range = prefixRange(prefix + (start && keySegment('prefix', start)))
     const names = new Set<string>()
+    // Each page continues after the last name's keys, which all start with `PREFIX/NAME/`.
     for (let { key } = range; names.size < limit; ) {
       const { kvs } = await this.store.range(
         { ...range, key, limit, keysOnly: true, skipCount: true },

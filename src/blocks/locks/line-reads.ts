@@ -8,19 +8,19 @@ export interface WholeQueue {
   readonly revision: number
   /** All keys of the wait queue, by create revision. */
   readonly kvs: readonly KeyValue[]
-  readonly setting: KeyValue | undefined
+  readonly storedLimit: KeyValue | undefined
 }
 
-export async function readQueue(store: Store, { span, setting }: WaitQueue): Promise<WholeQueue> {
+export async function readQueue(store: Store, { span, limitKey }: WaitQueue): Promise<WholeQueue> {
   const { revision, kvs } = await readWholeRange(store, span)
-  return { revision, kvs: byCreation(kvs), setting: kvs.find(({ key }) => key === setting) }
+  return { revision, kvs: byCreation(kvs), storedLimit: kvs.find(({ key }) => key === limitKey) }
 }
 
 /** Lets the waiters of one semaphore that wake in the same turn of the event loop share one read of its wait queue. */
 export class QueueReads {
   readonly #store: Store
   readonly #world: World
-  readonly #next = new Map<string, { readers: number; readonly read: Promise<WholeQueue | undefined> }>()
+  readonly #pending = new Map<string, { readers: number; readonly read: Promise<WholeQueue | undefined> }>()
 
   constructor(store: Store, world: World) {
     this.#store = store
@@ -32,12 +32,12 @@ export class QueueReads {
     const { span } = queue
     const read = async (): Promise<WholeQueue | undefined> => {
       await new Promise<void>((resolve) => this.#world.timers.immediate(resolve))
-      this.#next.delete(span.key)
-      return next.readers > 1 ? await readQueue(this.#store, queue) : undefined
+      this.#pending.delete(span.key)
+      return pending.readers > 1 ? await readQueue(this.#store, queue) : undefined
     }
-    const next = this.#next.get(span.key) ?? { readers: 0, read: detached(read) }
-    this.#next.set(span.key, next)
-    next.readers += 1
-    return next.read
+    const pending = this.#pending.get(span.key) ?? { readers: 0, read: detached(read) }
+    this.#pending.set(span.key, pending)
+    pending.readers += 1
+    return pending.read
   }
 }

@@ -17,20 +17,20 @@ export interface WaitQueue {
   readonly ahead: readonly KeySpan[]
   /** The key range of parties that never block this caller, such as a reader's fellow readers. */
   readonly beside?: KeySpan
-  /** True for a semaphore, whose entries decide who holds. Reads then include the values, and later parties too. */
-  readonly hasManyHolders: boolean
+  /** A semaphore's values (permits, limit) decide who holds, so its reads include values, and later parties too. */
+  readonly isSemaphore: boolean
   /** Reading this many of the closest earlier parties shows whether the caller must wait, and for whom. */
-  readonly nearest: number
+  readonly nearestCount: number
   /** The number of holders that a semaphore is expected to have room for. */
-  readonly room?: number
-  /** A key that is read with the queue but is no party: a semaphore's limit. */
-  readonly setting?: ByteString
+  readonly expectedLimit?: number
+  /** The key of a semaphore's stored limit. It is read with the queue, but is no party. */
+  readonly limitKey?: ByteString
   /** The key of a new party. */
   keyOf(id: string): ByteString
   /** Throws if the caller may not join the queue at all. It goes by the earliest party in the view. */
   admit?(view: QueueView): void
   /** The caller's position, or `undefined` if the view is too small to tell. Throws if the turn can never come. */
-  standing(view: QueueView, own: Fence): Standing | undefined
+  position(view: QueueView, own: Fence): QueuePosition | undefined
 }
 
 /** What one party has read of its wait queue. */
@@ -42,15 +42,16 @@ export interface QueueView {
   readonly counts: readonly number[]
   /** This party and the later ones. `undefined` unless all of them were read. */
   readonly later: readonly KeyValue[] | undefined
-  readonly setting: KeyValue | undefined
+  /** The entry under the queue's `limitKey`, if there is one. */
+  readonly storedLimit: KeyValue | undefined
   /** All keys of the queue, if they come from a read that several waiters share. */
   readonly whole?: readonly KeyValue[] | undefined
 }
 
 /** A party's position in a wait queue at one revision. */
-export interface Standing {
+export interface QueuePosition {
   /** `undefined` once the party's turn has come. */
-  readonly waitsFor: Awaited | undefined
+  readonly waitsFor: WakeCondition | undefined
   /** How many turns come before the party's own. It is a lower bound, unless the whole queue was read. */
   readonly turnsAhead: number
   /** The conditions that must still hold when the party takes its turn. */
@@ -62,12 +63,12 @@ export interface Standing {
 }
 
 /** The keys that a waiter watches, and the events after which it checks its position again. */
-export interface Awaited {
+export interface WakeCondition {
   readonly key: ByteString
   readonly end?: ByteString
   readonly isOver: (event: WatchEvent) => boolean
   /** True if such an event means that the turn has come, so that no read is needed. */
-  readonly isLast?: boolean
+  readonly grantsTurn?: boolean
 }
 
 export function isRemoval(event: WatchEvent): boolean {

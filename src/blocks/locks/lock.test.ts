@@ -36,7 +36,7 @@ describe('lock', () => {
       let holders = 0
       let everyoneStands = false
       const locks = new LockService({ store, world, accept })
-      const standing = async (): Promise<number> => {
+      const position = async (): Promise<number> => {
         const { holder, waiters } = await locks.explain('orders')
         return waiters.length + (holder === undefined ? 0 : 1)
       }
@@ -52,7 +52,7 @@ describe('lock', () => {
           holders -= 1
           await lock.release()
         })
-        await eventually(world, async () => expect(await standing()).toBe(n + 1))
+        await eventually(world, async () => expect(await position()).toBe(n + 1))
       }
       everyoneStands = true
       while (held.length < 6 || holders > 0) await sleep(world, 100)

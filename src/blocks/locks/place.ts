@@ -37,9 +37,10 @@ export function joinView(queue: WaitQueue, replies: readonly OperationReply[]): 
 }
 
 /**
- * One caller's place in the wait queue of a lock or semaphore. A "party" is any holder or waiter, and its `position`
- * is its position. Earlier parties sort no later than the last key at this party's arrival, so its reads end there,
- * however many parties join afterwards.
+ * One caller's place in the wait queue of a lock or semaphore. It reads as few keys as it can to find its `position`.
+ * A "party" is any holder or waiter. Parties are ordered by create revision (`fence.token` is this one's), and their
+ * keys sort only roughly in that order. But no earlier party sorts after the last key at this party's arrival, so its
+ * reads end there, however many parties join afterwards.
  */
 export class Place {
   readonly queue: WaitQueue
@@ -71,7 +72,7 @@ export class Place {
     return place
   }
 
-  /** Creates a place without {@link joinReads}, in a queue of one range. `shared` was read after the party's write. */
+  /** Creates the place of a caller that skipped {@link joinReads}, from a read of the whole queue after its write. */
   static async enterInBurst(
     store: Store,
     queue: WaitQueue,

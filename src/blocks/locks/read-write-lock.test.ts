@@ -27,13 +27,13 @@ class Crowd {
 
   /** Resolves when it stands in line. */
   async come(letter: string, mode: LockMode): Promise<void> {
-    const before = await this.#standing()
+    const before = await this.#position()
     void this.#locks.acquire('page', { mode, note: letter, waitTimeout: '1h' }).then((lock) => {
       this.holding.set(letter, lock)
       this.tokens.set(letter, lock.token)
       this.turns.push(letter)
     })
-    await eventually(this.#app.world, async () => expect(await this.#standing()).toBe(before + 1))
+    await eventually(this.#app.world, async () => expect(await this.#position()).toBe(before + 1))
   }
 
   async leave(letter: string): Promise<void> {
@@ -50,7 +50,7 @@ class Crowd {
     expect(holders.map(({ note }) => note).sort()).toEqual(letters.sort())
   }
 
-  async #standing(): Promise<number> {
+  async #position(): Promise<number> {
     const { holders, waiters } = await this.#locks.explain('page')
     return holders.length + waiters.length
   }

@@ -44,7 +44,9 @@ export const turnDefaults = { ttl: '30s', waitTimeout: '1m', maxWaiters: 1_000 }
 
 export const turnNames = ['ttl', 'waitTimeout', 'signal', 'owner', 'note', 'traceId']
 
-/** The base class of the lock and semaphore services. */
+/**
+ * The base class of the lock and semaphore services. It builds requests, waits for their turn, and tracks the holds.
+ */
 export abstract class TurnTaker extends Service {
   readonly #queue: LockQueue
 
@@ -127,16 +129,16 @@ export abstract class TurnTaker extends Service {
   #withDeadlockHint(error: unknown, { queues }: TurnRequest): unknown {
     if (!isAlthingError(error, 'timeout') || error.details?.['waitTimeoutMs'] === 0) return error
     const keys = ([...this.held.keys()] as ExclusiveHold[]).map(({ fence }) => fence.key)
-    const own = queues.filter(({ span }) => keys.some((key) => key.startsWith(span.key)))
-    if (own.length === 0) return error
-    const names = own.map(({ what }) => what).join(', ')
+    const heldHere = queues.filter(({ span }) => keys.some((key) => key.startsWith(span.key)))
+    if (heldHere.length === 0) return error
+    const names = heldHere.map(({ what }) => what).join(', ')
     return new AlthingError(
       'timeout',
       `${error.message}; ${names} is held by this service itself, ` +
         'so the caller may be waiting for its own release',
       {
         outcome: error.outcome ?? 'none',
-        details: { ...error.details, heldHere: own.map(({ name }) => name) },
+        details: { ...error.details, heldHere: heldHere.map(({ name }) => name) },
       },
     )
   }

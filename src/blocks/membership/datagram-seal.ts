@@ -61,7 +61,7 @@ export class SealedDatagrams implements DatagramSeal {
   readonly #mark: Uint8Array
   readonly #salt: Uint8Array
   readonly #key: Uint8Array
-  readonly #keys = new Map<string, Uint8Array>()
+  readonly #keysBySalt = new Map<string, Uint8Array>()
   #counter = 0n
 
   /**
@@ -90,7 +90,7 @@ export class SealedDatagrams implements DatagramSeal {
     if (!isWellFormed || !isMarked(packet, this.#mark)) return undefined
     const salt = packet.subarray(1 + markBytes, 1 + markBytes + saltBytes)
     const saltText = Buffer.from(salt).toString('latin1')
-    const cachedKey = this.#keys.get(saltText)
+    const cachedKey = this.#keysBySalt.get(saltText)
     if (cachedKey !== undefined) return decrypt(packet, cachedKey)
     for (const secret of this.#secrets) {
       const key = this.#derive(secret, salt)
@@ -103,11 +103,9 @@ export class SealedDatagrams implements DatagramSeal {
   }
 
   #remember(name: string, key: Uint8Array): void {
-    this.#keys.set(name, key)
-    for (const oldest of this.#keys.keys()) {
-      if (this.#keys.size <= maxSenders) break
-      this.#keys.delete(oldest)
-    }
+    this.#keysBySalt.set(name, key)
+    const [oldest = ''] = this.#keysBySalt.keys()
+    if (this.#keysBySalt.size > maxSenders) this.#keysBySalt.delete(oldest)
   }
 
   #derive(secret: string, salt: Uint8Array): Uint8Array {

@@ -221,6 +221,7 @@ export class Membership {
       this.#runner.step({ type: 'join', addresses: others })
     })
     if (failure === undefined) return this.#assertOpen()
+    // An empty list makes the protocol stop trying the seeds.
     if (this.#pendingJoins.size === 0) this.#runner.step({ type: 'join', addresses: [] })
     throw failure
   }

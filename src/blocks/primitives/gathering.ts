@@ -71,6 +71,7 @@ export class Gathering {
       this.#follow()
       const passage = await limit.race(this.#untilPassed(limit.signal))
       // After a stall, the lease may have expired before its timer has fired, and the next generation may be inside.
+      // Then wait for that timer, which rejects the race with `lost`.
       if (isDouble && !lease.isValid) return await limit.race(new Promise<never>(() => {}))
       return passage
     } catch (error) {
@@ -137,15 +138,16 @@ export class Gathering {
       if (this.#kvs !== undefined && ownKey === undefined) throw placeLost(this.#options.what, undefined)
       const passage = ownKey === undefined ? undefined : passageOf(ownKey)
       if (passage !== undefined) return passage
-      const complete = this.#readyParties()
-      if (complete === undefined) {
+      const readyParties = this.#readyParties()
+      if (readyParties === undefined) {
         openAtMs = undefined
         await this.#nextChange()
         continue
       }
       const nowMs = this.#options.world.clock.monotonicMs()
-      openAtMs ??= complete.at(-1)?.key === this.#key ? nowMs : nowMs + openAfterMs
-      if (openAtMs <= nowMs) openAtMs = (await this.#open(complete)) ? undefined : nowMs + openAfterMs
+      const isLastArrival = readyParties.at(-1)?.key === this.#key
+      openAtMs ??= isLastArrival ? nowMs : nowMs + openAfterMs
+      if (openAtMs <= nowMs) openAtMs = (await this.#open(readyParties)) ? undefined : nowMs + openAfterMs
       await this.#nextChange(openAtMs === undefined ? undefined : openAtMs - nowMs, signal)
     }
   }
@@ -165,12 +167,12 @@ export class Gathering {
   }
 
   /** Tries to open the barrier. Returns `true` if the store answered: whoever won, the watch will show a change. */
-  async #open(complete: readonly KeyValue[]): Promise<boolean> {
+  async #open(readyParties: readonly KeyValue[]): Promise<boolean> {
     const { store, parties } = this.#options
     try {
       await store.txn({
-        compare: complete.map((kv) => isAsRead(kv.key, kv)),
-        then: complete.map((kv, index) => ({
+        compare: readyParties.map((kv) => isAsRead(kv.key, kv)),
+        then: readyParties.map((kv, index) => ({
           op: 'put' as const,
           key: kv.key,
           value: jsonBytes({ parties, index }),

@@ -44,9 +44,9 @@ const semaphores: QueueKind<PermitParty, SemaphoreExplanation> = {
   },
   party: (party, kv) => ({ ...party, permits: permitEntry(kv).permits }),
   explain: ({ name, revision, holders, waiters }, kvs) => {
-    const { limit, set } = semaphoreState(kvs)
+    const { limit, override } = semaphoreState(kvs)
     const taken = holders.reduce((sum, { permits }) => sum + permits, 0)
-    return { name, revision, limit, limitSetBy: set?.by, taken, holders, waiters }
+    return { name, revision, limit, limitSetBy: override?.by, taken, holders, waiters }
   },
 }
 
@@ -68,16 +68,16 @@ export class SemaphoreOverview extends QueueOverview<PermitParty, SemaphoreExpla
     const reason = requiredText('reason', options.reason)
     if (limit !== null) wholeNumber('limit', limit, 1, maxLimit)
     const { kvs, revision: readAt } = await readWholeRange(this.store, semaphoreRange(name))
-    const { set } = semaphoreState(kvs)
+    const { override } = semaphoreState(kvs)
     const record: LimitChange = {
       name,
       ...(limit === null ? {} : { limit }),
-      formerLimit: set?.limit,
+      formerLimit: override?.limit,
       by,
       reason,
       atMs: this.world.clock.wallMs(),
     }
-    const revision = await this.#writeLimit(record, set?.modRevision ?? 0, readAt)
+    const revision = await this.#writeLimit(record, override?.modRevision ?? 0, readAt)
     await this.#markHolders(name, revision - 1)
     this.world.logger.log('warn', 'the limit of a semaphore was changed', {
       semaphore: name,
@@ -108,7 +108,7 @@ export class SemaphoreOverview extends QueueOverview<PermitParty, SemaphoreExpla
     })
   }
 
-  /** Holders under the former limit keep their permits. Those that never had to wait get the mark that shows this. */
+  /** Writes `heldSinceMs` for holders that never waited. That mark lets them keep their permits under a lower limit. */
   async #markHolders(name: string, revision: number): Promise<void> {
     const { kvs } = await readWholeRange(this.store, { ...semaphoreRange(name), revision })
     const unmarked = semaphoreState(kvs).parties.filter(

@@ -36,10 +36,10 @@ class Crowd {
   }
 
   async come(letter: string, permits: number, limit?: number): Promise<void> {
-    const before = await this.#standing()
+    const before = await this.#position()
     const options = { permits, note: letter, waitTimeout: '1h', limit }
     void this.#semaphores.acquire('pool', options).then((permit) => this.holding.set(letter, permit))
-    await eventually(this.#app.world, async () => expect(await this.#standing()).toBe(before + 1))
+    await eventually(this.#app.world, async () => expect(await this.#position()).toBe(before + 1))
   }
 
   async leave(letter: string): Promise<void> {
@@ -56,7 +56,7 @@ class Crowd {
     expect(taken).toBe([...this.holding.values()].reduce((sum, { permits }) => sum + permits, 0))
   }
 
-  async #standing(): Promise<number> {
+  async #position(): Promise<number> {
     const { holders, waiters } = await this.#semaphores.explain('pool')
     return holders.length + waiters.length
   }

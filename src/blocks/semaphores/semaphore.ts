@@ -5,7 +5,7 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import type { ForceReleaseOptions } from '../locks/forced-release.ts'
 import type { WaitQueue } from '../locks/line.ts'
 import type { TurnRequest } from '../locks/lock-queue.ts'
-import { entryReads, entryView } from '../locks/place.ts'
+import { joinReads, joinView } from '../locks/place.ts'
 import {
   orNullIfTaken,
   turnDefaults,
@@ -164,8 +164,8 @@ export class SemaphoreService extends TurnTaker {
   }
 
   async #acquire(request: PermitRequest, name: string): Promise<Permit> {
-    const { holds, entry, standing, asOf } = await this.take(request)
-    const { limit = request.entry.permits, live = [] } = standing
+    const { holds, entry, position, asOf } = await this.take(request)
+    const { limit = request.entry.permits, live = [] } = position
     const parts = {
       name,
       hold: holds[0] as ExclusiveHold,
@@ -181,11 +181,11 @@ export class SemaphoreService extends TurnTaker {
   async #isTaken({ entry, queues, signal }: PermitRequest): Promise<boolean> {
     if (this.keeper.holders !== undefined) await this.keeper.holders.start(signal)
     const [queue] = queues as readonly [WaitQueue]
-    const { replies } = await this.store.txn({ then: entryReads(queue) }, { signal })
-    const view = entryView(queue, replies)
+    const { replies } = await this.store.txn({ then: joinReads(queue) }, { signal })
+    const view = joinView(queue, replies)
     queue.admit?.(view)
-    const { parties, set } = stateOf(view)
-    const limit = set?.limit ?? entry.limit
+    const { parties, override } = stateOf(view)
+    const limit = override?.limit ?? entry.limit
     const queuedPermits = parties.reduce((sum, party) => sum + party.entry.permits, 0)
     // A missing or too small limit is left to `acquire`, which throws the right error.
     return limit !== undefined && entry.permits <= limit && queuedPermits + entry.permits > limit

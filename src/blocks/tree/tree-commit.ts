@@ -52,10 +52,10 @@ export async function readPaths(
     revision ??= reply.revision
     const ranges = reply.replies.filter((each) => each.op === 'range')
     for (const [index, path] of batch.entries()) {
-      const [node, beside, children] = ranges.slice(index * readsPerPath, (index + 1) * readsPerPath)
-      if (node?.more === true || beside?.more === true)
+      const [node, sideKeys, children] = ranges.slice(index * readsPerPath, (index + 1) * readsPerPath)
+      if (node?.more === true || sideKeys?.more === true)
         throw refusal('too-large', 'these nodes hold too much data for one read; use fewer nodes per call')
-      reads.set(path, pathRead(node?.kvs[0], beside?.kvs ?? [], children?.count ?? 0))
+      reads.set(path, pathRead(node?.kvs[0], sideKeys?.kvs ?? [], children?.count ?? 0))
     }
   }
   return { reads, revision: revision ?? 0 }
@@ -76,11 +76,11 @@ async function commitInTurn(
   { fence, ...options }: WriteOptions,
   turn: (key: string) => Promise<void>,
 ): Promise<readonly TreeResult[]> {
-  const named = steps.flatMap(pathsOf)
-  let paths = [...new Set(named)]
+  const stepPaths = steps.flatMap(pathsOf)
+  let paths = [...new Set(stepPaths)]
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     // The second attempt tolerates other new children. After that, calls compete for one node, so they take turns.
-    if (attempt > 1) await untilAborted(turn(`tree ${named[0]}`), options.signal)
+    if (attempt > 1) await untilAborted(turn(`tree ${stepPaths[0]}`), options.signal)
     const { reads } = await readPaths(store, paths, options)
     const planOf = (each: readonly TreeStep[]) => {
       const plan = new TreePlan({ read: (path) => reads.get(path), nowMs: Math.round(world.clock.wallMs()) })
@@ -89,7 +89,7 @@ async function commitInTurn(
     // A dry run, so that a refused step throws before any lease is granted.
     planOf(steps)
     const leased = await withLeases(store, steps, reads, options)
-    const { plan, made } = planOf(leased.steps)
+    const { plan, made: resultPaths } = planOf(leased.steps)
     const { compare, then } = transactionOf(plan, { commutes: attempt > 0 })
     const reply = await writeTxn(store, { compare, then }, { ...options, fence }).catch(
       async (error: unknown) => {
@@ -97,10 +97,11 @@ async function commitInTurn(
         throw error
       },
     )
+    // A commit makes the replaced leases useless, and a failed attempt the new ones.
     await revoke(store, reply.succeeded ? leased.former : leased.granted)
-    if (reply.succeeded) return made.map((path) => ({ path, revision: reply.revision }))
+    if (reply.succeeded) return resultPaths.map((path) => ({ path, revision: reply.revision }))
     // The name of a sequential node may already be taken, so the next attempt reads it too.
-    paths = [...new Set([...named, ...made])]
+    paths = [...new Set([...stepPaths, ...resultPaths])]
   }
   throw retryableConflict(
     `could not change the tree nodes in ${maxAttempts} attempts because of concurrent writes`,

@@ -1,7 +1,6 @@
-/**
- * Encodes and decodes tree nodes. A node is one key with its kind and data, a counter of its children, and side keys
- * called notes (see `tree-path.ts`). Any note may be missing or outdated.
- */
+// Encodes and decodes tree nodes. A node is one key with its kind (the first byte) and data, a counter of its
+// children, and side keys called notes (see `tree-path.ts`). Any note may be missing or outdated. The stats have
+// ZooKeeper's names: `czxid`, `mzxid` and `pzxid` are the revisions of creation, last set, and last change of children.
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { KeyValue, LeaseId } from '../../core/contracts/store.ts'
 import { type Counter as StoredCounter, counterFrom } from '../../core/model/wide-txn.ts'
@@ -66,11 +65,11 @@ export interface Counter extends StoredCounter {
 
 export function pathRead(
   node: KeyValue | undefined,
-  beside: readonly KeyValue[],
+  sideKeys: readonly KeyValue[],
   numChildren: number,
 ): PathRead {
   const read: { -readonly [Name in keyof PathRead]: PathRead[Name] } = { node, numChildren }
-  for (const kv of beside) read[noteOf(kv.key)] = kv
+  for (const kv of sideKeys) read[noteOf(kv.key)] = kv
   return read
 }
 
@@ -84,26 +83,27 @@ const bareRoot: KeyValue = {
   lease: 0,
 }
 
+/** Builds a node from its keys. A note that is older than the node's key belongs to an earlier node, and is ignored. */
 export function nodeFrom(path: string, read: PathRead): TreeNode | undefined {
   const kv = read.node ?? (path === '/' ? bareRoot : undefined)
   if (kv === undefined) return undefined
-  const since = path === '/' ? 0 : kv.createRevision
-  const facts = noteFrom<FactsNote>(read.facts, since) ?? {}
-  const set = noteFrom<SetNote>(read.set, since) ?? facts
-  const czxid = facts.czxid === 'here' ? (read.facts?.modRevision ?? since) : (facts.czxid ?? since)
-  const left = Math.max(leftAt(read.left), read.endedAt ?? 0)
+  const createdAt = path === '/' ? 0 : kv.createRevision
+  const facts = noteFrom<FactsNote>(read.facts, createdAt) ?? {}
+  const lastSet = noteFrom<SetNote>(read.set, createdAt) ?? facts
+  const czxid = facts.czxid === 'here' ? (read.facts?.modRevision ?? createdAt) : (facts.czxid ?? createdAt)
+  const childDeletedAt = Math.max(leftAt(read.left), read.endedAt ?? 0)
   const ctime = facts.ctime ?? 0
   const { births, changedAt } = childrenOf(read.counter)
   const isSetLater = kv.modRevision > (read.facts?.modRevision ?? 0)
   return {
     kind: facts.ttlMs === undefined ? (nodeKinds[kv.value[0] ?? 0] ?? 'persistent') : 'ttl',
-    data: set.isNull === true && kv.value.byteLength === 1 ? null : kv.value.subarray(1),
+    data: lastSet.isNull === true && kv.value.byteLength === 1 ? null : kv.value.subarray(1),
     acl: facts.acl,
     czxid,
     mzxid: isSetLater ? kv.modRevision : (facts.mzxid ?? kv.modRevision),
-    pzxid: Math.max(changedAt, left > czxid ? left : 0),
+    pzxid: Math.max(changedAt, childDeletedAt > czxid ? childDeletedAt : 0),
     ctime,
-    mtime: set.mtime ?? ctime,
+    mtime: lastSet.mtime ?? ctime,
     version: versionOfKey(path, kv.version) + (facts.offset ?? 0),
     aversion: facts.aversion ?? 0,
     births,
@@ -154,14 +154,14 @@ export function statOf(node: TreeNode): NodeStat {
 }
 
 /** Whether a sweep may delete the node: it has no children, and is a container that had some or is past its `ttlMs`. */
-export function isSpent(node: TreeNode, nowMs: number): boolean {
+export function isExpired(node: TreeNode, nowMs: number): boolean {
   if (node.numChildren > 0) return false
   return node.ttlMs === undefined
     ? node.kind === 'container' && node.births > 0
     : nowMs - node.mtime > node.ttlMs
 }
 
-export function isSwept(node: TreeNode | undefined): boolean {
+export function needsSweep(node: TreeNode | undefined): boolean {
   return node?.kind === 'container' || node?.ttlMs !== undefined
 }
 
@@ -183,6 +183,7 @@ function leftAt(kv: KeyValue | undefined): number {
   return objectFromBytes<{ revision: number }>(kv.value)?.revision ?? 0
 }
 
+/** Decodes a counter. It had `next` births at key version `at`, and each later write of the key is one more. */
 function childrenOf(kv: KeyValue | undefined): { readonly births: number; readonly changedAt: number } {
   const { next, at, pzxid }: Counter = counterFrom(kv)
   const births = kv === undefined || at === undefined ? next : next + kv.version - at

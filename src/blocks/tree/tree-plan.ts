@@ -1,6 +1,6 @@
 import { type AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { LeaseId } from '../../core/contracts/store.ts'
-import { type AclEntry, isSpent, noData, nodeFrom, type PathRead, type TreeNode } from './tree-node.ts'
+import { type AclEntry, isExpired, noData, nodeFrom, type PathRead, type TreeNode } from './tree-node.ts'
 import { parentOf } from './tree-path.ts'
 import type { NodeKind, TreeConflict } from './tree-types.ts'
 
@@ -37,7 +37,7 @@ export type TreeStep =
   /** Here `version` is the version of the ACL (`aversion`). */
   | ({ readonly op: 'setAcl'; readonly acl: readonly AclEntry[] | undefined } & AtVersion)
   | ({ readonly op: 'delete' | 'check' } & AtVersion)
-  /** Deletes a node for which {@link isSpent} holds. For another node it throws `not-empty`. */
+  /** Deletes a node for which {@link isExpired} holds. For another node it throws `not-empty`. */
   | { readonly op: 'expire'; readonly path: string }
 
 export type Permission = 'read' | 'write' | 'create' | 'delete' | 'admin'
@@ -72,6 +72,7 @@ export interface Draft {
   isDeleted: boolean
   /** `node` was created or restored. */
   isNew: boolean
+  /** How many steps have set the node's data. */
   sets: number
   haveChildrenChanged: boolean
   /** A step relied on the node's version. */
@@ -86,11 +87,12 @@ export interface Draft {
 
 const unread: PathRead = { node: undefined, numChildren: 0 }
 /** Stands for the revision of the planned transaction, which is not known yet. */
-const planned = Number.POSITIVE_INFINITY
+const plannedRevision = Number.POSITIVE_INFINITY
 
 /**
  * Applies tree operations (steps) in memory to the nodes that were read, and refuses them as ZooKeeper would, in the
- * same order. It does no I/O: `transactionOf` turns the finished plan into one store transaction.
+ * same order. It does no I/O: `transactionOf` turns the finished plan into one store transaction. A node's `births`
+ * counts all children that it ever had, and numbers its next sequential child.
  */
 export class TreePlan {
   readonly drafts = new Map<string, Draft>()
@@ -118,10 +120,10 @@ export class TreePlan {
       return steps(this)
     } catch (error) {
       this.changes.length = length
-      for (const [draft, was] of before) {
+      for (const [draft, snapshot] of before) {
         const { isPinned } = draft
-        const isCounterPinned = was.isCounterPinned || draft.isDeleted || draft.isNumbered
-        Object.assign(draft, was, { isPinned, isCounterPinned, takesAnyNumber: false })
+        const isCounterPinned = snapshot.isCounterPinned || draft.isDeleted || draft.isNumbered
+        Object.assign(draft, snapshot, { isPinned, isCounterPinned, takesAnyNumber: false })
       }
       throw error
     } finally {
@@ -204,7 +206,7 @@ export class TreePlan {
       data,
       lease,
       version: node.version + 1,
-      mzxid: planned,
+      mzxid: plannedRevision,
       mtime: this.#options.nowMs,
     }
     draft.sets++
@@ -237,7 +239,7 @@ export class TreePlan {
 
   #expire(path: string): void {
     const node = this.existing(path)
-    if (!isSpent(node, this.#options.nowMs)) throw conflict('not-empty', path, 'it is still in use')
+    if (!isExpired(node, this.#options.nowMs)) throw conflict('not-empty', path, 'it is still in use')
     this.#delete({ path, version: node.version })
   }
 
@@ -252,7 +254,7 @@ export class TreePlan {
     const node = this.existing(parent)
     const draft = this.#draft(parent)
     const births = node.births + by.births
-    draft.node = { ...node, births, numChildren: node.numChildren + by.numChildren, pzxid: planned }
+    draft.node = { ...node, births, numChildren: node.numChildren + by.numChildren, pzxid: plannedRevision }
     draft.haveChildrenChanged = true
   }
 
@@ -293,8 +295,8 @@ function newNode(
     kind,
     data,
     acl,
-    czxid: planned,
-    mzxid: planned,
+    czxid: plannedRevision,
+    mzxid: plannedRevision,
     pzxid: 0,
     ctime: nowMs,
     mtime: nowMs,

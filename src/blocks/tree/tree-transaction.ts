@@ -1,9 +1,11 @@
-/**
- * A {@link TreePlan} as one store transaction. It compares exactly what the steps relied on, so it is correct however
- * old its reads are, and unrelated changes do not make it fail.
- *
- * Each creation writes its parent's counter, and each deletion compares the node's own, so no child is orphaned.
- */
+// Turns a `TreePlan` into one store transaction. It compares exactly what the steps relied on, so it is correct however
+// old its reads are, and unrelated changes do not make it fail. The plan has a `Draft` for each path: the node as it
+// was `stored`, and as the steps left it.
+//
+// In the store, a node is its key, side keys called notes, and a counter of its `births` (all children that it ever
+// had). The counter holds a count, and the key version `at` which that was right. Each later write of the same value
+// adds one birth, so concurrent creations need not conflict. Each creation writes its parent's counter, and each
+// deletion compares the node's own, so no child is orphaned.
 import type { ByteString } from '../../core/base/bytes.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { isAsRead } from '../../core/block/key-operations.ts'
@@ -14,7 +16,7 @@ import {
   encodeNode,
   type FactsNote,
   factsOf,
-  isSwept,
+  needsSweep,
   noData,
   type SetNote,
   type TreeNode,
@@ -40,6 +42,7 @@ export interface TreeTransaction {
   readonly numbered: Set<string>
 }
 
+/** `put` is the index of the counter's write. `compare` and `then` are those of the parts whose keys get a number. */
 interface ParentNumbering extends Numbering {
   readonly parent: string
   put: number
@@ -76,26 +79,29 @@ export function transactionOf(
     numbered: new Set(),
   }
   for (const draft of plan.drafts.values()) {
-    const compared = txn.compare.length
-    const written = txn.then.length
+    const firstCompare = txn.compare.length
+    const firstWrite = txn.then.length
     guardNode(txn, draft)
     const { path, node, stored } = draft
-    if (isSwept(node) && !isSwept(stored))
+    if (needsSweep(node) && !needsSweep(stored))
       txn.then.push({ op: 'put', key: containerKey(path), value: noData })
-    if (isSwept(stored) && !isSwept(node)) txn.then.push({ op: 'delete', key: containerKey(path) })
+    if (needsSweep(stored) && !needsSweep(node)) txn.then.push({ op: 'delete', key: containerKey(path) })
     if (node !== undefined) {
       writeNode(txn, draft, node)
       const ownNumbering = numberings?.get(path)
       if (ownNumbering === undefined) writeChildren(txn, draft, node, commutes)
-      else ownNumbering.put = txn.then.push({ ...counterPut(draft, node), previous: true }) - 1
+      else {
+        ownNumbering.put = txn.then.length
+        txn.then.push({ ...counterPut(draft, node), previous: true })
+      }
     } else if (stored !== undefined) {
       txn.then.push({ op: 'delete', key: nodeKey(path) }, { op: 'delete', ...besideRange(path) })
     }
     const parentNumbering = draft.takesAnyNumber ? numberings?.get(parentOf(path)) : undefined
     if (parentNumbering === undefined) continue
     txn.numbered.add(path)
-    for (let at = compared; at < txn.compare.length; at++) parentNumbering.compare.push(at)
-    for (let at = written; at < txn.then.length; at++) parentNumbering.then.push(at)
+    for (let at = firstCompare; at < txn.compare.length; at++) parentNumbering.compare.push(at)
+    for (let at = firstWrite; at < txn.then.length; at++) parentNumbering.then.push(at)
   }
   if (plan.changes.length > 1) writeSteps(txn, plan, drawsNumbers)
   return txn
@@ -109,13 +115,16 @@ function numberingsOf({ drafts }: TreePlan): Map<string, ParentNumbering> {
       numberings.set(path, { parent: path, put: 0, from: stored.births, compare: [], then: [] })
   if (numberings.size === 0) return numberings
   for (const { path, takesAnyNumber } of drafts.values()) {
-    const parent = takesAnyNumber || !/\d{10}$/.test(path) ? undefined : drafts.get(parentOf(path))
+    // A sequence number is the last ten digits of a name.
+    if (takesAnyNumber || !/\d{10}$/.test(path)) continue
+    const parent = drafts.get(parentOf(path))
     if (parent?.isNumbered === true && Number(path.slice(-10)) >= (parent.stored?.births ?? 0))
       numberings.delete(parent.path)
   }
   return numberings
 }
 
+/** Compares what the steps relied on: the node's version or only its existence, its `facts` note, and its counter. */
 function guardNode({ compare }: TreeTransaction, draft: Draft): void {
   const { path, read, stored, isDeleted } = draft
   const key = nodeKey(path)
@@ -129,6 +138,7 @@ function guardNode({ compare }: TreeTransaction, draft: Draft): void {
     compare.push(isAsRead(counterKey(path), read.counter))
 }
 
+/** Writes a node's data, and its notes: `set` after a change of data, and `facts` if the keys alone would mislead. */
 function writeNode({ then }: TreeTransaction, draft: Draft, node: TreeNode): void {
   const { path, read, stored, isNew, sets } = draft
   const { lease } = node
@@ -143,8 +153,8 @@ function writeNode({ then }: TreeTransaction, draft: Draft, node: TreeNode): voi
   const hasSameFacts = !isNew && sets <= 1 && node.aversion === stored?.aversion && lease === stored.lease
   if (hasSameFacts) return
   const keyVersion = (read.node?.version ?? 0) + (writesData ? 1 : 0)
-  const keyTellsCzxid = stored === undefined || path === '/' || node.czxid === read.node?.createRevision
-  const keptCzxid = keyTellsCzxid ? undefined : node.czxid
+  const isCzxidImplied = stored === undefined || path === '/' || node.czxid === read.node?.createRevision
+  const keptCzxid = isCzxidImplied ? undefined : node.czxid
   note('facts', {
     ...factsOf(path, node, keyVersion),
     mzxid: writesData || node.mzxid === (read.node?.modRevision ?? 0) ? undefined : node.mzxid,
@@ -152,15 +162,16 @@ function writeNode({ then }: TreeTransaction, draft: Draft, node: TreeNode): voi
   })
 }
 
+/** Records a change of children. With `commutes`, deletions only write a note, and one birth repeats the value. */
 function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commutes: boolean): void {
   const { path, read, stored, isDeleted } = draft
   if (!draft.haveChildrenChanged && !draft.isNumbered) {
     if (isDeleted) txn.then.push({ op: 'delete', key: counterKey(path) })
     return
   }
-  const births = node.births - (stored?.births ?? 0)
+  const newBirths = node.births - (stored?.births ?? 0)
   const mayCommute = commutes && !draft.isNumbered && !draft.isNew
-  if (mayCommute && births === 0) {
+  if (mayCommute && newBirths === 0) {
     txn.then.push({ op: 'put', key: noteKey(path, 'left'), value: noData })
     return
   }
@@ -168,13 +179,13 @@ function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commu
   const { counter: before } = read
   if (before === undefined || !commutes) txn.compare.push(isAsRead(key, before))
   else txn.compare.push({ target: 'value', key, op: '=', value: before.value })
-  const madeFor = counterFrom(before).at
-  if (mayCommute && births === 1 && before !== undefined && madeFor !== undefined) {
+  const countedAtVersion = counterFrom(before).at
+  if (mayCommute && newBirths === 1 && before !== undefined && countedAtVersion !== undefined) {
     txn.then.push({ op: 'put', key, value: before.value })
     return
   }
   // A higher version is harmless: it means unnumbered children, which `at` keeps counted. No version is below `at`.
-  if (before !== undefined && commutes && madeFor !== before.version)
+  if (before !== undefined && commutes && countedAtVersion !== before.version)
     txn.compare.push({ target: 'version', key, op: '>', value: before.version - 1 })
   txn.then.push(counterPut(draft, node))
 }

@@ -59,7 +59,7 @@ async function firstOf(
   range: KeyRange,
   after: number,
   signal: AbortSignal,
-  choose: (event: TreeEvent) => TreeEvent | undefined,
+  match: (event: TreeEvent) => TreeEvent | undefined,
 ): Promise<TreeEvent> {
   const watch = store.watch({ ...range, fromRevision: after + 1, signal })
   try {
@@ -67,7 +67,7 @@ async function firstOf(
       if (batch.kind === 'resync') throw compactedError(batch.revision)
       if (batch.kind !== 'events') continue
       for (const event of batch.events) {
-        const chosen = choose(treeEvent(event))
+        const chosen = match(treeEvent(event))
         if (chosen !== undefined) return chosen
       }
     }

@@ -16,7 +16,7 @@ import { type WaitOptions, waitLimit } from '../../core/block/call-limit.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { type CommittedStep, commitSteps, readPaths } from './tree-commit.ts'
-import { isSpent, noData, nodeFrom, nodeKinds, statOf, type TreeNode } from './tree-node.ts'
+import { isExpired, noData, nodeFrom, nodeKinds, statOf, type TreeNode } from './tree-node.ts'
 import {
   checkPath,
   childrenRange,
@@ -269,7 +269,7 @@ export class Tree extends Service {
     let dropped = 0
     for (let at = path; at !== '/'; at = parentOf(at)) {
       const { node } = await this.#read(at)
-      if (node === undefined || !isSpent(node, this.world.clock.wallMs())) return dropped
+      if (node === undefined || !isExpired(node, this.world.clock.wallMs())) return dropped
       try {
         await commitSteps({ store: this.store, world: this.world }, [{ op: 'expire', path: at }])
         dropped += 1

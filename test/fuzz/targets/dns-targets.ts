@@ -12,7 +12,7 @@ const web = Array.from({ length: 40 }, (_, i) =>
 )
 const directory = {
   freshness: { isKnown: true, stale: true, revision: 3 },
-  instancesFolded: (name: string) => (name.toLowerCase() === 'web' ? web : undefined),
+  instancesIgnoringCase: (name: string) => (name.toLowerCase() === 'web' ? web : undefined),
   hasNameBelow: () => false,
 }
 

@@ -34,7 +34,7 @@ const releaseFlags = {
   '--share <percent>': 'release the version to this percentage of the instances first',
   '--match <label...>': 'release the version to instances with these labels first, NAME=VALUE',
 } as const
-const written = { ...releaseFlags, '--instance <id>': 'set values for this instance only' } as const
+const writeFlags = { ...releaseFlags, '--instance <id>': 'set values for this instance only' } as const
 
 type ReadOptions = TargetOptions & { readonly keys?: string | undefined }
 type WriteOptions = Typed<typeof authorFlags> & Partial<Typed<typeof releaseFlags>>
@@ -70,8 +70,8 @@ function registerReads(config: Command): void {
     takes: { ...scope, '[key]': 'show only this key', ...readFlags, '--reveal': 'show secrets' },
     run: ({ scope, key, reveal = false, ...options }) =>
       key === undefined
-        ? run(options, (service) => service.get(scope, { reveal }), formatDocument)
-        : run(
+        ? runOnService(options, (service) => service.get(scope, { reveal }), formatDocument)
+        : runOnService(
             options,
             async (service) => valueOf(noteIfStale(await service.get(scope, { reveal })), key),
             formatValue,
@@ -96,7 +96,11 @@ function registerReads(config: Command): void {
     },
     run: ({ scope, from, to, reveal = false, ...options }) => {
       const versions = [wholeNumber('from', from, 0), wholeNumber('to', to, 0)] as const
-      return run(options, (service) => service.diff(scope, ...versions, { reveal }), formatDifferences)
+      return runOnService(
+        options,
+        (service) => service.diff(scope, ...versions, { reveal }),
+        formatDifferences,
+      )
     },
   })
   addCommand(config, 'instances', {
@@ -126,7 +130,7 @@ function registerWrites(config: Command): void {
     takes: {
       ...scope,
       '<values...>': 'KEY=JSON, or KEY=TEXT; KEY=@FILE reads a file, KEY=@- standard input',
-      ...written,
+      ...writeFlags,
       '--secret <key...>': 'keys of values to encrypt',
       '--text': 'take the values as plain text, not as JSON or @FILE',
     },
@@ -141,7 +145,7 @@ function registerWrites(config: Command): void {
       const set = Object.fromEntries(values.map(({ key, value }) => [key, value]))
       await runOperation(
         options.json === true ? operations.change : changeWithNotice,
-        { scope, set, instance, secret: secret?.slice(), ...writeOf(options) },
+        { scope, set, instance, secret: secret?.slice(), ...changeInputOf(options) },
         contextOf(options),
       )
       for (const { notice } of values) if (notice !== undefined) process.stderr.write(`althing: ${notice}\n`)
@@ -149,11 +153,11 @@ function registerWrites(config: Command): void {
   })
   addCommand(config, 'unset', {
     about: 'remove values, in one new version',
-    takes: { ...scope, '<keys...>': 'keys', ...written },
+    takes: { ...scope, '<keys...>': 'keys', ...writeFlags },
     run: ({ scope, rest: unset, instance, ...options }) =>
       runOperation(
         operations.change,
-        { scope, unset: [...unset], instance, ...writeOf(options) },
+        { scope, unset: [...unset], instance, ...changeInputOf(options) },
         contextOf(options),
       ),
   })
@@ -165,7 +169,7 @@ function registerRollbackAndSchema(config: Command): void {
     takes: {
       ...scope,
       '<version>': 'the version to restore',
-      ...written,
+      ...writeFlags,
       '--instance <id>': 'not supported: a rollback restores the values of all instances',
     },
     run: ({ scope, version, instance, ...options }) => {
@@ -176,7 +180,7 @@ function registerRollbackAndSchema(config: Command): void {
           'absent: a rollback restores the values of all instances',
         )
       const to = wholeNumber('version', version)
-      return runOperation(operations.rollback, { scope, to, ...writeOf(options) }, contextOf(options))
+      return runOperation(operations.rollback, { scope, to, ...changeInputOf(options) }, contextOf(options))
     },
   })
   addCommand(config, 'schema', {
@@ -189,7 +193,7 @@ function registerRollbackAndSchema(config: Command): void {
     run: async ({ scope, schema: given, ...options }) => {
       const schema = given === 'none' ? undefined : await readJsonInput('schema', given, maxSchemaBytes)
       if (schema === null) throw invalidArgument('schema', schema, 'a JSON Schema of an object')
-      const input = { scope, schema: schema as never, ...writeOf(options) }
+      const input = { scope, schema: schema as never, ...changeInputOf(options) }
       await runOperation(operations.schema, input, contextOf(options))
     },
   })
@@ -200,28 +204,27 @@ function registerReleases(config: Command): void {
     about: 'widen a staged rollout: release the new version to more instances (--share, --match)',
     takes: {
       ...scope,
-      ...written,
+      ...writeFlags,
       '--instance <id>': 'not supported: choose instances with --share or --match',
     },
     run: ({ scope, instance, ...options }) => {
       if (instance !== undefined)
         throw invalidArgument('--instance', instance, 'absent: choose instances with --share or --match')
-      const { release, ...signature } = writeOf(options)
+      const { release, ...signature } = changeInputOf(options)
       return runOperation(operations.release, { scope, ...release, ...signature }, contextOf(options))
     },
   })
-  addCommand(config, 'promote', {
-    about: 'finish a staged rollout: release the staged version to all instances',
-    takes: { ...scope, ...authorFlags },
-    run: ({ scope, ...options }) =>
-      runOperation(operations.promote, { scope, ...writeOf(options) }, contextOf(options)),
-  })
-  addCommand(config, 'abort', {
-    about: 'cancel a staged rollout, and return all instances to the stable version',
-    takes: { ...scope, ...authorFlags },
-    run: ({ scope, ...options }) =>
-      runOperation(operations.abort, { scope, ...writeOf(options) }, contextOf(options)),
-  })
+  const endings = [
+    ['promote', 'finish a staged rollout: release the staged version to all instances'],
+    ['abort', 'cancel a staged rollout, and return all instances to the stable version'],
+  ] as const
+  for (const [name, about] of endings)
+    addCommand(config, name, {
+      about,
+      takes: { ...scope, ...authorFlags },
+      run: ({ scope, ...options }) =>
+        runOperation(operations[name], { scope, ...changeInputOf(options) }, contextOf(options)),
+    })
 }
 
 function registerKeys(config: Command): void {
@@ -229,7 +232,7 @@ function registerKeys(config: Command): void {
     about: 're-encrypt all secrets, including those of old versions, with the first key in the key file',
     takes: { '[scope]': scope['<scope>'], ...readFlags },
     run: ({ scope, ...options }) =>
-      run(
+      runOnService(
         options,
         (service) => service.rotateKeys({ scope }),
         ({ resealed, unchanged }) => `${resealed} secrets re-encrypted, ${unchanged} already had this key\n`,
@@ -252,7 +255,7 @@ function formatValue(value: ShownValue): string {
   return 'value' in value ? `${visibleJson(JSON.stringify(value.value))}\n` : `(secret, key ${value.key})\n`
 }
 
-function writeOf({ author, message, expect, share, match }: WriteOptions) {
+function changeInputOf({ author, message, expect, share, match }: WriteOptions) {
   const percent = share === undefined ? undefined : numberIn(share)
   if (Number.isNaN(percent)) throw invalidArgument('--share', share, 'a percentage, such as 10')
   return {
@@ -271,7 +274,7 @@ function contextOf(options: ReadOptions): ContextOptions {
 }
 
 /** Runs a command on the service directly. Commands that decrypt secrets need this, as no operation may decrypt. */
-async function run<T>(
+async function runOnService<T>(
   options: ReadOptions,
   work: (service: ConfigService) => Promise<T>,
   format: (result: T) => string,

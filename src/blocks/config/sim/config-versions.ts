@@ -41,9 +41,9 @@ export function checkConfigVersions(
     const { reader, service, instance, version, globalVersion } = state
     const global = releasedTo(globalScope, instance).get(globalVersion)
     const serviceVersion = releasedTo(service, instance).get(version)
-    const before = latest.get(reader)
+    const previous = latest.get(reader)
     latest.set(reader, state)
-    const problem = problemOf(state, before, global, serviceVersion) ?? forbidden(serviceVersion, isAllowed)
+    const problem = problemOf(state, previous, global, serviceVersion) ?? forbidden(serviceVersion, isAllowed)
     if (problem === undefined) continue
     const what = `${reader} received configuration version ${version} (global layer version ${globalVersion}), ${problem}`
     return new InvariantViolation('config-versions', what)
@@ -53,17 +53,17 @@ export function checkConfigVersions(
 
 function problemOf(
   { instance, version, globalVersion, values, openedAt }: SeenConfig,
-  before: SeenConfig | undefined,
+  previous: SeenConfig | undefined,
   global: StoredVersion | undefined,
   serviceVersion: StoredVersion | undefined,
 ): string | undefined {
   if (global === undefined || serviceVersion === undefined) return 'which was never released to it'
-  for (const known of [before, openedAt])
+  for (const known of [previous, openedAt])
     if (known !== undefined && (known.version > version || known.globalVersion > globalVersion))
       return `after ${known.version} with ${known.globalVersion}`
   const layers = [global.values, serviceVersion.values, serviceVersion.instances[instance] ?? {}]
-  const expected = sorted(Object.assign({}, ...layers.map(plain)))
-  const shown = sorted(values)
+  const expected = sortedJson(Object.assign({}, ...layers.map(plainValues)))
+  const shown = sortedJson(values)
   return shown === expected ? undefined : `as ${shown}, and it is ${expected}`
 }
 
@@ -71,8 +71,8 @@ function forbidden(
   serviceVersion: StoredVersion | undefined,
   isAllowed: (values: Readonly<Record<string, unknown>>) => boolean,
 ): string | undefined {
-  const values = plain(serviceVersion?.values ?? {})
-  return isAllowed(values) ? undefined : `which its schema forbids: ${sorted(values)}`
+  const values = plainValues(serviceVersion?.values ?? {})
+  return isAllowed(values) ? undefined : `which its schema forbids: ${sortedJson(values)}`
 }
 
 /** Every version that the store ever released to this instance, by number. */
@@ -88,12 +88,12 @@ function versionsFor(scope: string, instance: string, events: EventLog): Readonl
   return versions
 }
 
-function plain(values: StoredValues): Record<string, unknown> {
+function plainValues(values: StoredValues): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(values).map(([key, stored]) => [key, 'value' in stored ? stored.value : 'sealed']),
   )
 }
 
-function sorted(values: Readonly<Record<string, unknown>>): string {
+function sortedJson(values: Readonly<Record<string, unknown>>): string {
   return JSON.stringify(Object.entries(values).sort(([a], [b]) => (a < b ? -1 : 1)))
 }

@@ -48,7 +48,7 @@ class ConfigWorkload extends Workload<ConfigReader> {
   readonly leavesNothingUnder = [instancesRange(globalScope).key]
   readonly #seen: SeenConfig[] = []
   readonly counts = { written: 0, staged: 0, ended: 0, fromCopies: 0, stale: 0 }
-  #number = 0
+  #writeCount = 0
 
   async take(user: User): Promise<void> {
     new ConfigService(partsOf(user)).open('succession', { instance: 'mortal' })
@@ -130,31 +130,31 @@ class ConfigWorkload extends Workload<ConfigReader> {
   /** Makes one random change. Rejects if another writer came first. */
   async #write(user: User, config: ConfigService): Promise<unknown> {
     const { random, configuration } = user
-    const by = { author: user.name }
+    const signed = { author: user.name }
     const scope = serviceName(random.integer(1, configuration.things))
     const document = await tried(user, () => config.get(scope))
     if (document === undefined) return undefined
     const { latest, staged, stable } = document
-    if (latest === 0) return await config.setSchema(scope, schema, by)
-    const number = ++this.#number
+    if (latest === 0) return await config.setSchema(scope, schema, signed)
+    const number = ++this.#writeCount
     const values = { a: number, b: number }
     if (staged !== undefined && random.chance(0.5)) {
       this.counts.ended++
       const { share } = staged
       return await random.pick([
-        () => config.promote(scope, by),
-        () => config.abort(scope, by),
-        () => config.release(scope, { share: Math.min(100, share + 30) }, by),
+        () => config.promote(scope, signed),
+        () => config.abort(scope, signed),
+        () => config.release(scope, { share: Math.min(100, share + 30) }, signed),
       ])()
     }
     const written = await random.pick([
-      () => config.set(scope, values, by),
-      () => config.set(scope, values, { ...by, expectedVersion: latest }),
-      () => config.set(scope, { a: -number, b: number }, by),
-      () => config.set(scope, { own: number }, { ...by, instance: 'observer1' }),
-      () => config.set(globalScope, { shared: number, b: -number }, by),
-      () => config.rollback(scope, Math.max(1, stable.version - 1), by),
-      () => config.set(scope, values, { ...by, release: { share: 50 } }),
+      () => config.set(scope, values, signed),
+      () => config.set(scope, values, { ...signed, expectedVersion: latest }),
+      () => config.set(scope, { a: -number, b: number }, signed),
+      () => config.set(scope, { own: number }, { ...signed, instance: 'observer1' }),
+      () => config.set(globalScope, { shared: number, b: -number }, signed),
+      () => config.rollback(scope, Math.max(1, stable.version - 1), signed),
+      () => config.set(scope, values, { ...signed, release: { share: 50 } }),
     ])()
     this.counts.written++
     if (written.staged !== undefined) this.counts.staged++

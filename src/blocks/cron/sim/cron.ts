@@ -10,7 +10,7 @@ import { insisted, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const everyMs = 1_000
-const shared = {
+const sharedOptions = {
   missed: 'run-all',
   maxMissed: 500,
   startWithin: '5s',
@@ -22,7 +22,7 @@ const shared = {
 class CronWorkload extends Workload {
   readonly leavesNothingUnder = ['/althing/cron/runs/', '/althing/cron/clocks/']
   readonly #runs: ObservedRun[] = []
-  readonly #given = new Set<string>()
+  readonly #startedAttempts = new Set<string>()
   /** If true, the at-least-once schedule sets neither `delivery` nor `attempts`. */
   readonly #hasDefaults = this.stage.random('defaults').chance(0.5)
   readonly counts = { begun: 0, ended: 0, missed: 0, again: 0 }
@@ -71,7 +71,7 @@ class CronWorkload extends Workload {
   #schedule(user: User, delivery: 'at-most-once' | 'at-least-once'): ScheduleOptions {
     const { configuration, random, world } = user
     return {
-      ...shared,
+      ...sharedOptions,
       name: delivery,
       every: everyMs,
       ttl: configuration.ttlMs,
@@ -95,8 +95,9 @@ class CronWorkload extends Workload {
     this.counts.begun++
     const what = `${name} ${id}, attempt ${attempt},`
     // This is checked at once, since a bug that repeats an occurrence forever would never reach the final check.
-    if (this.#given.has(what)) user.observations.violated('occurrences-once', `${what} was given twice`)
-    this.#given.add(what)
+    if (this.#startedAttempts.has(what))
+      user.observations.violated('occurrences-once', `${what} was given twice`)
+    this.#startedAttempts.add(what)
     if (kind === 'missed') this.counts.missed++
     if (attempt > 1) this.counts.again++
     const isHeld = (): boolean => run.isHeld

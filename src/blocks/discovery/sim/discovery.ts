@@ -16,7 +16,7 @@ import {
 } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
-const losses = ['lost', 'lease-not-found', 'stale-token', 'conflict']
+const lossCodes = ['lost', 'lease-not-found', 'stale-token', 'conflict']
 
 const serviceName = (number: number): string => `service${number}`
 /** How long a live set may be out of touch with the store before it is stale. */
@@ -43,7 +43,7 @@ class DiscoveryWorkload extends Workload<LiveSet> {
   }
 
   async use(user: User): Promise<void> {
-    await repeatedly(user, new Discovery(user), (discovery) => this.#liveOnce(user, discovery))
+    await repeatedly(user, new Discovery(user), (discovery) => this.#registerOnce(user, discovery))
   }
 
   override async observe(user: User): Promise<void> {
@@ -90,7 +90,7 @@ class DiscoveryWorkload extends Workload<LiveSet> {
     this.#observed.push({ observer, service, revision, entries })
   }
 
-  async #liveOnce(user: User, discovery: Discovery): Promise<void> {
+  async #registerOnce(user: User, discovery: Discovery): Promise<void> {
     const { random, configuration } = user
     const isFixed = random.chance(0.5)
     const options = {
@@ -101,11 +101,11 @@ class DiscoveryWorkload extends Workload<LiveSet> {
       takeOver: isFixed && random.chance(0.7),
       reregister: random.chance(0.7),
     }
-    const registration = await tried(user, () => discovery.register(options), losses)
+    const registration = await tried(user, () => discovery.register(options), lossCodes)
     if (registration === undefined) return
     this.counts.registered++
     if (options.takeOver) this.counts.tookOver++
-    this.#watch(user, registration)
+    this.#trackLease(user, registration)
     await useWhile(
       user,
       () => !registration.lost.aborted,
@@ -114,11 +114,11 @@ class DiscoveryWorkload extends Workload<LiveSet> {
         if (await this.#change(user, registration)) this.counts.changed++
         if (registration.instance.registrationRevision === token) return
         this.counts.reregistered++
-        this.#watch(user, registration)
+        this.#trackLease(user, registration)
       },
     )
     user.observations.look()
-    await succeeded(user, () => registration.deregister(), losses)
+    await succeeded(user, () => registration.deregister(), lossCodes)
     this.rounds++
   }
 
@@ -128,11 +128,11 @@ class DiscoveryWorkload extends Workload<LiveSet> {
       () => registration.reportHealth(random.chance(0.7)),
       () => registration.drain(),
     ])
-    return succeeded({ random, ...user }, call, ['closed', ...losses])
+    return succeeded({ random, ...user }, call, ['closed', ...lossCodes])
   }
 
   /** Adds a registration to the observed leases. Ids belong to one user, so only its restart can take one over. */
-  #watch(user: User, registration: Registration): void {
+  #trackLease(user: User, registration: Registration): void {
     const { service, id, lost, instance } = registration
     const token = instance.registrationRevision
     if (!registration.isRegistered) return

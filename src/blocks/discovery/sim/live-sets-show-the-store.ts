@@ -19,18 +19,18 @@ export function checkLiveSets(
   events: EventLog,
 ): InvariantViolation | undefined {
   const newest = new Map<string, number>()
-  const truths = new Map<number, string>()
+  const storedByRevision = new Map<number, string>()
   for (const { observer, service, revision, entries } of observed) {
     const before = newest.get(observer) ?? 0
     newest.set(observer, revision)
     let problem = revision < before ? `of revision ${revision} after ${before}` : undefined
-    const truth = truths.get(revision) ?? textOf(events, range, revision)
-    truths.set(revision, truth)
+    const stored = storedByRevision.get(revision) ?? textOf(events, range, revision)
+    storedByRevision.set(revision, stored)
     const shown = entries
       .map((entry) => `${entry.id}@${entry.revision}`)
       .sort()
       .join()
-    if (shown !== truth) problem ??= `[${shown}] of revision ${revision}, which was [${truth}]`
+    if (shown !== stored) problem ??= `[${shown}] of revision ${revision}, which was [${stored}]`
     if (problem === undefined) continue
     return new InvariantViolation(
       'live-sets-show-the-store',

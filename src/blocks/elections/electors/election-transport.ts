@@ -78,7 +78,7 @@ export class ElectionTransport<Message extends Addressed> {
   send(message: Message): void {
     if (this.#isClosed) return
     const { to } = message
-    const frame = bytesFromText(JSON.stringify({ election: this.#election, message }, withBytes))
+    const frame = bytesFromText(JSON.stringify({ election: this.#election, message }, encodeBytes))
     const connection = this.#open.get(to)
     if (connection !== undefined) {
       if (connection.queuedBytes < maxQueuedBytes) connection.send(frame)
@@ -130,7 +130,7 @@ export class ElectionTransport<Message extends Addressed> {
     if (previous !== undefined) this.#replaced.set(to, previous)
     this.#open.set(to, connection)
     connection.handle({
-      frame: () => connection.close(),
+      frame: () => connection.close(), // A peer must not send on our connection.
       closed: () => {
         if (this.#open.get(to) === connection) this.#open.delete(to)
       },
@@ -155,10 +155,10 @@ export class ElectionTransport<Message extends Addressed> {
 
   #read(connection: Connection, frame: Uint8Array): void {
     if (this.#isClosed) return
-    const read = parseFrame(frame)
-    const message = read?.message as Message | undefined
+    const parsed = parseFrame(frame)
+    const message = parsed?.message as Message | undefined
     const isOurs =
-      read?.election === this.#election && message?.to === this.#self && this.#addresses.has(message.from)
+      parsed?.election === this.#election && message?.to === this.#self && this.#addresses.has(message.from)
     if (isOurs) {
       this.#receive(message)
       return
@@ -174,18 +174,18 @@ function parseFrame(
   frame: Uint8Array,
 ): { readonly election?: unknown; readonly message?: unknown } | undefined {
   try {
-    const read: unknown = JSON.parse(textFromBytes(frame), fromBytes)
-    return typeof read === 'object' && read !== null ? read : undefined
+    const parsed: unknown = JSON.parse(textFromBytes(frame), decodeBytes)
+    return typeof parsed === 'object' && parsed !== null ? parsed : undefined
   } catch {
     return undefined
   }
 }
 
-function withBytes(_: string, value: unknown): unknown {
+function encodeBytes(_: string, value: unknown): unknown {
   return value instanceof Uint8Array ? { base64: Buffer.from(value).toString('base64') } : value
 }
 
-function fromBytes(_: string, value: unknown): unknown {
+function decodeBytes(_: string, value: unknown): unknown {
   const text = (value as { readonly base64?: unknown } | null)?.base64
   return typeof text === 'string' ? new Uint8Array(Buffer.from(text, 'base64')) : value
 }

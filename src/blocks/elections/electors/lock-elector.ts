@@ -52,7 +52,7 @@ export class LockElector implements Elector {
         elections.campaign(election, { candidate: node, value: node, signal: either, ttl }),
       )
       this.#held = leadership
-      return new LockTerm(leadership)
+      return termOf(leadership)
     } catch (error) {
       throw closing.aborted && signal?.aborted !== true ? closing.reason : error
     } finally {
@@ -91,34 +91,16 @@ export class LockElector implements Elector {
   }
 }
 
-class LockTerm implements ElectedTerm {
-  readonly #leadership: Leadership
-
-  constructor(leadership: Leadership) {
-    this.#leadership = leadership
-  }
-
-  get node(): string {
-    return this.#leadership.candidate
-  }
-
-  get term(): number {
-    return this.#leadership.term
-  }
-
-  get isLeader(): boolean {
-    return this.#leadership.isLeader
-  }
-
-  get lost(): AbortSignal {
-    return this.#leadership.lost
-  }
-
-  async resign(): Promise<void> {
-    await this.#leadership.resign()
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.resign()
+function termOf(leadership: Leadership): ElectedTerm {
+  const resign = (): Promise<void> => leadership.resign()
+  return {
+    node: leadership.candidate,
+    term: leadership.term,
+    lost: leadership.lost,
+    get isLeader() {
+      return leadership.isLeader
+    },
+    resign,
+    [Symbol.asyncDispose]: resign,
   }
 }

@@ -45,8 +45,8 @@ export class MachineElector<Message extends Addressed> implements Elector {
   #isPerforming = false
   #performing: Promise<void> = Promise.resolve()
   #timer: Timer | undefined
-  #waiting: Deferred<ElectedTerm> | undefined
-  #held: MachineTerm | undefined
+  #pendingCampaign: Deferred<ElectedTerm> | undefined
+  #currentTerm: MachineTerm | undefined
   #campaigns = 0
   #endError: AlthingError | undefined
 
@@ -82,7 +82,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
     if (this.#endError !== undefined) return
     const nowMs = this.#parts.world.clock.monotonicMs()
     try {
-      if (this.#held !== undefined && !this.#held.isLeader) this.#loseAfterPause(nowMs)
+      if (this.#currentTerm !== undefined && !this.#currentTerm.isLeader) this.#loseAfterPause(nowMs)
       this.#effects.push(...this.#parts.machine.step(event, nowMs))
     } catch (error) {
       this.#fail(asAlthingError(error))
@@ -97,17 +97,17 @@ export class MachineElector<Message extends Addressed> implements Elector {
     const { signal } = options
     if (signal?.aborted === true) throw abortedError(signal)
     if (this.#endError !== undefined) throw this.#endError
-    if (this.#waiting !== undefined || this.#held !== undefined)
+    if (this.#pendingCampaign !== undefined || this.#currentTerm !== undefined)
       throw refusal('conflict', 'this node is already a candidate or the leader')
     const waiting = createDeferred<ElectedTerm>()
-    this.#waiting = waiting
+    this.#pendingCampaign = waiting
     this.#campaigns++
     this.step({ type: 'setEligible', eligible: true })
     this.#takeTerm(this.#parts.machine.state)
     try {
       return await untilAborted(waiting.promise, signal)
     } catch (error) {
-      if (this.#waiting === waiting) this.#withdraw()
+      if (this.#pendingCampaign === waiting) this.#withdraw()
       // This node won just as the signal fired, and no caller would ever resign that term.
       else void waiting.promise.then((term) => term.resign()).catch(() => {})
       throw error
@@ -132,8 +132,8 @@ export class MachineElector<Message extends Addressed> implements Elector {
   async close(): Promise<void> {
     if (this.#endError === undefined) {
       // Announce the withdrawal if possible, so that the others need not wait for a timeout.
-      this.#held?.end()
-      this.#held = undefined
+      this.#currentTerm?.end()
+      this.#currentTerm = undefined
       this.step({ type: 'setEligible', eligible: false })
       this.#fail(refusal('closed', 'the elector was closed'))
     }
@@ -168,50 +168,51 @@ export class MachineElector<Message extends Addressed> implements Elector {
 
   #stateChanged(state: ElectionState): void {
     const { term, leader } = state
-    if (this.#held !== undefined && (state.role !== 'leader' || term !== this.#held.term)) {
+    if (this.#currentTerm !== undefined && (state.role !== 'leader' || term !== this.#currentTerm.term)) {
       const message = `node ${this.node} is no longer the leader: the election result has changed`
-      this.#held.lose(new AlthingError('lost', message))
-      this.#held = undefined
+      this.#currentTerm.lose(new AlthingError('lost', message))
+      this.#currentTerm = undefined
     }
-    const known = leader === 0 ? undefined : { node: String(leader), term }
+    const newLeader = leader === 0 ? undefined : { node: String(leader), term }
     const last = this.#leaders.latest
-    if (last?.node !== known?.node || last?.term !== known?.term) this.#leaders.set(known)
+    if (last?.node !== newLeader?.node || last?.term !== newLeader?.term) this.#leaders.set(newLeader)
     this.#takeTerm(state)
   }
 
   /** Resolves the pending campaign if this node has won. */
   #takeTerm({ role, term }: ElectionState): void {
     const { machine, world, heartbeatMs, maxSilenceMs } = this.#parts
-    const waiting = this.#waiting
+    const waiting = this.#pendingCampaign
     // The performed effects and the machine must agree, so that the term is durable and still current.
     const isDurable = role === 'leader' && this.leader?.term === term && this.leader.node === this.node
     const isStillLeader = machine.state.role === 'leader' && machine.state.term === term
     if (waiting === undefined || !isDurable || !isStillLeader) return
-    this.#waiting = undefined
+    this.#pendingCampaign = undefined
     const campaign = this.#campaigns
-    this.#held = new MachineTerm({
+    this.#currentTerm = new MachineTerm({
       node: this.node,
       term,
+      // A leader's next deadline is its next heartbeat, so its last one went out `heartbeatMs` before that.
       isCurrent: () => world.clock.monotonicMs() < machine.nextDeadlineMs - heartbeatMs + maxSilenceMs,
       // A node that has lost its term is still a candidate. But resigning an old term must not end a later campaign.
       resign: () => {
         if (campaign === this.#campaigns) this.#withdraw()
       },
     })
-    waiting.resolve(this.#held)
+    waiting.resolve(this.#currentTerm)
   }
 
   #withdraw(): void {
-    this.#held = undefined
-    this.#waiting = undefined
+    this.#currentTerm = undefined
+    this.#pendingCampaign = undefined
     this.step({ type: 'setEligible', eligible: false })
   }
 
   /** Ends the term after a pause of this process, before any other event. The others may have a new leader by now. */
   #loseAfterPause(nowMs: number): void {
     const message = `node ${this.node} was paused for so long that the others may have elected another leader`
-    this.#held?.lose(new AlthingError('lost', message, { details: { cause: 'event-loop-blocked' } }))
-    this.#held = undefined
+    this.#currentTerm?.lose(new AlthingError('lost', message, { details: { cause: 'event-loop-blocked' } }))
+    this.#currentTerm = undefined
     this.#effects.push(...this.#parts.machine.step({ type: 'suspect' }, nowMs))
   }
 
@@ -230,10 +231,10 @@ export class MachineElector<Message extends Addressed> implements Elector {
     this.#endError = error
     this.#timer?.cancel()
     const message = `this node has stopped taking part in the election: ${error.message}`
-    this.#held?.lose(new AlthingError('lost', message, { cause: error }))
-    this.#held = undefined
-    this.#waiting?.reject(error)
-    this.#waiting = undefined
+    this.#currentTerm?.lose(new AlthingError('lost', message, { cause: error }))
+    this.#currentTerm = undefined
+    this.#pendingCampaign?.reject(error)
+    this.#pendingCampaign = undefined
     this.#leaders.set(undefined)
     this.#ended.abort()
   }

@@ -20,12 +20,12 @@ import {
 } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
-const losses = ['lost', 'lease-not-found', 'stale-token']
-const nobodyThere = ['not-found', ...losses]
-const taken = ['conflict', ...losses]
+const lossCodes = ['lost', 'lease-not-found', 'stale-token']
+const transferErrorCodes = ['not-found', ...lossCodes]
+const campaignErrorCodes = ['conflict', ...lossCodes]
 
 const electionName = (number: number): string => `election${number}`
-const guarded = (election: string): string => `e/${election}`
+const guardedKey = (election: string): string => `e/${election}`
 
 /** The term that an observer saw last. */
 interface Followed {
@@ -82,7 +82,7 @@ class ElectionWorkload extends Workload<Followed> {
   override judge(): InvariantViolation | undefined {
     const { configuration, log } = this.stage
     const names = Array.from({ length: configuration.things }, (_, i) => electionName(i + 1))
-    const keys = new Map(names.map((name) => [guarded(name), name]))
+    const keys = new Map(names.map((name) => [guardedKey(name), name]))
     for (const name of names) {
       const violation =
         checkLeadersInTurn(electionKeys(name), log.events) ??
@@ -112,7 +112,7 @@ class ElectionWorkload extends Workload<Followed> {
       // With a fixed name, the user's candidacy from before a crash may still exist.
       ...(random.chance(0.5) ? { candidate: user.name.replace('.', '-') } : {}),
     }
-    const leadership = await tried(user, () => service.campaign(election, campaign), taken)
+    const leadership = await tried(user, () => service.campaign(election, campaign), campaignErrorCodes)
     timer.cancel()
     if (leadership === undefined) {
       this.counts.gaveUpStanding++
@@ -128,7 +128,7 @@ class ElectionWorkload extends Workload<Followed> {
     const { random } = user
     const { election, term } = leadership
     const put = (what: string): { op: 'put'; key: string; value: Uint8Array } => {
-      return { op: 'put', key: guarded(election), value: bytesFromText(`${term}:${what}`) }
+      return { op: 'put', key: guardedKey(election), value: bytesFromText(`${term}:${what}`) }
     }
     let steps = 0
     await useWhile(
@@ -137,8 +137,8 @@ class ElectionWorkload extends Workload<Followed> {
       async () => {
         const what = `${user.name}-${++steps}`
         if (random.chance(0.3)) {
-          if (await succeeded(user, () => leadership.proclaim(what), losses)) this.counts.proclaimed++
-        } else await tried(user, () => leadership.txn({ then: [put(what)] }), losses)
+          if (await succeeded(user, () => leadership.proclaim(what), lossCodes)) this.counts.proclaimed++
+        } else await tried(user, () => leadership.txn({ then: [put(what)] }), lossCodes)
       },
     )
     if (!leadership.isLeader || random.chance(0.3)) {
@@ -146,20 +146,21 @@ class ElectionWorkload extends Workload<Followed> {
       const isWritten = await succeeded(
         user,
         () => fencedTxn(user.store, leadership.fence, { then: [put('late')] }),
-        losses,
+        lossCodes,
       )
       if (isStale && !isWritten) this.counts.staleRefused++
     }
     if (random.chance(0.4)) await this.#transfer(user, service, leadership)
     user.observations.look()
-    await succeeded(user, () => leadership.resign(), losses)
+    await succeeded(user, () => leadership.resign(), lossCodes)
   }
 
   async #transfer(user: User, service: ElectionService, leadership: Leadership): Promise<void> {
     const candidates = (await tried(user, () => service.candidates(leadership.election))) ?? []
     if (candidates.length === 0) return
     const { candidate } = user.random.pick(candidates)
-    if (await succeeded(user, () => leadership.transfer(candidate), nobodyThere)) this.counts.transferred++
+    if (await succeeded(user, () => leadership.transfer(candidate), transferErrorCodes))
+      this.counts.transferred++
   }
 
   async #follow(user: User, service: ElectionService, election: string): Promise<void> {

@@ -14,9 +14,9 @@ export function checkLeadersInTurn(keys: ElectionKeys, events: EventLog): Invari
   const state = new Map<ByteString, KeyValue>()
   for (const { revision, events: changes } of events.revisions) {
     const own = changes.filter((event) => isInRange(keys.range, eventKey(event)))
-    const seat = own.find((event) => event.type === 'put' && event.kv.key === keys.leader)
-    if (seat?.type === 'put' && seat.kv.createRevision === revision) {
-      const problem = problemOf(keys, state, seat.kv)
+    const leaderKv = own.find((event) => event.type === 'put' && event.kv.key === keys.leader)
+    if (leaderKv?.type === 'put' && leaderKv.kv.createRevision === revision) {
+      const problem = problemOf(keys, state, leaderKv.kv)
       if (problem !== undefined)
         return new InvariantViolation('leaders-in-turn', `at revision ${revision} ${problem}`)
     }
@@ -25,13 +25,13 @@ export function checkLeadersInTurn(keys: ElectionKeys, events: EventLog): Invari
   return undefined
 }
 
-/** `before` has the election's keys as they were just before the leader's key `seat` was created. */
+/** `before` has the election's keys as they were just before the leader's key `leaderKv` was created. */
 function problemOf(
   keys: ElectionKeys,
   before: ReadonlyMap<ByteString, KeyValue>,
-  seat: KeyValue,
+  leaderKv: KeyValue,
 ): string | undefined {
-  const who = nameIn(seat)
+  const who = nameIn(leaderKv)
   if (before.has(keys.leader)) return `${who} became leader while another candidate still was`
   const heir = before.get(keys.heir)
   if (heir !== undefined) {

@@ -30,8 +30,8 @@ type ReleaseOptions = Typed<typeof release> & { readonly name?: string }
 export function showOrRelease(table: Table, options: ReleaseOptions): Promise<void> {
   const { name } = options
   if (options.release === true)
-    return runOperation(table.release, { name: given(name), ...orderOf(options) }, options)
-  if (options.releases === true) return runOperation(table.releases, { name: given(name) }, options)
+    return runOperation(table.release, { name: requiredName(name), ...orderOf(options) }, options)
+  if (options.releases === true) return runOperation(table.releases, { name: requiredName(name) }, options)
   return name === undefined ? runOperation(table.list, {}, options) : showOne(table, options)
 }
 
@@ -48,7 +48,7 @@ export function showOne(
   return runOperation({ ...table.list, run }, {}, options)
 }
 
-export function given(name: string | undefined): string {
+export function requiredName(name: string | undefined): string {
   if (name === undefined) throw invalidArgument('name', name, 'the name of the lock or semaphore')
   return name
 }

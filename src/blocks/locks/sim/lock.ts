@@ -18,7 +18,7 @@ import {
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 /** The error codes for a place or a lock that was lost, which faults may cause at any time. */
-const losses = ['lost', 'lease-not-found', 'stale-token']
+const lossCodes = ['lost', 'lease-not-found', 'stale-token']
 
 /** The simulation's workload for locks. Users acquire, extend and re-enter them, and write even after losing them. */
 class LockWorkload extends Workload<Lock> {
@@ -73,7 +73,7 @@ class LockWorkload extends Workload<Lock> {
     user.observations.look()
     for (const each of inner === undefined ? [lock] : [inner, lock]) {
       // If the release fails, the lease's expiry frees the lock.
-      await succeeded(user, () => each.release(), losses)
+      await succeeded(user, () => each.release(), lossCodes)
     }
     this.rounds++
   }
@@ -86,14 +86,14 @@ class LockWorkload extends Workload<Lock> {
   ): Promise<Lock | undefined> {
     const { random } = user
     if (random.chance(0.15))
-      return (await tried(user, () => service.tryAcquire(name, options), losses)) ?? undefined
+      return (await tried(user, () => service.tryAcquire(name, options), lossCodes)) ?? undefined
     const waitTimeout = random.pick([500, 2_000, 6_000])
     const signal = random.chance(0.1) ? { signal: this.#randomDeadline(user) } : {}
     const startedMs = user.nowMs()
     const lock = await tried(
       user,
       () => service.acquire(name, { ...options, waitTimeout, ...signal }),
-      losses,
+      lossCodes,
     )
     if (lock === undefined) this.counts.gaveUpWaiting++
     else if (user.nowMs() - startedMs > 100) this.counts.waited++
@@ -121,7 +121,7 @@ class LockWorkload extends Workload<Lock> {
     const inner = await tried(
       user,
       () => service.acquire(lock.name, { owner: user.name, waitTimeout: 500 }),
-      losses,
+      lossCodes,
     )
     if (inner !== undefined && inner.token === lock.token) this.counts.reentered++
     else if (inner !== undefined) this.#acquired(user, inner)
@@ -131,18 +131,18 @@ class LockWorkload extends Workload<Lock> {
   async #extend(user: User, lock: Lock): Promise<void> {
     const { random, configuration } = user
     const ttl = random.pick([1, 2]) * configuration.ttlMs
-    if (await succeeded(user, () => lock.extend(ttl), losses)) this.counts.extended++
+    if (await succeeded(user, () => lock.extend(ttl), lossCodes)) this.counts.extended++
   }
 
   async #write(user: User, lock: Lock, what: string): Promise<void> {
-    await tried(user, () => lock.txn({ then: [putOf(lock, what)] }), losses)
+    await tried(user, () => lock.txn({ then: [putOf(lock, what)] }), lossCodes)
   }
 
   /** Writes like an application that has not noticed its loss, so that only the store can refuse the write. */
   async #writeLate(user: User, lock: Lock): Promise<void> {
     const isStale = !lock.isHeld
     const then = [putOf(lock, `${user.name}-late`)]
-    const isWritten = await succeeded(user, () => fencedTxn(user.store, lock.fence, { then }), losses)
+    const isWritten = await succeeded(user, () => fencedTxn(user.store, lock.fence, { then }), lossCodes)
     if (isStale && !isWritten) this.counts.staleRefused++
   }
 }

@@ -14,7 +14,7 @@ import {
 } from '../../../testing/recipe-simulation/user.ts'
 import { Workload, type WorkloadStage } from '../../../testing/recipe-simulation/workload.ts'
 
-const losses = ['lost', 'lease-not-found', 'stale-token']
+const lossCodes = ['lost', 'lease-not-found', 'stale-token']
 
 /** What a simulated user holds: one lock, some permits, or several locks that were acquired together. */
 export interface Holding {
@@ -55,14 +55,14 @@ export class SharedRightsWorkload extends Workload<Holding> {
 
   async take(user: User): Promise<void> {
     const client = this.#kind.open(user)
-    this.#given(user, await insisted(user, () => client.takeAll('1m')))
+    this.#recordHolding(user, await insisted(user, () => client.takeAll('1m')))
   }
 
   async use(user: User): Promise<void> {
     const client = this.#kind.open(user)
     const take = (): Promise<Holding> => (user.random.chance(0.1) ? client.takeAll('4s') : client.take())
     await repeatedly(user, client, async () => {
-      const holding = await tried(user, take, losses)
+      const holding = await tried(user, take, lossCodes)
       if (holding === undefined) this.counts.gaveUpWaiting++
       else await this.#hold(user, holding)
     })
@@ -76,14 +76,14 @@ export class SharedRightsWorkload extends Workload<Holding> {
   }
 
   async #hold(user: User, holding: Holding): Promise<void> {
-    this.#given(user, holding)
+    this.#recordHolding(user, holding)
     await useWhile(user, () => holding.isHeld)
     user.observations.look()
-    await succeeded(user, () => holding.release(), losses)
+    await succeeded(user, () => holding.release(), lossCodes)
     this.rounds++
   }
 
-  #given(user: User, holding: Holding): void {
+  #recordHolding(user: User, holding: Holding): void {
     for (const [i, fence] of holding.fences.entries())
       user.observations.shared(user, {
         name: holding.parts[i]?.name ?? '',

@@ -8,7 +8,7 @@ import { Tally } from '../../../testing/recipe-simulation/tally.ts'
 import { insisted, rest, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
-const count = 'count'
+const counterName = 'count'
 const valueOf = (user: User): AtomicValue<number> => new Atomics(user).value<number>('value')
 const parties = 5
 
@@ -26,7 +26,7 @@ class CounterWorkload extends Workload {
   async take(user: User): Promise<void> {
     const counters = new Counters(user)
     const value = valueOf(user)
-    this.#last.count = await insisted(user, () => counters.get(count))
+    this.#last.count = await insisted(user, () => counters.get(counterName))
     this.#last.value = (await insisted(user, () => value.get())) ?? 0
   }
 
@@ -51,7 +51,8 @@ class CounterWorkload extends Workload {
 
   override judge(): InvariantViolation | undefined {
     return (
-      this.#additions.judge(count, this.#last.count) ?? this.#changes.judge('value', BigInt(this.#last.value))
+      this.#additions.judge(counterName, this.#last.count) ??
+      this.#changes.judge('value', BigInt(this.#last.value))
     )
   }
 
@@ -67,7 +68,7 @@ class CounterWorkload extends Workload {
 
   async #add(user: User, counters: Counters): Promise<void> {
     const delta = BigInt(user.random.integer(1, 9))
-    const add = (): Promise<unknown> => counters.add(count, delta)
+    const add = (): Promise<unknown> => counters.add(counterName, delta)
     await tried(user, () => this.#additions.add(delta, add), ['conflict'])
   }
 

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { wholeNumber } from '../../../cli/arguments.ts'
 import { answerOf } from '../../command-context.ts'
 import { addCommand } from '../../../cli/command-form.ts'
-import { given, orderOf, release, showOne, showOrRelease } from '../../locks/cli/locks-command.ts'
+import { requiredName, orderOf, release, showOne, showOrRelease } from '../../locks/cli/locks-command.ts'
 import { about, operations } from '../semaphore-operations.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { SemaphoreOverview } from '../semaphore-overview.ts'
@@ -21,7 +21,7 @@ export function registerSemaphoresCommand(program: Command): void {
       const { name, setLimit } = typed
       if (setLimit === undefined) return showOrRelease(operations, typed)
       const limit = setLimit === 'none' ? null : wholeNumber('--set-limit', setLimit)
-      const order = { name: given(name), limit, ...orderOf(typed) }
+      const order = { name: requiredName(name), limit, ...orderOf(typed) }
       return showOne(operations, typed, async (context) => {
         const overview = new SemaphoreOverview(context.store, context.world)
         if ((await overview.explain(order.name, {})).limit === undefined) {

@@ -90,8 +90,8 @@ class TreeWorkload extends Workload<Followed> {
     return (
       this.present.size === configuration.observers &&
       [...this.present.keys()].every(({ after, changes }) => {
-        const told = changes.at(-1)?.revision ?? after
-        return log.events.between(prefixRange(nodesPrefix), told + 1, Infinity).length === 0
+        const lastRevision = changes.at(-1)?.revision ?? after
+        return log.events.between(prefixRange(nodesPrefix), lastRevision + 1, Infinity).length === 0
       })
     )
   }
@@ -141,8 +141,8 @@ class TreeWorkload extends Workload<Followed> {
   async #queueUp(user: User, tree: Tree, session: TreeSession): Promise<Place | undefined> {
     const path = `${queue}/n-`
     const create = { op: 'create', path, kind: 'ephemeral', sequential: true, session } as const
-    const made = await tried(user, () => tree.multi([create]), ['conflict', 'closed', ...leaseErrors])
-    const [node] = made ?? []
+    const results = await tried(user, () => tree.multi([create]), ['conflict', 'closed', ...leaseErrors])
+    const [node] = results ?? []
     if (node === undefined) return undefined
     this.counts.queued++
     return { ...node, session, hasLeft: false }

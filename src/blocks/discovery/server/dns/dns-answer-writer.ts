@@ -3,6 +3,10 @@ import type { DnsQuery } from './dns-query.ts'
 
 /** An upper bound on one record: owner, type, class, TTL and length, then at most two names and some numbers. */
 const maxRecordBytes = 1_024
+/** The size of an OPT record without its options. */
+const optRecordBytes = 11
+/** A compression pointer has 14 bits for its offset. */
+const maxPointerOffset = 0x3fff
 
 /** A resource record. Without `name`, its owner is the queried name. All names must pass `fitsDns`. */
 export interface DnsRecord {
@@ -35,7 +39,7 @@ export interface DnsAnswerHead {
 export class DnsAnswerWriter {
   readonly #query: DnsQuery
   readonly #bytes: Buffer
-  readonly #end: number
+  readonly #maxOffset: number
   readonly #ednsOptions: Uint8Array
   readonly #maxEdnsBytes: number
   /** The offset of each name written so far. */
@@ -48,10 +52,10 @@ export class DnsAnswerWriter {
     this.#query = query
     this.#ednsOptions = ednsOptions
     this.#maxEdnsBytes = maxEdnsBytes
-    this.#end = maxBytes - (query.edns === undefined ? 0 : 11 + ednsOptions.byteLength)
+    this.#maxOffset = maxBytes - (query.edns === undefined ? 0 : optRecordBytes + ednsOptions.byteLength)
     this.#bytes = Buffer.alloc(maxBytes + maxRecordBytes)
     this.#bytes.writeUInt16BE(query.id, 0)
-    this.#bytes.writeUInt16BE(1, 4)
+    this.#bytes.writeUInt16BE(1, 4) // One question.
     this.#bytes.set(bytes, headerBytes)
     this.#offset = headerBytes + bytes.byteLength
     let at = 0
@@ -64,21 +68,21 @@ export class DnsAnswerWriter {
   /** Appends a record. Returns false, and writes nothing, if it does not fit. */
   add(section: keyof typeof sections, record: DnsRecord): boolean {
     const start = this.#offset
-    if (record.name === undefined) this.#number(pointerBits | headerBytes, 2)
-    else this.#name(record.name)
-    this.#number(recordTypes[record.data.type], 2)
-    this.#number(classes.IN, 2)
-    this.#number(record.ttl, 4)
+    if (record.name === undefined) this.#writeUint(pointerBits | headerBytes, 2)
+    else this.#writeName(record.name)
+    this.#writeUint(recordTypes[record.data.type], 2)
+    this.#writeUint(classes.IN, 2)
+    this.#writeUint(record.ttl, 4)
     const lengthAt = this.#offset
     this.#offset += 2
-    this.#data(record.data)
-    if (this.#offset > this.#end) {
+    this.#writeData(record.data)
+    if (this.#offset > this.#maxOffset) {
       this.#names = new Map([...this.#names].filter(([, at]) => at < start))
       this.#offset = start
       return false
     }
     this.#bytes.writeUInt16BE(this.#offset - lengthAt - 2, lengthAt)
-    this.#count(section)
+    this.#countRecord(section)
     return true
   }
 
@@ -91,21 +95,22 @@ export class DnsAnswerWriter {
       (recursionDesired ? flagBits.recursionDesired : 0)
     this.#bytes.writeUInt16BE(flags | (rcode & 0xf), 2)
     if (edns !== undefined) {
-      this.#number(0, 1)
-      this.#number(recordTypes.OPT, 2)
-      this.#number(this.#maxEdnsBytes, 2)
-      this.#number(rcode >> 4, 1)
-      this.#number(0, 1)
-      this.#number(edns.dnssecOk ? dnssecOkBit : 0, 2)
-      this.#number(this.#ednsOptions.byteLength, 2)
+      // The OPT record: root name, type, size limit, upper bits of the code, version, flags, and options.
+      this.#writeUint(0, 1)
+      this.#writeUint(recordTypes.OPT, 2)
+      this.#writeUint(this.#maxEdnsBytes, 2)
+      this.#writeUint(rcode >> 4, 1)
+      this.#writeUint(0, 1)
+      this.#writeUint(edns.dnssecOk ? dnssecOkBit : 0, 2)
+      this.#writeUint(this.#ednsOptions.byteLength, 2)
       this.#bytes.set(this.#ednsOptions, this.#offset)
       this.#offset += this.#ednsOptions.byteLength
-      this.#count('additionals')
+      this.#countRecord('additionals')
     }
     return this.#bytes.subarray(0, this.#offset)
   }
 
-  #data(data: DnsRecord['data']): void {
+  #writeData(data: DnsRecord['data']): void {
     switch (data.type) {
       case 'A':
       case 'AAAA':
@@ -113,45 +118,45 @@ export class DnsAnswerWriter {
         return
       case 'CNAME':
       case 'NS':
-        this.#name(data.target)
+        this.#writeName(data.target)
         return
       case 'SRV':
-        this.#number(1, 2)
-        this.#number(data.weight, 2)
-        this.#number(data.port, 2)
+        this.#writeUint(1, 2) // The priority, which is the same for all.
+        this.#writeUint(data.weight, 2)
+        this.#writeUint(data.port, 2)
         // RFC 2782 forbids compressing the target.
-        this.#name(data.target, { isWhole: true })
+        this.#writeName(data.target, { isUncompressed: true })
         return
       case 'SOA':
-        this.#name(data.server)
-        this.#name(data.mailbox)
-        for (const number of data.numbers) this.#number(number, 4)
+        this.#writeName(data.server)
+        this.#writeName(data.mailbox)
+        for (const number of data.numbers) this.#writeUint(number, 4)
         return
       case 'HINFO':
-        this.#number(data.cpu.length, 1)
+        this.#writeUint(data.cpu.length, 1)
         this.#offset += this.#bytes.write(data.cpu, this.#offset, 'latin1')
-        this.#number(0, 1)
+        this.#writeUint(0, 1)
     }
   }
 
-  #name(name: string, { isWhole = false } = {}): void {
+  #writeName(name: string, { isUncompressed = false } = {}): void {
     for (let rest = name; rest !== ''; rest = rest.slice(rest.indexOf('.') + 1)) {
       const known = this.#names.get(rest)
-      if (known !== undefined && !isWhole) return this.#number(pointerBits | known, 2)
-      if (known === undefined && this.#offset < 0x4000) this.#names.set(rest, this.#offset)
+      if (known !== undefined && !isUncompressed) return this.#writeUint(pointerBits | known, 2)
+      if (known === undefined && this.#offset <= maxPointerOffset) this.#names.set(rest, this.#offset)
       const [label = ''] = rest.split('.', 1)
-      this.#number(label.length, 1)
+      this.#writeUint(label.length, 1)
       this.#offset += this.#bytes.write(label, this.#offset, 'latin1')
       if (label === rest) break
     }
-    this.#number(0, 1)
+    this.#writeUint(0, 1)
   }
 
-  #number(value: number, bytes: 1 | 2 | 4): void {
+  #writeUint(value: number, bytes: 1 | 2 | 4): void {
     this.#offset = this.#bytes.writeUIntBE(value, this.#offset, bytes)
   }
 
-  #count(section: keyof typeof sections): void {
+  #countRecord(section: keyof typeof sections): void {
     const at = sections[section]
     this.#bytes.writeUInt16BE(this.#bytes.readUInt16BE(at) + 1, at)
   }

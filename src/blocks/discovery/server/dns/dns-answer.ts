@@ -12,7 +12,7 @@ import { type DnsQuery, readQuery } from './dns-query.ts'
 export interface DnsDirectory {
   readonly freshness: { readonly isKnown: boolean; readonly stale: boolean; readonly revision: number }
   /** A service's instances, ignoring case. Undefined if no such service is registered. */
-  instancesFolded(service: string): readonly ServiceInstance[] | undefined
+  instancesIgnoringCase(service: string): readonly ServiceInstance[] | undefined
   /** Whether some service's name ends with a dot and this name, as `db.main` does for `main`. */
   hasNameBelow(name: string): boolean
 }
@@ -54,8 +54,8 @@ interface Reply {
   readonly isForeign?: boolean
 }
 
-const noData: Reply = { rcode: rcodes.ok, isNegative: true }
-const noName: Reply = { rcode: rcodes.nameError, isNegative: true }
+const noRecords: Reply = { rcode: rcodes.ok, isNegative: true }
+const nxDomain: Reply = { rcode: rcodes.nameError, isNegative: true }
 /** The minimal answer to ANY (RFC 8482), which prevents amplification attacks. */
 const minimalAnyReply: Reply = { rcode: rcodes.ok, answers: [{ type: 'HINFO', cpu: 'RFC8482' }] }
 
@@ -74,31 +74,31 @@ export function answerDns(packet: Uint8Array, options: DnsAnswerOptions): Uint8A
 
 function replyTo({ question, edns }: DnsQuery, options: DnsAnswerOptions): Reply {
   if (edns !== undefined && edns.version > 0) return { rcode: rcodes.badVersion, isForeign: true }
-  const isOurs = question.class === classes.IN || question.class === classes.ANY
+  const isKnownClass = question.class === classes.IN || question.class === classes.ANY
   const isTransfer = question.type === recordTypes.AXFR || question.type === recordTypes.IXFR
-  if (!isOurs || isTransfer) return { rcode: rcodes.refused, isForeign: true }
+  if (!isKnownClass || isTransfer) return { rcode: rcodes.refused, isForeign: true }
   return nameReply(question.labels, question.type, options, [])
 }
 
-/** Resolves one name. `former` holds the names of the CNAME chain that led to it. */
+/** Resolves one name. A `branch` exists only for the names below it. `chain` has the CNAMEs that led here. */
 function nameReply(
   labels: readonly string[],
   type: number,
   options: DnsAnswerOptions,
-  former: readonly string[],
+  chain: readonly string[],
 ): Reply {
   const name = readDnsName(labels)
   if (name === undefined) return { rcode: rcodes.refused, isForeign: true }
   if (!options.directory.freshness.isKnown) return { rcode: rcodes.serverFailure }
-  if (name.kind === 'nothing') return noName
-  if (name.kind === 'branch') return type === recordTypes.ANY ? minimalAnyReply : noData
+  if (name.kind === 'nothing') return nxDomain
+  if (name.kind === 'branch') return type === recordTypes.ANY ? minimalAnyReply : noRecords
   if (name.kind === 'apex') return apexReply(type, options)
   const found = findInstances(name, options.directory)
-  if (found === undefined) return noName
+  if (found === undefined) return nxDomain
   const eligible = found.filter(isEligible)
-  const names = [...former, labels.join('.').toLowerCase()]
-  const alias = name.isForPorts ? undefined : aliasOf(eligible, options, names)
-  if (alias === undefined) return serviceReply(type, name.isForPorts, eligible, options)
+  const names = [...chain, labels.join('.').toLowerCase()]
+  const alias = name.isSrvName ? undefined : aliasOf(eligible, options, names)
+  if (alias === undefined) return serviceReply(type, name.isSrvName, eligible, options)
   const isFollowed = type !== recordTypes.CNAME && type !== recordTypes.ANY && names.length < maxAliases
   const next = isFollowed ? nameReply(alias.split('.'), type, options, names) : undefined
   // Follow an alias for as long as it leads to a name in our zone (RFC 1034, section 4.3.2).
@@ -109,7 +109,7 @@ function nameReply(
 function apexReply(type: number, options: DnsAnswerOptions): Reply {
   if (type === recordTypes.SOA) return { rcode: rcodes.ok, answers: [soa(options)] }
   if (type === recordTypes.NS) return { rcode: rcodes.ok, answers: [{ type: 'NS', target: 'ns.althing' }] }
-  return type === recordTypes.ANY ? minimalAnyReply : noData
+  return type === recordTypes.ANY ? minimalAnyReply : noRecords
 }
 
 // Tries every way to split the labels into an id and a service, since both may contain dots. If only longer names
@@ -120,19 +120,19 @@ function findInstances(
 ): readonly ServiceInstance[] | undefined {
   let isBranch = false
   for (let i = 0; i < labels.length; i++) {
-    const instances = directory.instancesFolded(labels.slice(i).join('.'))
+    const instances = directory.instancesIgnoringCase(labels.slice(i).join('.'))
     if (instances === undefined) continue
     const inZone =
       zone === undefined ? instances : instances.filter((instance) => instance.zone.toLowerCase() === zone)
     const id = labels.slice(0, i).join('.').toLowerCase()
-    const found = id === '' ? inZone : inZone.filter((instance) => isCalled(instance, id))
+    const found = id === '' ? inZone : inZone.filter((instance) => hasIdOrAddress(instance, id))
     if (found.length > 0) return found
     isBranch ||= inZone.some((instance) => instance.id.toLowerCase().endsWith(`.${id}`))
   }
   return isBranch || directory.hasNameBelow(labels.join('.')) ? [] : undefined
 }
 
-function isCalled(instance: ServiceInstance, id: string): boolean {
+function hasIdOrAddress(instance: ServiceInstance, id: string): boolean {
   return instance.id.toLowerCase() === id || endpointOf(instance)?.address?.hex === id
 }
 
@@ -150,14 +150,14 @@ function aliasOf(
 
 function serviceReply(
   type: number,
-  isForPorts: boolean,
+  isSrvName: boolean,
   eligible: readonly ServiceInstance[],
   options: DnsAnswerOptions,
 ): Reply {
   const endpoints = drawByWeight(eligible, options.random).flatMap((instance) => endpointOf(instance) ?? [])
   if (type === recordTypes.ANY) return minimalAnyReply
-  if (type === recordTypes.SRV) return portsReply(endpoints, ttlOf(options))
-  if (isForPorts || (type !== recordTypes.A && type !== recordTypes.AAAA)) return noData
+  if (type === recordTypes.SRV) return srvReply(endpoints, ttlOf(options))
+  if (isSrvName || (type !== recordTypes.A && type !== recordTypes.AAAA)) return noRecords
   const wanted = type === recordTypes.A ? 'A' : 'AAAA'
   const answers = new Map<string, Data>()
   for (const { address } of endpoints) if (address?.type === wanted) answers.set(address.hex, address)
@@ -165,7 +165,7 @@ function serviceReply(
 }
 
 /** SRV records with their targets' addresses. Instances may share one, but no record may repeat (RFC 2181, 5). */
-function portsReply(endpoints: readonly Endpoint[], ttl: number): Reply {
+function srvReply(endpoints: readonly Endpoint[], ttl: number): Reply {
   const answers = new Map<string, Data>()
   const additionals = new Map<string, DnsRecord>()
   for (const endpoint of endpoints) {
@@ -239,6 +239,7 @@ function ttlOf({ directory, ttlS }: DnsAnswerOptions): number {
 
 function soa(options: DnsAnswerOptions): Data {
   const serial = options.directory.freshness.revision % 2 ** 32
+  // Serial, refresh, retry, expire, and the TTL of negative answers.
   const numbers = [serial, 60, 10, 600, ttlOf(options)]
   return { type: 'SOA', server: 'ns.althing', mailbox: 'hostmaster.althing', numbers }
 }
@@ -252,16 +253,16 @@ function write(query: DnsQuery, reply: Reply, options: DnsAnswerOptions): Uint8A
   const ednsOptions = isStale ? staleOption : noOption
   const writer = new DnsAnswerWriter(query, maxResponseBytes(query, options.over), maxEdnsBytes, ednsOptions)
   const name = aliases.at(-1)
-  const isWhole =
+  const fitsWhole =
     aliases.every((target, i) =>
       writer.add('answers', { name: aliases[i - 1], ttl, data: { type: 'CNAME', target } }),
     ) && answers.every((data) => writer.add('answers', { name, ttl, data }))
   if (isNegative) writer.add('authorities', { name: 'althing', ttl, data: soa(options) })
-  if (isWhole) additionals.every((record) => writer.add('additionals', record))
+  if (fitsWhole) additionals.every((record) => writer.add('additionals', record))
   return writer.finish({
     rcode,
     authoritative: !isForeign && query.question.class !== classes.ANY,
-    truncated: !isWhole && options.over === 'udp',
+    truncated: !fitsWhole && options.over === 'udp',
   })
 }
 

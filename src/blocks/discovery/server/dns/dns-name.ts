@@ -15,7 +15,7 @@ export type DnsName =
       /** The zone, in lower case. */
       readonly zone: string | undefined
       /** True for `_NAME._tcp` or `_NAME._udp` (RFC 2782). Such a name has only SRV records. */
-      readonly isForPorts: boolean
+      readonly isSrvName: boolean
     }
 
 /** Parses the labels of a name. Returns `undefined` if it is not below `althing.`. */
@@ -27,6 +27,7 @@ export function readDnsName(labels: readonly string[]): DnsName | undefined {
     case 'service':
       return serviceName(labels.slice(0, -2), undefined)
     case 'zone': {
+      // In `NAME.service.ZONE.zone.althing`, `service` is at least four labels from the end.
       const at = lower.lastIndexOf('service', -4)
       if (at === -1) return { kind: 'branch' }
       return serviceName(labels.slice(0, at), lower.slice(at + 1, -2).join('.'))
@@ -42,8 +43,8 @@ function serviceName(labels: readonly string[], zone: string | undefined): DnsNa
   const isProtocol = /^_(?:tcp|udp)$/i.test(labels.at(-1) ?? '')
   if (labels.length === 0 || (isProtocol && labels.length === 1)) return { kind: 'branch' }
   const [first = '', ...others] = labels
-  if (!isProtocol || !first.startsWith('_')) return { kind: 'service', labels, zone, isForPorts: false }
-  return { kind: 'service', labels: [first.slice(1), ...others.slice(0, -1)], zone, isForPorts: true }
+  if (!isProtocol || !first.startsWith('_')) return { kind: 'service', labels, zone, isSrvName: false }
+  return { kind: 'service', labels: [first.slice(1), ...others.slice(0, -1)], zone, isSrvName: true }
 }
 
 // Whether a name is safe in an answer: at most 253 characters, in labels of 1 to 63 letters, digits, `-` and `_`.

@@ -18,7 +18,10 @@ export interface DnsQuery {
     | undefined
 }
 
-/** Parses a DNS query, or returns the response code that refuses it. The packet must have a whole header. */
+/**
+ * Parses a DNS query, or returns the response code that refuses it. The packet must have a whole header: six 16-bit
+ * numbers, which are the id, the flags, and the counts of questions, answers, authorities and additionals.
+ */
 export function readQuery(packet: Buffer): DnsQuery | number {
   const flags = packet.readUInt16BE(2)
   if ((flags & flagBits.opcode) !== 0) return rcodes.notImplemented
@@ -60,7 +63,10 @@ function labelText(bytes: Buffer): string {
   return text.includes('.') ? '\0' : text
 }
 
-/** Finds and parses the OPT record (RFC 6891) among the records after the question. */
+/**
+ * Finds and parses the OPT record (RFC 6891) after the question. A record's name is followed by its type (2 bytes),
+ * class (2), TTL (4) and data length (2). OPT has its size limit in the class, and its version and flags in the TTL.
+ */
 function readEdns(packet: Buffer, start: number): DnsQuery['edns'] {
   const additionals = packet.readUInt16BE(10)
   const records = packet.readUInt16BE(6) + packet.readUInt16BE(8) + additionals
@@ -70,7 +76,9 @@ function readEdns(packet: Buffer, start: number): DnsQuery['edns'] {
     const owner = at
     at = skipName(packet, at)
     if (packet.readUInt16BE(at) === recordTypes.OPT) {
-      if (edns !== undefined || at !== owner + 1 || i < records - additionals)
+      const hasRootName = at === owner + 1
+      const isAdditional = i >= records - additionals
+      if (edns !== undefined || !hasRootName || !isAdditional)
         throw new RangeError('the DNS query has a misplaced OPT record')
       const version = packet.readUInt8(at + 5)
       const dnssecOk = (packet.readUInt16BE(at + 6) & dnssecOkBit) !== 0

@@ -40,7 +40,8 @@ const services = new Map([
 const folded = (text: string): string => text.replace(/[A-Z]/g, (letter) => letter.toLowerCase())
 const directory = {
   freshness: { isKnown: true, stale: false, revision: 7 },
-  instancesFolded: (name: string) => [...services].find(([service]) => folded(service) === folded(name))?.[1],
+  instancesIgnoringCase: (name: string) =>
+    [...services].find(([service]) => folded(service) === folded(name))?.[1],
   hasNameBelow: (name: string) =>
     [...services.keys()].some((service) => folded(service).endsWith(`.${folded(name)}`)),
 }

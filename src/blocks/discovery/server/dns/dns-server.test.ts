@@ -13,7 +13,7 @@ const services = new Map<string, readonly ServiceInstance[]>()
 const freshness = { isKnown: true, stale: false, revision: 7 }
 const directory = {
   freshness,
-  instancesFolded: (name: string) =>
+  instancesIgnoringCase: (name: string) =>
     [...services].find(([service]) => service.toLowerCase() === name.toLowerCase())?.[1],
   hasNameBelow: (name: string) => [...services.keys()].some((service) => service.endsWith(`.${name}`)),
 }

@@ -20,6 +20,8 @@ const maxConnections = 128
 const idleMs = 10_000
 const lengthBytes = 2
 
+type Answer = (query: Uint8Array, over: 'udp' | 'tcp') => Uint8Array | undefined
+
 /** Serves the service registry over DNS (RFC 1035, 2782, 6891, 7766). It is authoritative for `althing.` only. */
 export class DnsServer {
   /** The `host:port` that was bound. */
@@ -33,14 +35,14 @@ export class DnsServer {
   static async start(options: DnsServerOptions): Promise<DnsServer> {
     const { world, listen, directory, ttlS = dnsDefaults.ttlS } = options
     const { host } = parseAddress(listen)
-    const answer = (query: Uint8Array, over: 'udp' | 'tcp'): Uint8Array | undefined =>
-      answerDns(query, { directory, random: world.random, ttlS, over })
+    const answer: Answer = (query, over) => answerDns(query, { directory, random: world.random, ttlS, over })
     // TCP must use the same port as UDP. A port that is free for UDP may be taken for TCP, so try a few.
     for (let attempt = 0; ; attempt++) {
       const socket = await world.datagrams.bind(listen)
       const { port } = parseAddress(socket.address)
       try {
-        const server = await listenTcp(host, port)
+        const server = net.createServer()
+        await listenOn(server, ownPort(host, port))
         return new DnsServer(socket, server, answer)
       } catch (error) {
         await socket.close()
@@ -49,11 +51,7 @@ export class DnsServer {
     }
   }
 
-  private constructor(
-    socket: DatagramSocket,
-    server: net.Server,
-    answer: (query: Uint8Array, over: 'udp' | 'tcp') => Uint8Array | undefined,
-  ) {
+  private constructor(socket: DatagramSocket, server: net.Server, answer: Answer) {
     this.#socket = socket
     this.#server = server
     this.address = socket.address
@@ -101,10 +99,4 @@ export class DnsServer {
       }
     })
   }
-}
-
-async function listenTcp(host: string, port: number): Promise<net.Server> {
-  const server = net.createServer()
-  await listenOn(server, ownPort(host, port))
-  return server
 }
