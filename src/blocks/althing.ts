@@ -246,6 +246,7 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
       const { openEventually } = await lateModule(() => import('../engines/open/awaited-store.ts'))
       return await openEventually({ scheme, source }, options, connect)
     })
+    // Commands and framework bindings mark the options that they pass.
     const isApplication =
       !(asCommand in options || asBinding in options) && simulatedPlaceOf(options) === undefined
     if (isApplication && scheme !== 'memory' && options.serverless === undefined) warnOfServerlessHost()
@@ -264,6 +265,7 @@ async function openEngine(
 ): Promise<Engine> {
   const engine = await kind.open(url, options, declaredAdapters())
   if (asCommand in options) return engine
+  // An application starts an unused store at the newest format level. A command leaves the level as it is.
   await engine.store.control?.beginAtNewestLevel?.().catch(async (error: unknown) => {
     await engine.store.close()
     throw error
@@ -307,6 +309,7 @@ function warnOfOtherEngines(scheme: string, options: OpenOptions): void {
   if (scheme !== 'file') warnOfNoEffect(options, ['cacheBytes'], 'except on file:')
   if (scheme === 'althing') return
   const hasEffect = (options.log ?? options.blobs) !== undefined || mayStartWithout(scheme, options)
+  // Only `awaitStore: false` can lack an effect, and `warnOfNoEffect` warns of the options that are set.
   const awaitStore = options.awaitStore === false && !hasEffect
   warnOfNoEffect(
     { ...options, awaitStore },
@@ -393,17 +396,23 @@ export class Althing {
   constructor(raw: Store, base: World, options: ClientOptions = {}) {
     refuseOlderSetting(options.compatibility)
     const { pairedLog, pairedBlobs } = options
-    const given = applicationWorld(base, options)
+    const loggingWorld = applicationWorld(base, options)
     this.raw = raw
     this.#pairedLog = pairedLog
     this.#pairedBlobs = pairedBlobs
     this.#homes = new HomeStores(options, declaredAdapters)
-    this.#exportedLogs = options.startLogs?.({ store: raw, world: given })
-    this.logs = this.#exportedLogs ?? ownLog(given.logger)
-    const logging = this.#exportedLogs === undefined ? given : { ...given, logger: this.#exportedLogs }
+    this.#exportedLogs = options.startLogs?.({ store: raw, world: loggingWorld })
+    this.logs = this.#exportedLogs ?? ownLog(loggingWorld.logger)
+    const exportingWorld =
+      this.#exportedLogs === undefined ? loggingWorld : { ...loggingWorld, logger: this.#exportedLogs }
     const serverless = serverlessOf(options.serverless)
-    const shifts = (this.#workCalls = serverless && new WorkCalls(logging, serverless.wake))
-    const world = withMaxOutage(shifts ? { ...logging, isServerless: true, shifts } : logging, options)
+    // A serverless client works only in "shifts", which are the calls of `work()`.
+    const shifts = serverless && new WorkCalls(exportingWorld, serverless.wake)
+    this.#workCalls = shifts
+    const world = withMaxOutage(
+      shifts ? { ...exportingWorld, isServerless: true, shifts } : exportingWorld,
+      options,
+    )
     this.world = world
     followHealth(raw, world, base, options)
     this.store = new TypedStore(raw, plainCodec, world.clock, world.timers, () => {
@@ -449,9 +458,9 @@ export class Althing {
   }
 
   #block(name: BlockName): { close(): Promise<void> } {
-    const made = this.#services.get(name) ?? this.#create(blocks[name])
-    this.#services.set(name, made)
-    return made
+    const service = this.#services.get(name) ?? this.#create(blocks[name])
+    this.#services.set(name, service)
+    return service
   }
 
   /** Creates the services whose housekeeping is due. An invocation that only calls `work()` has not used them. */
@@ -471,10 +480,10 @@ export class Althing {
 
   #create(service: (typeof blocks)[BlockName]): { close(): Promise<void> } {
     this.#require(service.needs())
-    const made = detached(() => service.create(this.#parts))
-    if (this.#closing !== undefined) void made.close()
+    const instance = detached(() => service.create(this.#parts))
+    if (this.#closing !== undefined) void instance.close()
     else this.#failures ??= new FailureReports(this.#parts)
-    return made
+    return instance
   }
 
   /** Throws `missing-guarantee`, or publishes for operators which missing guarantees this process has accepted. */
@@ -487,6 +496,7 @@ export class Althing {
       detached(() => this.#notices?.publish(needs.recipe, missing))
     }
     publishAccepted(this.raw)
+    // A store that opens in the background learns its guarantees later, so check again at its next change of health.
     const stop =
       this.raw.control?.whenOpen &&
       healthOf(this.raw).follow(() => {
@@ -624,9 +634,11 @@ export class Althing {
 
   async #close(): Promise<void> {
     this.#failures?.close()
-    const made = [...this.#services.values()].reverse()
+    const services = [...this.#services.values()].reverse()
     await Promise.allSettled(
-      [...this.#attached, ...made, this.#notices, this.#overloadReports].map(async (each) => each?.close()),
+      [...this.#attached, ...services, this.#notices, this.#overloadReports].map(async (each) =>
+        each?.close(),
+      ),
     )
     try {
       await this.#parts.keeper.close()
@@ -653,6 +665,7 @@ async function durableLog(log: Log, { store, accept }: BlockParts): Promise<Log>
   throw refusal('missing-guarantee', message, { recipe: 'topic', missing: ['durable'] })
 }
 
+/** Starts tracking whether the store is reachable, on the engines that support it. */
 function followHealth(
   raw: Store,
   world: World,
@@ -686,6 +699,7 @@ export function clientOn(
   return { althing, parts }
 }
 
+/** Adds `maxOutage` to the world, except for local stores. The default does not replace a value that the world has. */
 function withMaxOutage(world: World, options: OpenOptions & { readonly url?: string }): World {
   const isMaxOutageDefault = options.maxOutage === undefined
   if (/^(memory|file):/i.test(options.url ?? '') || (isMaxOutageDefault && world.maxOutageMs !== undefined))

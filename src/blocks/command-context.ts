@@ -83,9 +83,7 @@ export function withContext<T>(
       openDisk: (folder) => new NodeDisk(folder),
       secrets: () => secrets(options.configKeys),
       signer: (given) => given ?? userName(),
-      ...(url.startsWith('althing:')
-        ? { ask: (call, argument) => askAnyNode(world, url, call, argument) }
-        : {}),
+      ...(url.startsWith('althing:') && { ask: (call, argument) => askAnyNode(world, url, call, argument) }),
     }
     try {
       return await work(context, url)

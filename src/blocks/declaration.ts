@@ -52,8 +52,8 @@ export interface BlockSimulation {
 }
 
 /**
- * The keys that an application needs, under `/althing/` unless they start with a slash. An entry that ends with `/`, `%2F`
- * or `.` is a prefix; any other is one key. `NAME` stands for the name of one queue, lock and so on.
+ * The keys that an application needs, under `/althing/` unless they start with a slash. An entry that ends with `/`,
+ * `%2F` or `.` is a prefix; any other is one key. `NAME` stands for the name of one queue, lock and so on.
  */
 export interface BlockPermissions {
   /** Granted with `read`, `write` and `lease`. */

@@ -17,8 +17,8 @@ export function registerOperation(parent: Command, name: string, operation: Oper
   const argumentFields: string[] = []
   const flags: Record<string, string> = {}
   for (const [field, schema] of Object.entries(input)) {
-    const whenAbsent = schema.safeParse(undefined)
-    if (!whenAbsent.success && !(field in commandDefaults)) {
+    const parsedAbsence = schema.safeParse(undefined)
+    if (!parsedAbsence.success && !(field in commandDefaults)) {
       argumentFields.push(field)
       const more = field === 'data' ? '; - reads standard input, and @FILE a file' : ''
       command.argument(`<${dashed(field)}>`, `${schema.description ?? ''}${more}`)
@@ -26,23 +26,20 @@ export function registerOperation(parent: Command, name: string, operation: Oper
     }
     flags[field] = `--${dashed(field)}`
     const value =
-      commandDefaults[field] ?? (whenAbsent.data === undefined ? undefined : String(whenAbsent.data))
+      commandDefaults[field] ?? (parsedAbsence.data === undefined ? undefined : String(parsedAbsence.data))
     command.addOption(
       new Option(`${flags[field]}${placeholderOf(schema)}`, schema.description).default(value),
     )
   }
   return withTargetOptions(command, kind === 'read').action(async (...given: unknown[]) => {
     const options = given[argumentFields.length] as TargetOptions & Values
-    const typed = [
+    const enteredValues = [
       ...argumentFields.map((field, i) => [field, field, given[i]] as const),
       ...Object.entries(flags).map(([field, flag]) => [field, flag, options[field]] as const),
     ]
-    const values = valuesOf(input, typed)
-    await runOperation(
-      operation,
-      argumentFields.includes('data') ? await withData(operation, values) : values,
-      options,
-    )
+    const values = valuesOf(input, enteredValues)
+    const hasData = argumentFields.includes('data')
+    await runOperation(operation, hasData ? await withData(operation, values) : values, options)
   })
 }
 
@@ -51,30 +48,26 @@ async function withData(
   { bytesMax = storeLimits.valueBytesMax }: Operation,
   values: Values,
 ): Promise<Values> {
-  const typed = String(values['data'])
-  if (values['encoding'] === 'text' || !/^(-$|@)/.test(typed)) return values
-  const text = await readTextInput(typed, bytesMax)
+  const enteredValues = String(values['data'])
+  if (values['encoding'] === 'text' || !/^(-$|@)/.test(enteredValues)) return values
+  const text = await readTextInput(enteredValues, bytesMax)
   return { ...values, data: values['encoding'] === 'base64' ? text.replaceAll(/\s/g, '') : text.trim() }
 }
 
 /** Parses and validates the typed values. Errors name each field by its `label`, such as `--limit`. */
 function valuesOf(
   input: NonNullable<Operation['input']>,
-  typed: readonly (readonly [field: string, known: string, value: unknown])[],
+  enteredValues: readonly (readonly [field: string, label: string, value: unknown])[],
 ): Values {
-  const schemas = typed.map(([field, label]) => [label, input[field] as z.ZodType] as const)
-  const texts = typed
+  const schema = z.object(Object.fromEntries(enteredValues.map(([field, label]) => [label, input[field]])))
+  const texts = enteredValues
     .filter(([, , value]) => value !== undefined)
     .map(([field, label, value]) => [
       label,
       typeof value === 'string' ? typedText(input[field] as z.ZodType, value) : value,
     ])
-  const values = checkedDocument(
-    'command',
-    z.object(Object.fromEntries(schemas)),
-    Object.fromEntries(texts),
-  ) as Values
-  return Object.fromEntries(typed.map(([field, label]) => [field, values[label]]))
+  const values = checkedDocument('command', schema, Object.fromEntries(texts)) as Values
+  return Object.fromEntries(enteredValues.map(([field, label]) => [field, values[label]]))
 }
 
 function placeholderOf(schema: z.ZodType): string {

@@ -24,6 +24,9 @@ type Camel<Name extends string> = Name extends `${infer Head}-${infer Rest}`
   ? `${Head}${Capitalize<Camel<Rest>>}`
   : Name
 
+/**
+ * The property for a key of a form: `validFor` for `--valid-for <duration>`, `id` for `<id>`, `rest` for `<keys...>`.
+ */
 type NameIn<Typed> = Typed extends `-${string}, --${infer Flag}`
   ? Camel<Flag>
   : Typed extends `--${infer Flag} ${string}`
@@ -36,16 +39,17 @@ type NameIn<Typed> = Typed extends `-${string}, --${infer Flag}`
           ? Name
           : never
 
-type TextIn<Its> = Its extends readonly [string, unknown, readonly (infer Choice)[]] ? Choice : string
+type TextIn<Spec> = Spec extends readonly [string, unknown, readonly (infer Choice)[]] ? Choice : string
 
-type ValueIn<Typed, Its> = Typed extends `<${string}...>`
+/** The type of that property: a list, a text (optional unless it is required or has a default), or a boolean flag. */
+type ValueIn<Typed, Spec> = Typed extends `<${string}...>`
   ? readonly string[]
   : Typed extends `--${string} <${string}...>`
-    ? readonly TextIn<Its>[] | undefined
+    ? readonly TextIn<Spec>[] | undefined
     : Typed extends `<${string}>`
       ? string
       : Typed extends `[${string}]` | `--${string} ${string}`
-        ? TextIn<Its> | (Its extends readonly [string, string | symbol, ...unknown[]] ? never : undefined)
+        ? TextIn<Spec> | (Spec extends readonly [string, string | symbol, ...unknown[]] ? never : undefined)
         : boolean | undefined
 
 type Named<Takes> = { readonly [Each in keyof Takes as NameIn<Each>]: ValueIn<Each, Takes[Each]> }
@@ -70,27 +74,27 @@ export interface CommandForm<Takes> {
   readonly onlyReads?: boolean
 }
 
-/** Adds a command. Its action gets both arguments and options by name, in one object. */
+/** Adds a command. Spec action gets both arguments and options by name, in one object. */
 export function addCommand<const Takes extends Form = Record<never, never>>(
   parent: Command,
   name: string,
-  form: CommandForm<Takes> & { run(typed: Typed<Takes>): Promise<void> },
+  form: CommandForm<Takes> & { run(syntax: Typed<Takes>): Promise<void> },
 ): Command {
   const { about, takes, more = '', isLocal = false, onlyReads, run } = form
   const command = parent.command(name).description(about).addHelpText('after', more)
-  for (const [typed, help] of Object.entries<Help>(takes ?? {})) {
-    const [text, byDefault, read] = typeof help === 'string' ? [help] : help
-    if (!typed.startsWith('-')) {
-      command.argument(typed, text, byDefault)
+  for (const [syntax, help] of Object.entries<Help>(takes ?? {})) {
+    const [text, byDefault, choicesOrParser] = typeof help === 'string' ? [help] : help
+    if (!syntax.startsWith('-')) {
+      command.argument(syntax, text, byDefault)
       continue
     }
-    const option = new Option(typed, text)
+    const option = new Option(syntax, text)
     if (byDefault === required) option.makeOptionMandatory()
     else option.default(byDefault)
     // `--etcd [port]` without its value is 'auto'.
     if (option.optional) option.preset('auto')
-    if (typeof read === 'function') option.argParser(read)
-    else if (read !== undefined) option.choices(read)
+    if (typeof choicesOrParser === 'function') option.argParser(choicesOrParser)
+    else if (choicesOrParser !== undefined) option.choices(choicesOrParser)
     command.addOption(option)
   }
   if (!isLocal) withTargetOptions(command, onlyReads)

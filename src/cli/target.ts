@@ -100,6 +100,9 @@ export async function targetUrl(world: World, options: TargetOptions): Promise<s
   return (await findTarget(world, options)).url
 }
 
+/**
+ * Tries in order: the given URL, a cluster of this project, the default address (only to read), and a `file:` store.
+ */
 async function findTarget(world: World, options: TargetOptions): Promise<FoundStore> {
   const given = options.url ?? process.env['ALTHING_URL']
   if (given !== undefined && given !== '') return { url: given }
@@ -112,8 +115,8 @@ async function findTarget(world: World, options: TargetOptions): Promise<FoundSt
     return { url, clusterId: first.cluster }
   }
   const url = `althing://${defaultAddress}`
-  const isThere = await isNodeAt(world, defaultAddress)
-  if (isThere && options.onlyReads === true) {
+  const hasDefaultNode = await isNodeAt(world, defaultAddress)
+  if (hasDefaultNode && options.onlyReads === true) {
     note(options, `no store runs in this project, so this reads from ${url}`)
     return { url }
   }
@@ -126,7 +129,7 @@ async function findTarget(world: World, options: TargetOptions): Promise<FoundSt
   }
   throw refusal(
     'unavailable',
-    isThere
+    hasDefaultNode
       ? `no store runs in this project. The one at ${defaultAddress} may belong to another project. To write there, add --url ${url}`
       : 'no store runs in this project. Start one with `althing dev` or `althing up`, or name one with --url or ALTHING_URL',
   )

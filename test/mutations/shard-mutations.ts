@@ -8,7 +8,7 @@ export const shardMutations: readonly Mutation[] = [
   {
     name: 'shard-prepares-past-a-lock',
     file: 'blocks/shards/model/shard-model.ts',
-    find: "if (this.prepared.block(footprint)) throw hindered('locked')",
+    find: "if (this.prepared.conflictsWith(footprint)) throw hindered('locked')",
     replace: '',
     source: 'two-phase locking: a prepared transaction holds its keys',
     expected: history,
@@ -17,7 +17,7 @@ export const shardMutations: readonly Mutation[] = [
   {
     name: 'shard-reads-past-a-lock',
     file: 'blocks/shards/server/shard-reads.ts',
-    find: "request.freshness === 'any' || !model().prepared.block(footprint)",
+    find: "request.freshness === 'any' || !model().prepared.conflictsWith(footprint)",
     replace: 'true',
     source: 'a prepared transaction may be decided, and seen on another shard',
     expected: [...history, ...sessions, 'causal', 'sequential'],

@@ -2,6 +2,7 @@ import type { Block } from '../declaration.ts'
 import type { ServerModule } from '../late-parts.ts'
 import type { BlockData } from '../../core/contracts/block-data.ts'
 
+/** Declares the alerts block, which evaluates rules on the nodes' metrics and notifies a webhook. */
 export const alerts = {
   data: {
     alerts: (): BlockData => ({

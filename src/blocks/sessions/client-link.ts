@@ -26,10 +26,11 @@ export class ClientLink {
   readonly #world: World
   #handler: LinkHandler | undefined
   #timer: Timer
-  #isOpening = false
+  #hasOpenFrame = false
   #isClosed = false
-  heardMs: number
-  spokenMs: number
+  /** The monotonic times at which the last frame was received and sent. */
+  lastReceivedMs: number
+  lastSentMs: number
   /** The trace context of the request that opened the connection. */
   readonly opener: TraceContext | undefined
 
@@ -43,7 +44,7 @@ export class ClientLink {
     this.#world = world
     this.opener = opener
     this.#socket = socket
-    this.heardMs = this.spokenMs = world.clock.monotonicMs()
+    this.lastReceivedMs = this.lastSentMs = world.clock.monotonicMs()
     this.#timer = world.timers.after(openTimeoutMs, () =>
       this.close('refused', 'the client sent no `open` frame in time'),
     )
@@ -62,7 +63,7 @@ export class ClientLink {
 
   send(frame: string | OpenedFrame | ReceivedFrame): void {
     if (this.#isClosed) return
-    this.spokenMs = this.#world.clock.monotonicMs()
+    this.lastSentMs = this.#world.clock.monotonicMs()
     try {
       this.#socket.send(typeof frame === 'string' ? frame : JSON.stringify(frame))
     } catch {
@@ -92,14 +93,14 @@ export class ClientLink {
     if (this.#isClosed) return
     const frame = clientFrameFrom(data)
     if (frame === undefined) return this.close('refused', 'the frame is not valid in the session protocol')
-    this.heardMs = this.#world.clock.monotonicMs()
+    this.lastReceivedMs = this.#world.clock.monotonicMs()
     if (frame.type !== 'open') {
       if (this.#handler === undefined) this.close('refused', 'the first frame must be `open`')
       else this.#handler.frame(frame)
       return
     }
-    if (this.#isOpening) return this.close('refused', 'only the first frame may be `open`')
-    this.#isOpening = true
+    if (this.#hasOpenFrame) return this.close('refused', 'only the first frame may be `open`')
+    this.#hasOpenFrame = true
     this.#timer.cancel()
     open(frame)
   }

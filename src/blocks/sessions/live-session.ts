@@ -48,6 +48,7 @@ export class LiveSession<State> implements Session<State> {
   readonly id: string
   readonly user: string | undefined
   state: State
+  /** This worker's claim on the session: a fenced key in the store, and its share of the worker's lease. */
   ownership: Ownership
   /** The monotonic time at which the last client disconnected. */
   aloneSinceMs: number
@@ -55,8 +56,8 @@ export class LiveSession<State> implements Session<State> {
   savedMs: number
   readonly #secret: string
   readonly #keeper: SessionKeeper<State>
-  readonly #gone = new LazySignal()
-  readonly #kept: KeptMessages
+  readonly #leftWorker = new LazySignal()
+  readonly #outgoing: KeptMessages
   readonly #waiting: WaitingMessage[] = []
   #waitingCharacters = 0
   /** The number of the last client message that was handled. */
@@ -66,12 +67,12 @@ export class LiveSession<State> implements Session<State> {
   /** Messages whose handler threw, while the client may still await their acknowledgement. */
   #failed: readonly number[] | undefined
   /** The number of the last message that may go to the client. `#sent` is the last that did on this connection. */
-  #released: number
+  #sendable: number
   #sent: number
   #link: ClientLink | undefined
   #working: Promise<void> | undefined
-  #isHeld = false
-  #isChanged = false
+  #isPaused = false
+  #needsSave = false
 
   constructor(
     keeper: SessionKeeper<State>,
@@ -89,9 +90,9 @@ export class LiveSession<State> implements Session<State> {
     this.#received = this.#acknowledgeable = record.received
     this.#failed = record.failed
     const limits = { messages: keeper.maxPending, characters: maxUnreceivedCharacters }
-    this.#kept = new KeptMessages(limits, record.sent, record.messages)
-    this.#released = record.sent
-    this.#sent = this.#kept.received
+    this.#outgoing = new KeptMessages(limits, record.sent, record.messages)
+    this.#sendable = record.sent
+    this.#sent = this.#outgoing.received
     this.aloneSinceMs = this.savedMs = keeper.world.clock.monotonicMs()
   }
 
@@ -103,12 +104,13 @@ export class LiveSession<State> implements Session<State> {
     return this.#link !== undefined
   }
 
+  /** False once the session has ended, moved to another worker, or been lost. */
   get isHere(): boolean {
-    return this.#gone.fired === undefined
+    return this.#leftWorker.fired === undefined
   }
 
   get signal(): AbortSignal {
-    return this.#gone.signal
+    return this.#leftWorker.signal
   }
 
   get isWorking(): boolean {
@@ -121,9 +123,9 @@ export class LiveSession<State> implements Session<State> {
 
   send(data: unknown): void {
     if (!this.isHere) throw refusal('closed', 'the session is no longer on this worker', { session: this.id })
-    this.#kept.add(data)
-    if (this.#keeper.isDurable) this.change()
-    else this.#release(this.#kept.last)
+    this.#outgoing.add(data)
+    if (this.#keeper.isDurable) this.scheduleSave()
+    else this.#sendUpTo(this.#outgoing.last)
   }
 
   end(): void {
@@ -133,7 +135,7 @@ export class LiveSession<State> implements Session<State> {
   /** Attaches a new or returning client. Each side learns which messages the other has, and resends the rest. */
   connect(link: ClientLink, received: number, isNew: boolean): void {
     if (link.isClosed) return
-    if (received > this.#released || !this.#kept.acknowledge(received))
+    if (received > this.#sendable || !this.#outgoing.acknowledge(received))
       return link.close('refused', 'the client acknowledged a message that was never sent')
     this.#link?.close('replaced', 'the session continues on another connection')
     this.#link = link
@@ -141,8 +143,8 @@ export class LiveSession<State> implements Session<State> {
     const { spreadMs, quietMs } = this.#keeper
     const progress = { received: this.#acknowledgeable, failed: this.#failed }
     link.send({ type: 'opened', session: this.#secret, isNew, ...progress, spreadMs, quietMs })
-    this.#sent = this.#kept.received
-    this.#release(this.#released)
+    this.#sent = this.#outgoing.received
+    this.#sendUpTo(this.#sendable)
   }
 
   /** Acknowledges the client's messages. This also serves as the worker's heartbeat. */
@@ -152,8 +154,8 @@ export class LiveSession<State> implements Session<State> {
   }
 
   /** Pauses message handling, and waits for the running handler. On a timeout, resumes and returns false. */
-  async hold(timeoutMs: number): Promise<boolean> {
-    this.#isHeld = true
+  async pauseAndWait(timeoutMs: number): Promise<boolean> {
+    this.#isPaused = true
     if (this.#working !== undefined) await settledWithin(this.#keeper.world, this.#working, timeoutMs)
     if (this.#working === undefined) return true
     this.resume()
@@ -161,26 +163,26 @@ export class LiveSession<State> implements Session<State> {
   }
 
   /** Pauses message handling. Returns a promise for the running handler, if there is one. */
-  stopTaking(): Promise<unknown> | undefined {
-    this.#isHeld = true
+  pause(): Promise<unknown> | undefined {
+    this.#isPaused = true
     return this.#working
   }
 
   resume(): void {
-    this.#isHeld = false
+    this.#isPaused = false
     this.#work()
   }
 
   /** Returns everything that the next owner needs. It is consistent only while no handler is running. */
   record(): SessionRecord {
     const { user, state, epoch } = this
-    const { last, all } = this.#kept
+    const { last, all } = this.#outgoing
     return { user, state, received: this.#received, sent: last, messages: all, epoch, failed: this.#failed }
   }
 
   /** Marks the session as no longer on this worker. Its client stays connected until {@link dismiss}. */
   leave(reason: string): void {
-    this.#gone.abort(
+    this.#leftWorker.abort(
       refusal('closed', `the session is no longer on this worker: ${reason}`, { session: this.id }),
     )
   }
@@ -188,7 +190,7 @@ export class LiveSession<State> implements Session<State> {
   /** Closes the client's connection, after {@link leave}. */
   dismiss(why: 'moved' | 'ended', reason: string): void {
     // A durable session holds messages back until they are saved, but one that has ended saves nothing more.
-    if (why === 'ended') this.#release(this.#kept.last)
+    if (why === 'ended') this.#sendUpTo(this.#outgoing.last)
     this.#link?.close(why, reason)
   }
 
@@ -199,7 +201,7 @@ export class LiveSession<State> implements Session<State> {
 
   #onFrame(frame: MessageFrame | ReceivedFrame): void {
     if (frame.type === 'received') {
-      if (frame.number > this.#sent || !this.#kept.acknowledge(frame.number))
+      if (frame.number > this.#sent || !this.#outgoing.acknowledge(frame.number))
         this.#link?.close('refused', 'the client acknowledged a message that was never sent')
       return
     }
@@ -225,16 +227,16 @@ export class LiveSession<State> implements Session<State> {
   }
 
   /** Allows the messages up to `number` to go to the client, and sends them if it is connected. */
-  #release(number: number): void {
-    this.#released = number
+  #sendUpTo(number: number): void {
+    this.#sendable = number
     const link = this.#link
     if (link === undefined) return
-    while (this.#sent < number) link.send(this.#kept.frame(++this.#sent))
+    while (this.#sent < number) link.send(this.#outgoing.frame(++this.#sent))
   }
 
-  /** Schedules a save of the state and messages. */
-  change(): void {
-    this.#isChanged = true
+  /** Schedules a save of a durable session's state and messages. */
+  scheduleSave(): void {
+    this.#needsSave = true
     this.#work()
   }
 
@@ -250,11 +252,11 @@ export class LiveSession<State> implements Session<State> {
   }
 
   get #mayWork(): boolean {
-    return this.isHere && !this.#isHeld
+    return this.isHere && !this.#isPaused
   }
 
   get #hasWork(): boolean {
-    return this.#mayWork && (this.#waiting.length > 0 || this.#isChanged)
+    return this.#mayWork && (this.#waiting.length > 0 || this.#needsSave)
   }
 
   /** Handles the waiting messages in order. A plain session acknowledges each, a durable one each saved batch. */
@@ -290,18 +292,18 @@ export class LiveSession<State> implements Session<State> {
     this.#waiting.shift()
     this.#waitingCharacters -= message.characters
     this.#received = number
-    this.#isChanged = this.#keeper.isDurable
+    this.#needsSave = this.#keeper.isDurable
   }
 
   async #save(): Promise<void> {
-    this.#isChanged = false
+    this.#needsSave = false
     const record = this.record()
     const { sent, received } = record
     if (!(await this.#keeper.save(this, record))) return this.#keeper.lost(this)
     this.savedMs = this.#keeper.world.clock.monotonicMs()
     this.#acknowledgeable = received
     this.sendReceived()
-    this.#release(sent)
+    this.#sendUpTo(sent)
   }
 }
 

@@ -1,6 +1,7 @@
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
 
+/** The keys that sessions own, for backup, migration and `doctor`. */
 export const sessionInventory: BlockData = {
   plain: {
     prefix: 'live/',

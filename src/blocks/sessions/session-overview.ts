@@ -80,11 +80,10 @@ export class SessionOverview {
   /** Lists the workers that hold sessions with this name, busiest first. This reads all the sessions. */
   workers(name: string, options?: CallOptions): Listing<SessionWorker> {
     return listing(async () => {
-      const counts = new Map<string, { worker: string; program: string; sessions: number }>()
+      const counts = new Map<string, SessionWorker>()
       for await (const { worker, program } of this.sessions(name, { limit: pageSize }, options)) {
         const count = counts.get(worker) ?? { worker, program, sessions: 0 }
-        count.sessions += 1
-        counts.set(worker, count)
+        counts.set(worker, { ...count, sessions: count.sessions + 1 })
       }
       return [...counts.values()].toSorted(
         (a, b) => b.sessions - a.sessions || (a.worker < b.worker ? -1 : 1),

@@ -43,13 +43,15 @@ export interface Ownership {
   readonly share: LeaseShare
 }
 
-export interface SessionPlace {
+/** What the store has of a session: its owner key, its saved record, both or neither. */
+export interface StoredSession {
   readonly owner?: { readonly entry: OwnerEntry; readonly kv: KeyValue }
   readonly record?: { readonly entry: SessionRecord; readonly kv: KeyValue }
 }
 
 export interface SessionStoreParts extends StoreParts {
   readonly keys: SessionKeys
+  /** Renewed leases for owner keys, which all sessions share, and unrenewed ones on which records expire. */
   readonly owners: SharedLeases
   readonly records: EntryLeases
   readonly worker: string
@@ -76,7 +78,8 @@ export class SessionStore {
     this.#parts = parts
   }
 
-  async read(id: string, signal: AbortSignal): Promise<SessionPlace> {
+  /** Reads a session's owner and record. A large record is joined from its parts. */
+  async read(id: string, signal: AbortSignal): Promise<StoredSession> {
     const { store, keys } = this.#parts
     const reads = [keys.owner(id), keys.record(id)].map((key) => ({ op: 'range', key }) as const)
     const [owner, record] = (await store.txn({ then: reads }, { signal })).replies.map((reply) =>
@@ -94,8 +97,8 @@ export class SessionStore {
 
   /** Claims a new session. Rejects if the store is unreachable. */
   async begin(id: string, user: string | undefined, record: SessionRecord | undefined): Promise<Ownership> {
-    const writes = record === undefined ? [] : [await this.#put(id, recordBytes(record))]
-    const owned = await this.#own(id, user, [], writes)
+    const writes = record === undefined ? [] : [await this.#putRecord(id, recordBytes(record))]
+    const owned = await this.#claim(id, user, [], writes)
     if (owned === undefined)
       throw refusal('conflict', 'a session with this id already exists', { session: id })
     return owned
@@ -104,17 +107,19 @@ export class SessionStore {
   /** Claims a session from its record. Returns `undefined` if another worker was faster. */
   async take(
     id: string,
-    from: NonNullable<SessionPlace['record']>,
+    from: NonNullable<StoredSession['record']>,
     isDurable: boolean,
   ): Promise<Ownership | undefined> {
     const { key, modRevision } = from.kv
-    const taken: Operation[] = isDurable ? [] : [{ op: 'delete', key, end: this.#parts.keys.parts(id).end }]
-    return await this.#own(id, from.entry.user, [writtenAt(key, modRevision)], taken)
+    const deleteRecord: Operation[] = isDurable
+      ? []
+      : [{ op: 'delete', key, end: this.#parts.keys.parts(id).end }]
+    return await this.#claim(id, from.entry.user, [writtenAt(key, modRevision)], deleteRecord)
   }
 
   /** Reclaims a non-durable session after its lease was lost. Without a record, nobody else can have taken it. */
   async regain(id: string, user: string | undefined): Promise<Ownership | undefined> {
-    return await this.#own(id, user, [], [])
+    return await this.#claim(id, user, [], [])
   }
 
   /** Saves a durable session. Returns false if this worker no longer owns it. */
@@ -123,7 +128,7 @@ export class SessionStore {
       const value = recordBytes(record)
       const reply = await this.#txn(async () => ({
         compare: [fenceCompare(ownership.fence)],
-        then: [await this.#put(id, value)],
+        then: [await this.#putRecord(id, value)],
       }))
       return reply.succeeded
     } catch (error) {
@@ -138,13 +143,13 @@ export class SessionStore {
     const [kv] = (await store.range({ key: keys.record(id) })).kvs
     if (kv === undefined) return
     const compare = [fenceCompare(fence), writtenAt(kv.key, kv.modRevision)]
-    await this.#txn(async () => ({ compare, then: [await this.#put(id, kv.value)] }))
+    await this.#txn(async () => ({ compare, then: [await this.#putRecord(id, kv.value)] }))
   }
 
   /** Saves a session and gives it up, for any worker to take. Returns false if this worker no longer owned it. */
   async release(id: string, { fence, share }: Ownership, record: SessionRecord): Promise<boolean> {
     const { keys, worker } = this.#parts
-    let isClean = false
+    let isReleased = false
     try {
       const value = await this.#inParts(id, fence, recordBytes(record))
       const reply = await this.#txn(async () => ({
@@ -152,12 +157,12 @@ export class SessionStore {
         then: [
           { op: 'delete', key: fence.key },
           { op: 'delete', key: keys.request(worker, id) },
-          await this.#put(id, value),
+          await this.#putRecord(id, value),
         ],
         else: [{ op: 'range', key: keys.record(id) }],
       }))
-      isClean = reply.succeeded
-      if (isClean) return true
+      isReleased = reply.succeeded
+      if (isReleased) return true
       // An earlier attempt may have succeeded.
       const [kv] = kvsOf(reply)
       return kv !== undefined && equalBytes(kv.value, value)
@@ -165,8 +170,8 @@ export class SessionStore {
       if (isUnstorable(error)) await this.end(id, { fence, share })
       throw error
     } finally {
-      // Unless the release was clean, the owner key may still exist. An abandoned share deletes it later.
-      if (isClean) share.giveBack()
+      // After a failed release, the owner key may still exist. Abandoning the lease's share deletes it later.
+      if (isReleased) share.giveBack()
       else share.abandon()
     }
   }
@@ -186,7 +191,7 @@ export class SessionStore {
   /** Asks the owner to hand a session over, and waits until that owner no longer has it. */
   async ask(
     id: string,
-    { entry, kv }: NonNullable<SessionPlace['owner']>,
+    { entry, kv }: NonNullable<StoredSession['owner']>,
     signal: AbortSignal,
   ): Promise<void> {
     const { store, world, keys, records, ttlMs } = this.#parts
@@ -208,7 +213,7 @@ export class SessionStore {
   }
 
   /** Writes the owner key if it is free and `compare` holds. Returns `undefined` if that was not so. */
-  async #own(
+  async #claim(
     id: string,
     user: string | undefined,
     compare: readonly Compare[],
@@ -221,6 +226,7 @@ export class SessionStore {
     const claim = randomId(world)
     const entry = { worker, program, althing: version, user, sinceMs: world.clock.wallMs(), claim }
     const value = jsonBytes(entry satisfies OwnerEntry)
+    // Registers the key with the shared lease, so that it is deleted if the share is released or abandoned.
     share.own({ key, compare: { target: 'value', key, op: '=', value } })
     const isFree: Compare = { target: 'createRevision', key, op: '=', value: 0 }
     const request: TxnRequest = {
@@ -248,13 +254,13 @@ export class SessionStore {
     const count = Math.ceil(value.length / size)
     for (let i = 0; i < count; i++) {
       // Numbering from 1,000 gives all parts four digits, so that their keys sort in order.
-      const part = () => this.#put(`${id}/${1_000 + i}`, value.subarray(i * size, (i + 1) * size))
+      const part = () => this.#putRecord(`${id}/${1_000 + i}`, value.subarray(i * size, (i + 1) * size))
       await this.#txn(async () => ({ compare: [fenceCompare(fence)], then: [await part()] }))
     }
     return bytesFromText(String(count))
   }
 
-  async #put(id: string, value: Uint8Array): Promise<Operation> {
+  async #putRecord(id: string, value: Uint8Array): Promise<Operation> {
     const { keys, records, keepMs } = this.#parts
     return { op: 'put', key: keys.record(id), value, lease: await records.leaseFor(2 * keepMs, 1) }
   }
@@ -284,7 +290,7 @@ function isUnstorable(error: unknown): boolean {
   return isAlthingError(error, 'too-large') || isAlthingError(error, 'invalid-argument')
 }
 
-function decodeAs<Name extends 'owner' | 'record'>(name: Name, kv: KeyValue | undefined): SessionPlace {
+function decodeAs<Name extends 'owner' | 'record'>(name: Name, kv: KeyValue | undefined): StoredSession {
   const entry = kv === undefined ? undefined : objectFromBytes(kv.value, 'lossless')
   return entry === undefined ? {} : { [name]: { entry, kv } }
 }

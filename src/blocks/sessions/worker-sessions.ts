@@ -40,6 +40,7 @@ export interface WorkerSessionsParts extends LeaseParts {
   leave(closed: object): void
 }
 
+/** A client that is silent for this long is disconnected. */
 const quietMs = 30_000
 /** The time that a handover waits for a running message handler. */
 const handlerTimeoutMs = 5_000
@@ -49,7 +50,10 @@ const retryMs = 500
 /** The default time over which a drain spreads its handovers. */
 const defaultDrainMs = 10_000
 
-/** Hosts the sessions with one name in this process: it accepts clients, and takes over and hands over sessions. */
+/**
+ * Hosts the sessions with one name in this process. It accepts clients, and moves sessions between workers. In the
+ * store, a session has an owner key on its worker's lease, or a saved record that any worker can take, or both.
+ */
 export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<State> {
   readonly name: string
   readonly world: World
@@ -135,7 +139,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     const overMs = durationArgument('over', over)
     this.#isDraining = true
     await Promise.allSettled(this.#arriving.values())
-    return await this.#handAllOver(overMs, true)
+    return await this.#handAllOver(overMs)
   }
 
   /** Called by `althing.drain()`. */
@@ -149,32 +153,33 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     this.#isDraining = true
     this.#budget = budget
     await Promise.allSettled(this.#arriving.values())
-    await this.#handAllOver(Math.min(defaultDrainMs, budget.leftMs / 2), true)
+    await this.#handAllOver(Math.min(defaultDrainMs, budget.leftMs / 2))
   }
 
-  async #handAllOver(overMs: number, awaitsHandlers: boolean): ReturnType<Sessions['drain']> {
+  /** Hands all sessions over, spread over `overMs`. With `awaitsHandlers`, each waits for its running handler. */
+  async #handAllOver(overMs: number, { awaitsHandlers = true } = {}): ReturnType<Sessions['drain']> {
     const sessions = [...this.#live.values()]
     const startMs = this.world.clock.monotonicMs()
     let moved = 0
     const move = async (session: LiveSession<State>): Promise<void> => {
       if (await this.#handOver(session)) moved++
     }
-    const slow: Promise<void>[] = []
-    await this.#forEachLimited(sessions, async (session, at) => {
-      const dueMs = startMs + (overMs * at) / sessions.length
+    const slowMoves: Promise<void>[] = []
+    await this.#forEachLimited(sessions, async (session, index) => {
+      const dueMs = startMs + (overMs * index) / sessions.length
       const leftMs = dueMs - this.world.clock.monotonicMs()
       if (leftMs > 0) await pause(this.world, leftMs, this.#closing.signal, true)
-      const handling = awaitsHandlers ? session.stopTaking() : undefined
+      const handling = awaitsHandlers ? session.pause() : undefined
       if (handling === undefined) return await move(session)
       // A slow handler must not hold up the other sessions.
-      slow.push(
+      slowMoves.push(
         untilAborted(handling, session.signal).then(
           () => move(session),
           () => {},
         ),
       )
     })
-    await Promise.all(slow)
+    await Promise.all(slowMoves)
     return { moved, lost: sessions.length - moved }
   }
 
@@ -235,7 +240,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   async #close(): Promise<void> {
     this.#isDraining = true
     await Promise.allSettled(this.#arriving.values())
-    await this.#handAllOver(0, false)
+    await this.#handAllOver(0, { awaitsHandlers: false })
     this.#upkeep?.cancel()
     this.#closing.abort()
     for (const session of this.#live.values()) this.lost(session)
@@ -252,7 +257,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       if (this.#isDraining) return link.close('moved', 'this worker is about to stop')
       if (this.#isFull) return link.close('busy', 'this worker is full')
       const secret = Buffer.from(this.world.random.bytes(32)).toString('base64url')
-      const begun = await this.#arrive(secret, () => this.#begin(secret, user))
+      const begun = await this.#shareArrival(secret, () => this.#begin(secret, user))
       if (link.isClosed) begun.end()
       else begun.connect(link, 0, true)
     } catch (error) {
@@ -266,7 +271,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   }
 
   /** Runs `find`, unless another connection is already waiting for the same session, and then shares its result. */
-  async #arrive<Found extends LiveSession<State> | undefined>(
+  async #shareArrival<Found extends LiveSession<State> | undefined>(
     key: string,
     find: () => Promise<Found>,
   ): Promise<Found> {
@@ -292,11 +297,11 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     const local = this.#live.get(id)
     if (local !== undefined) return local.user === user ? local : undefined
     if (this.#isDraining) return undefined
-    return await this.#arrive(JSON.stringify([id, user]), () => this.#fetch(secret, id, user))
+    return await this.#shareArrival(JSON.stringify([id, user]), () => this.#takeOver(secret, id, user))
   }
 
   /** Takes a session over from its saved record. If a worker still owns it, that one is first asked to release it. */
-  async #fetch(
+  async #takeOver(
     secret: string,
     id: string,
     user: string | undefined,
@@ -326,7 +331,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   #add(secret: string, id: string, ownership: Ownership, record: SessionRecord): LiveSession<State> {
     const session = new LiveSession<State>(this, secret, id, ownership, record)
     this.#live.set(id, session)
-    this.#guard(session)
+    this.#watchLease(session)
     callListener(
       () => this.#options.arrive?.(session),
       (error) => this.#warn('the `arrive` handler of a session threw; the session stays open', error, id),
@@ -335,7 +340,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   }
 
   /** Handles a lost lease. Another worker may then take a durable session, but any other exists only here. */
-  #guard(session: LiveSession<State>): void {
+  #watchLease(session: LiveSession<State>): void {
     const { ownership } = session
     ownership.share.onLost(() => {
       if (!session.isHere || session.ownership !== ownership) return
@@ -363,7 +368,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       if (!session.isHere) return await this.#store.end(session.id, ownership)
       session.ownership.share.abandon()
       session.ownership = ownership
-      this.#guard(session)
+      this.#watchLease(session)
     } catch (error) {
       this.#warn(
         'could not record in the store that this worker still owns a WebSocket session; the session stays open',
@@ -373,6 +378,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     }
   }
 
+  /** Follows the keys by which other workers and operators ask this worker to hand over one session, or all. */
   async #watchRequests(): Promise<void> {
     const range = this.#keys.requests(this.#worker)
     const allKey = this.#keys.requestForAll(this.#worker)
@@ -385,7 +391,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       survivesDenial: true,
       onState: ({ kvs }) => {
         const forAll = kvs.get(allKey)?.modRevision
-        if (forAll !== undefined && forAll !== handledForAll) void this.#handAllOver(defaultDrainMs, true)
+        if (forAll !== undefined && forAll !== handledForAll) void this.#handAllOver(defaultDrainMs)
         handledForAll = forAll
         for (const key of kvs.keys()) {
           const session = this.#live.get(key.slice(range.key.length))
@@ -414,9 +420,10 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     }
   }
 
+  /** Waits for the session's handler and for its ownership, saves it, gives it up, and makes its client reconnect. */
   async #release(session: LiveSession<State>): Promise<boolean> {
     const { id } = session
-    if (!(await session.hold(this.#budget?.expired.aborted === true ? 0 : handlerTimeoutMs))) {
+    if (!(await session.pauseAndWait(this.#budget?.expired.aborted === true ? 0 : handlerTimeoutMs))) {
       const message = 'could not hand over a session, because one of its messages is still being handled'
       this.#warn(message, undefined, id)
       return false
@@ -456,11 +463,12 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   #check(session: LiveSession<State>, nowMs: number): void {
     const { link } = session
     const { keepMs } = this.#settings
-    if (link === undefined && nowMs - session.aloneSinceMs > keepMs) return session.end()
-    if (link !== undefined && nowMs - link.heardMs > quietMs) link.drop()
-    else if (link !== undefined && nowMs - link.spokenMs > quietMs / 4) session.sendReceived()
+    if (link === undefined) {
+      if (nowMs - session.aloneSinceMs > keepMs) return session.end()
+    } else if (nowMs - link.lastReceivedMs > quietMs) link.drop()
+    else if (nowMs - link.lastSentMs > quietMs / 4) session.sendReceived()
     if (!this.isDurable || nowMs - session.savedMs <= keepMs) return
-    if (!session.isWorking) return session.change()
+    if (!session.isWorking) return session.scheduleSave()
     this.#store.extend(session.id, session.ownership).then(
       () => (session.savedMs = Math.max(session.savedMs, nowMs)),
       (error: unknown) =>
@@ -471,12 +479,12 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   /** Runs `act` on the sessions with limited concurrency. `act` must not reject. */
   async #forEachLimited(
     sessions: readonly LiveSession<State>[],
-    act: (session: LiveSession<State>, at: number) => Promise<void>,
+    act: (session: LiveSession<State>, index: number) => Promise<void>,
   ): Promise<void> {
     let next = 0
     const run = async (): Promise<void> => {
-      for (let at = next++; at < sessions.length; at = next++)
-        await act(sessions[at] as LiveSession<State>, at)
+      for (let index = next++; index < sessions.length; index = next++)
+        await act(sessions[index] as LiveSession<State>, index)
     }
     await Promise.all(Array.from({ length: maxAtOnce }, run))
   }

@@ -55,7 +55,7 @@ function tuningOf<Given extends { readonly splitSize: string | undefined }>({ sp
 }
 
 /** Runs `work` with its own service, since a node serves many callers, each with its own permissions. */
-async function serve<T>(
+async function withService<T>(
   { store, world }: OperationContext,
   work: (shards: ShardService) => Promise<T>,
 ): Promise<T> {
@@ -67,16 +67,20 @@ async function serve<T>(
   }
 }
 
-function serveStore<T>(
+function withStore<T>(
   context: OperationContext,
   name: string,
   work: (shards: ShardService) => Promise<T>,
 ): Promise<T> {
-  return serve(context, (shards) => work(shards).catch(suggestingName(name, () => shards.list())))
+  return withService(context, (shards) => work(shards).catch(suggestingName(name, () => shards.list())))
 }
 
-async function begin(context: OperationContext, name: string, work: (shards: ShardService) => Promise<void>) {
-  await serveStore(context, name, work)
+async function startChange(
+  context: OperationContext,
+  name: string,
+  work: (shards: ShardService) => Promise<void>,
+) {
+  await withStore(context, name, work)
   return { begun: true } as const
 }
 
@@ -89,7 +93,7 @@ export const operations = {
   list: read({
     summary: 'show each sharded store with its size and load',
     answer: z.array(shardsStatus),
-    run: (context, _, call) => serve(context, (shards) => describeStores(shards, call)),
+    run: (context, _, call) => withService(context, (shards) => describeStores(shards, call)),
     show: formatStores,
   }),
   show: read({
@@ -97,7 +101,7 @@ export const operations = {
     summary: "show a store's shards, with their key ranges and the location and status of their replicas",
     input: { name },
     answer: shardsStatus,
-    run: (context, { name }, call) => serve(context, (shards) => shards.describe(name, call)),
+    run: (context, { name }, call) => withService(context, (shards) => shards.describe(name, call)),
     show: (status, _, nowMs) => formatStore(status, nowMs),
   }),
   create: change({
@@ -126,7 +130,7 @@ export const operations = {
       isNew: z.boolean().describe('false if the store already existed with these settings'),
     }),
     run: (context, { boundary, ...given }, call) =>
-      serve(context, async (shards) => ({
+      withService(context, async (shards) => ({
         isNew: await shards.create({ ...tuningOf(given), boundaries: boundary }, call),
       })),
     show: ({ isNew }, { name }) =>
@@ -137,7 +141,7 @@ export const operations = {
     input: { name, ...tuning },
     answer: shardSettings,
     run: (context, { name, ...given }, call) =>
-      serveStore(context, name, async (shards) => {
+      withStore(context, name, async (shards) => {
         await shards.configure(name, tuningOf(given), call)
         return (await shards.describe(name, call)).settings
       }),
@@ -153,7 +157,7 @@ export const operations = {
     },
     answer: newShard,
     run: (context, { name, shard, ...choice }, call) =>
-      serveStore(context, name, async (shards) => ({
+      withStore(context, name, async (shards) => ({
         shard: await shards.split(name, shard, { ...call, ...choice }),
       })),
     show: (created, { name, shard }) =>
@@ -164,7 +168,7 @@ export const operations = {
     input: { name, shard, into: shard.describe('the shard that receives the keys') },
     answer: begun,
     run: (context, { name, shard, into }, call) =>
-      begin(context, name, (shards) => shards.merge(name, shard, into, call)),
+      startChange(context, name, (shards) => shards.merge(name, shard, into, call)),
     show: (_, { name, shard, into }) => inProgress(`shard ${into} takes all keys of shard ${shard}`, name),
   }),
   grow: change({
@@ -172,7 +176,7 @@ export const operations = {
     input: { name },
     answer: newShard,
     run: (context, { name }, call) =>
-      serveStore(context, name, async (shards) => ({ shard: await shards.grow(name, call) })),
+      withStore(context, name, async (shards) => ({ shard: await shards.grow(name, call) })),
     show: ({ shard }, { name }) => inProgress(`the new shard ${shard} takes keys of all others`, name),
   }),
   assign: change({
@@ -186,7 +190,7 @@ export const operations = {
     },
     answer: begun,
     run: (context, { name, directory, shard }, call) =>
-      begin(context, name, (shards) => shards.assign(name, directory, shard, call)),
+      startChange(context, name, (shards) => shards.assign(name, directory, shard, call)),
     show: (_, { name, directory, shard }) =>
       inProgress(`shard ${shard} takes the keys of ${directory}`, name),
   }),
@@ -201,7 +205,7 @@ export const operations = {
     },
     answer: begun,
     run: (context, { name, shard, nodes }, call) =>
-      begin(context, name, (shards) => shards.move(name, shard, nodes.split(',').map(Number), call)),
+      startChange(context, name, (shards) => shards.move(name, shard, nodes.split(',').map(Number), call)),
     show: (_, { name, shard, nodes }) => inProgress(`shard ${shard} moves to nodes ${nodes}`, name),
   }),
   wait: read({
@@ -212,7 +216,7 @@ export const operations = {
     },
     answer: shardsStatus,
     run: (context, { name, timeout }, { signal }) =>
-      serve(context, (shards) =>
+      withService(context, (shards) =>
         shards.wait(name, { signal, timeoutMs: durationArgument('timeout', timeout, 1) }),
       ),
     show: (status, _, nowMs) => formatStore(status, nowMs),
@@ -223,7 +227,7 @@ export const operations = {
     input: { name },
     answer: z.object({ removed: z.boolean() }),
     run: async (context, { name }, call) => {
-      await serveStore(context, name, (shards) => shards.remove(name, call))
+      await withStore(context, name, (shards) => shards.remove(name, call))
       return { removed: true }
     },
     show: (_, { name }) => textLines([`removed sharded store ${name}`]),

@@ -125,15 +125,18 @@ export class ShardService extends Service implements ShardAdmin {
         throw invalidArgument('timeoutMs', timeoutMs, 'a number > 0')
       const endMs = this.world.clock.monotonicMs() + timeoutMs
       for (;;) {
-        const statusOrProblem = await admin
-          .describe(name, { signal })
-          .then((status) => unfinishedIn(status) ?? status, transientProblem)
-        if (typeof statusOrProblem !== 'string') return statusOrProblem
+        let problem: string | undefined
+        try {
+          const status = await admin.describe(name, { signal })
+          problem = unfinishedIn(status)
+          if (problem === undefined) return status
+        } catch (error) {
+          // A wait outlasts a retryable failure, such as an election.
+          if (!(error instanceof AlthingError && error.retryable)) throw error
+          problem = error.message
+        }
         if (this.world.clock.monotonicMs() >= endMs)
-          throw new AlthingError(
-            'timeout',
-            `timed out after ${formatDurationMs(timeoutMs)}, ${statusOrProblem}`,
-          )
+          throw new AlthingError('timeout', `timed out after ${formatDurationMs(timeoutMs)}, ${problem}`)
         await pause(this.world, pollEveryMs, signal, true)
         if (signal.aborted) throw abortedError(signal)
       }
@@ -172,10 +175,4 @@ function unfinishedIn({ transfers: [transfer], shards }: ShardsStatus): string |
     return `keys are still moving from shard ${transfer.from} to shard ${transfer.to}`
   const moving = shards.find(({ isMoving }) => isMoving)
   return moving && `the replicas of shard ${moving.id} are still moving`
-}
-
-/** Returns a retryable error's message, so that a wait outlasts an election. Rethrows any other error. */
-function transientProblem(error: unknown): string {
-  if (error instanceof AlthingError && error.retryable) return error.message
-  throw error
 }

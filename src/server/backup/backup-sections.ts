@@ -1,7 +1,7 @@
 // Reads the sections of a backup from a node, and writes them out. Stores and blocks share these steps.
-import { answerFields } from '../../cluster/backup/answer-fields.ts'
 import type { SectionHeads, SectionKind } from '../../cluster/backup/backup-format.ts'
 import { malformed } from '../../cluster/client/protocol.ts'
+import { answerFields } from '../../cluster/operating/call-fields.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
@@ -10,14 +10,14 @@ import type { TakeBackupOptions } from './backup-types.ts'
 
 export async function* section<Type extends keyof SectionHeads>(
   writer: BackupWriter,
-  of: SectionKind<Type>,
+  sectionKind: SectionKind<Type>,
   head: SectionHeads[Type],
   chunks: ReturnType<typeof chunksOf>,
   { onProgress }: TakeBackupOptions,
 ): AsyncGenerator<Uint8Array[], void, undefined> {
-  yield writer.beginGroup(of, head)
-  for await (const [data, kind] of chunks) {
-    yield writer.data(data, kind)
+  yield writer.beginGroup(sectionKind, head)
+  for await (const [data, chunkKind] of chunks) {
+    yield writer.data(data, chunkKind)
     onProgress?.(writer.bytes)
   }
   yield writer.endGroup()

@@ -19,7 +19,10 @@ import type {
   VerifiedGroup,
 } from './backup-types.ts'
 
-/** How a block's data outside the stores is saved, verified and restored. Its keys in a store need no declaration. */
+/**
+ * How a block's data outside the stores is saved, verified and restored. Its keys in a store need no declaration. A
+ * backup file is a series of sections. Parameters named `own` are the saved group 1, the cluster's default store.
+ */
 export interface BlockBackup extends BackupListing {
   readonly section: SectionKind
   describe(saved: SavedParts): Description

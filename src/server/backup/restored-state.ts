@@ -39,6 +39,7 @@ export function restoredState(state: StoreState, bumpRevision: number): StoreSta
   }
 }
 
+/** Records in the store where it was restored from. */
 export function withOrigin(state: StoreState, origin: string): StoreState {
   const current = state.keys.current.clone()
   const { revision } = state.keys
@@ -79,9 +80,12 @@ export function restoredOwnState(
 /** Spreads the replicas over the members. Each group keeps its number of replicas, if there are enough members. */
 export function placeRestored(groups: readonly GroupDescriptor[], members: readonly NodeId[]): Placement {
   return new Map(
-    groups.map(({ id, replicas }, turn) => {
+    groups.map(({ id, replicas }, groupIndex) => {
       const count = Math.min(replicas, members.length)
-      return [id, Array.from({ length: count }, (_, i) => members[(turn + i) % members.length] as NodeId)]
+      return [
+        id,
+        Array.from({ length: count }, (_, i) => members[(groupIndex + i) % members.length] as NodeId),
+      ]
     }),
   )
 }
@@ -106,6 +110,7 @@ export function replaceJson<T>(tree: VersionMap, key: string, change: (value: T)
   tree.set(key, { ...kv, value: bytesFromText(JSON.stringify(value)) })
 }
 
+/** Makes a snapshot the first state of a new group, with an empty log. */
 export async function beginWith(
   { storage }: OpenedGroup,
   configuration: Configuration,

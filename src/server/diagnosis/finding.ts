@@ -7,7 +7,7 @@ import type { MemberAnswer } from './member-answer.ts'
 
 export type Severity = 'ok' | 'warning' | 'problem'
 
-/** These concern the application's work, and never change the exit code of `doctor`. */
+/** The checks of the application's work. They never change the exit code of `doctor`. */
 export const workChecks = [
   'dead-letters',
   'dead-jobs',

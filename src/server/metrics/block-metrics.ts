@@ -55,6 +55,7 @@ export function blockMetrics<Source>(metrics: BlockMetrics<Source>): BlockMetric
   return metrics as BlockMetrics
 }
 
+/** Reads each block's metrics, unless none is wanted, another node reports them, or the block has no keys. */
 export async function readGauges(
   blocks: readonly BlockMetrics[],
   scrape: Scrape,
@@ -65,12 +66,11 @@ export async function readGauges(
   const isUnused = (prefix: string) =>
     node?.host.model.range({ ...prefixRange(prefix), countOnly: true }).count === 0
   const sourceOf = async ({ isOfEveryNode = false, prefix, read, table }: BlockMetrics) => {
-    if (
-      names !== undefined &&
-      !Object.keys(table).some((key) => names.includes(`althing_${key.split('{')[0]}`))
-    )
-      return undefined
-    if (!(isLeader || isOfEveryNode) || (prefix !== undefined && isUnused(prefix))) return undefined
+    // A table's key is a name without the `althing_` prefix, followed by its labels: `sessions{name}`.
+    const isWanted = (key: string): boolean => names?.includes(`althing_${key.split('{')[0]}`) === true
+    if (names !== undefined && !Object.keys(table).some(isWanted)) return undefined
+    if (!isLeader && !isOfEveryNode) return undefined
+    if (prefix !== undefined && isUnused(prefix)) return undefined
     return await read(scrape)
   }
   const sources = await Promise.all(

@@ -4,6 +4,7 @@ import type { StoreCapabilities } from '../../core/contracts/store.ts'
 
 type Capabilities = StoreCapabilities | LogCapabilities | BlobCapabilities
 
+/** A loss applies if the source has one of the `strong` values in that field, and the target does not. */
 const losses: readonly (readonly [field: string, strong: readonly unknown[], loss: string])[] = [
   ['durability', ['disk', 'quorum-disk', 'replicated'], 'writes are acknowledged before they are on disk'],
   ['durability', ['quorum-disk', 'replicated'], 'writes are not known to be on several disks'],

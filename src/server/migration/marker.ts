@@ -4,7 +4,7 @@ import { migrationKey } from '../../core/contracts/seals.ts'
 import type { KeyRange } from '../../core/contracts/store.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 
-/** The key of the marker, in which a migration records its progress in both stores. It is never migrated. */
+/** The key under which a migration records its progress, the "marker", in both stores. It is never migrated. */
 export const markerKey: ByteString = migrationKey
 /** The keys in the new store that record which blobs have been copied. */
 export const receiptsPrefix: ByteString = '\u0001althing/migration-blobs/'

@@ -32,6 +32,7 @@ export interface Silence {
   readonly by: string
 }
 
+/** The stored alerts, and the revision of each for a conditional write. Both are keyed by rule and labels. */
 export interface StoredAlerts {
   readonly alerts: ReadonlyMap<string, Alert>
   readonly revisions: ReadonlyMap<string, number>
@@ -67,11 +68,11 @@ export class AlertBook {
     { revisions }: Pick<StoredAlerts, 'revisions'>,
     options?: CallOptions,
   ): Promise<boolean> {
-    const all = [...changes]
-    for (let i = 0; i < all.length; i += maxChanges) {
-      const part = all.slice(i, i + maxChanges)
-      const compare = part.map(([key]) => writtenAt(storeKey(statePrefix, key), revisions.get(key) ?? 0))
-      const then = part.map(([key, alert]): Operation => {
+    const entries = [...changes]
+    for (let i = 0; i < entries.length; i += maxChanges) {
+      const batch = entries.slice(i, i + maxChanges)
+      const compare = batch.map(([key]) => writtenAt(storeKey(statePrefix, key), revisions.get(key) ?? 0))
+      const then = batch.map(([key, alert]): Operation => {
         const target = storeKey(statePrefix, key)
         return alert === undefined
           ? { op: 'delete', key: target }
@@ -94,14 +95,8 @@ export class AlertBook {
   }
 
   async writeHours(changes: ReadonlyMap<string, KnownHours>, options?: CallOptions): Promise<void> {
-    for (const [series, hours] of changes) {
-      const put = {
-        op: 'put',
-        key: storeKey(hoursPrefix, series),
-        value: jsonBytes({ series, hours }),
-      } as const
-      await this.#store.txn({ then: [put] }, options)
-    }
+    for (const [series, hours] of changes)
+      await this.#put(storeKey(hoursPrefix, series), { series, hours }, options)
   }
 
   /** Returns the silences in force, sorted by their end. */
@@ -117,10 +112,7 @@ export class AlertBook {
   async silence(silence: Omit<Silence, 'id'>, options?: CallOptions): Promise<Silence> {
     await this.#forgetEnded(options)
     const withId = { id: randomId(this.#world), ...silence }
-    await this.#store.txn(
-      { then: [{ op: 'put', key: silencePrefix + withId.id, value: jsonBytes(withId) }] },
-      options,
-    )
+    await this.#put(silencePrefix + withId.id, withId, options)
     return withId
   }
 
@@ -132,6 +124,10 @@ export class AlertBook {
     if (succeeded) return
     const ids = (await this.silences(options)).map((each) => each.id)
     throw refusal('not-found', `there is no silence ${id}${didYouMean(id, ids)}`)
+  }
+
+  #put(key: ByteString, value: object, options?: CallOptions): Promise<unknown> {
+    return this.#store.txn({ then: [{ op: 'put', key, value: jsonBytes(value) }] }, options)
   }
 
   /** Deletes expired silences to make room. Rejects with `overloaded` if too many are still in force. */
@@ -157,7 +153,7 @@ export function isSilenced({ rule, labels }: Alert, silences: readonly Silence[]
   )
 }
 
-/** Hashes the name, since an alert's labels may be longer than a key may be. */
-function storeKey(place: string, name: string): ByteString {
-  return place + createHash('sha256').update(name).digest('hex').slice(0, 32)
+/** Builds a store key from the name's hash, since an alert's labels may be longer than a key may be. */
+function storeKey(keyPrefix: string, name: string): ByteString {
+  return keyPrefix + createHash('sha256').update(name).digest('hex').slice(0, 32)
 }

@@ -22,7 +22,9 @@ export interface Alert {
   readonly replaced?: Alert | undefined
 }
 
-/** The changes to store: alerts and usual hours, by key. An `undefined` alert is deleted. */
+/**
+ * The changes to store, by key. An `undefined` alert is deleted. `hours` has the metrics' usual range for each hour.
+ */
 export interface Judgement {
   readonly alerts: ReadonlyMap<string, Alert | undefined>
   readonly hours: ReadonlyMap<string, KnownHours>
@@ -45,16 +47,18 @@ export class AlertJudge {
     this.#hours = hours
   }
 
-  /** Returns the changes to `known`, which holds the alerts as they are stored. */
+  /**
+   * Evaluates every rule, and returns the changes to `stored`. A reading is a rule's result for one group of series.
+   */
   judge(
     plans: readonly RulePlan[],
     samples: readonly Sample[],
-    known: ReadonlyMap<string, Alert>,
+    stored: ReadonlyMap<string, Alert>,
     nowMs: number,
   ): Judgement {
     const alerts = new Map<string, Alert | undefined>()
     const hours = new Map<string, KnownHours>()
-    const seen = new Set<string>()
+    const keysWithReading = new Set<string>()
     const change = (key: string, before: Alert | undefined, after: Alert | undefined): void => {
       if (after !== before) alerts.set(key, after)
     }
@@ -63,25 +67,31 @@ export class AlertJudge {
       const onHours = (group: string, each: KnownHours): void => void hours.set(alertKey(name, group), each)
       for (const reading of readings.read(samples, nowMs, onHours)) {
         const key = alertKey(name, groupOf(reading.labels, Object.keys(reading.labels)))
-        seen.add(key)
-        const before = known.get(key)
+        keysWithReading.add(key)
+        const before = stored.get(key)
         change(key, before, this.#next(key, before, readings.plan, reading, nowMs))
       }
     }
-    for (const [key, alert] of known)
-      if (!seen.has(key)) change(key, alert, this.#withoutReading(key, alert, nowMs))
-    keepWithinBound(alerts, known)
+    for (const [key, alert] of stored)
+      if (!keysWithReading.has(key)) change(key, alert, this.#withoutReading(key, alert, nowMs))
+    enforceMaxAlerts(alerts, stored)
     return { alerts, hours }
   }
 
+  /** Returns a rule's evaluator. It is kept while the rule is unchanged, since it remembers how counters grew. */
   #readingsOf(plan: RulePlan): AlertReadings {
     const { name } = plan.rule
     const before = this.#readings.get(name)
     if (before !== undefined && JSON.stringify(before.plan) === JSON.stringify(plan)) return before
-    const own = [...this.#hours].filter(([key]) => key.startsWith(`${name} `))
-    return new AlertReadings(plan, new Map(own.map(([key, known]) => [key.slice(name.length + 1), known])))
+    const prefix = alertKey(name, '')
+    const ruleHours = [...this.#hours].filter(([key]) => key.startsWith(prefix))
+    return new AlertReadings(
+      plan,
+      new Map(ruleHours.map(([key, hours]) => [key.slice(prefix.length), hours])),
+    )
   }
 
+  /** Advances one alert by its new reading: from none or ended, through pending, to firing and ended. */
   #next(
     key: string,
     before: Alert | undefined,
@@ -127,12 +137,12 @@ export class AlertJudge {
 }
 
 /** Enforces `maxAlerts`: a new alert replaces the one that ended first. If none has ended, the new one is dropped. */
-function keepWithinBound(changes: Map<string, Alert | undefined>, known: ReadonlyMap<string, Alert>): void {
-  const added = [...changes.keys()].filter((key) => !known.has(key))
-  const ended = [...known]
+function enforceMaxAlerts(changes: Map<string, Alert | undefined>, stored: ReadonlyMap<string, Alert>): void {
+  const added = [...changes.keys()].filter((key) => !stored.has(key))
+  const ended = [...stored]
     .filter(([key, { state }]) => state === 'ended' && !changes.has(key))
     .sort(([, a], [, b]) => (b.endedMs ?? 0) - (a.endedMs ?? 0))
-  for (const key of added.slice(Math.max(0, maxAlerts - known.size))) {
+  for (const key of added.slice(Math.max(0, maxAlerts - stored.size))) {
     const [oldest] = ended.pop() ?? []
     if (oldest === undefined) changes.delete(key)
     else changes.set(oldest, undefined)

@@ -1,5 +1,6 @@
 import { z } from 'zod'
 import { formatDurationMs } from '../../../core/base/duration.ts'
+import { endingWith } from '../../../core/base/ending-with.ts'
 import { formatTable } from '../../../core/base/format-table.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
@@ -21,6 +22,7 @@ import { type AlertSettings, readAlertSettings } from './alert-settings.ts'
 import { runbookOf } from './ready-rules.ts'
 import { didYouMean } from '../../../core/contracts/no-such-name.ts'
 
+// The operator commands for alerts, served by the CLI and the HTTP API.
 export const about = 'list alerts and alert rules, and silence known alerts'
 
 const maxSilenceMs = 30 * 86_400_000
@@ -106,11 +108,7 @@ class AlertOperator {
   async settings(call: CallOptions): Promise<AlertSettings> {
     const { store, world } = this.#context
     const config = new ConfigService({ store, world, accept: configRequirements.needs })
-    try {
-      return await readAlertSettings(config, call)
-    } finally {
-      await config.close()
-    }
+    return await endingWith(readAlertSettings(config, call), () => config.close())
   }
 
   async silence(
@@ -128,10 +126,8 @@ class AlertOperator {
         )
     }
     const untilMs = this.#context.world.clock.wallMs() + forMs
-    return await this.book.silence(
-      { rule, labels, reason, untilMs, by: this.#context.signer(by) ?? by },
-      call,
-    )
+    const signer = this.#context.signer(by) ?? by
+    return await this.book.silence({ rule, labels, reason, untilMs, by: signer }, call)
   }
 }
 

@@ -1,4 +1,5 @@
 import { grouped } from '../../../core/base/grouped.ts'
+import { sum } from '../../../core/base/sum.ts'
 import type { RulePlan } from './alert-rule.ts'
 import { CounterGrowth } from './counter-growth.ts'
 import { type KnownHours, UsualHours } from './usual-hours.ts'
@@ -24,14 +25,14 @@ export class AlertReadings {
   readonly plan: RulePlan
   readonly #growth = new Map<string, CounterGrowth>()
   readonly #hours = new Map<string, UsualHours>()
-  readonly #nodes = new Set<string | undefined>()
+  readonly #seenNodes = new Set<string | undefined>()
 
   constructor(plan: RulePlan, hours: ReadonlyMap<string, KnownHours> = new Map()) {
     this.plan = plan
     for (const [group, known] of hours) this.#hours.set(group, new UsualHours(known))
   }
 
-  /** Returns the worst readings first. `onHours` is called for each group whose usual hours have changed. */
+  /** Evaluates the rule for each group of series, worst first. `onHours` gets a group's changed hourly ranges. */
   read(
     samples: readonly Sample[],
     nowMs: number,
@@ -50,7 +51,7 @@ export class AlertReadings {
       const value = this.#measure(each, nowMs)
       return value === undefined ? [] : [{ labels: each.labels, value }]
     })
-    for (const { labels } of samples) this.#nodes.add(labels['node'])
+    for (const { labels } of samples) this.#seenNodes.add(labels['node'])
     for (const [key, growth] of this.#growth) if (growth.lastMs !== nowMs) this.#growth.delete(key)
     const groups = grouped(measured, ({ labels }) => groupOf(labels, by))
     // Usual hours are stored for each group, so a rule with `unusual` evaluates fewer groups.
@@ -75,7 +76,7 @@ export class AlertReadings {
     let growth = this.#growth.get(key)
     if (growth === undefined) {
       // A new series on a known node has counted up from 0.
-      growth = new CounterGrowth(overMs, this.#nodes.has(labels['node']) ? 0 : value, nowMs)
+      growth = new CounterGrowth(overMs, this.#seenNodes.has(labels['node']) ? 0 : value, nowMs)
       this.#growth.set(key, growth)
     }
     growth.add(value, nowMs)
@@ -87,10 +88,11 @@ export class AlertReadings {
 
   #combine(values: readonly number[]): number {
     const { combine } = this.plan
-    if (combine === 'sum') return values.reduce((sum, value) => sum + value, 0)
+    if (combine === 'sum') return sum(values)
     return values.reduce((a, b) => Math[combine](a, b))
   }
 
+  /** Compares a value with the rule's threshold, which is either `above` or `below`, and with its `recovers` level. */
   #compare(value: number): Reading['state'] {
     const { above, below, recovers } = this.plan.rule
     const limit = above ?? below ?? 0
@@ -111,9 +113,11 @@ export class AlertReadings {
     const usual = hours.usual(nowMs)
     if (usual === undefined) return 'well'
     const { unusual } = this.plan.rule
-    const { low, high, room } = usual
-    const beyond = Math.max(unusual === 'low' ? 0 : value - high, unusual === 'high' ? 0 : low - value)
-    if (beyond > room) return 'bad'
+    const { low, high, margin } = usual
+    const tooHighBy = unusual === 'low' ? 0 : value - high
+    const tooLowBy = unusual === 'high' ? 0 : low - value
+    const beyond = Math.max(tooHighBy, tooLowBy)
+    if (beyond > margin) return 'bad'
     return beyond > 0 ? 'between' : 'well'
   }
 }

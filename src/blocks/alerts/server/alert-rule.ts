@@ -79,8 +79,8 @@ export function planRule(rule: AlertRule): RulePlan {
   if (recovers !== undefined && !isHealthy(recovers))
     throw invalidArgument(`${name}.recovers`, recovers, 'at most `above`, or at least `below`')
   const isSummed = measure === 'increase' || measure === 'perSecond' || rule.unusual !== undefined
-  const extreme = below === undefined ? 'max' : 'min'
-  const time = (field: 'over' | 'for' | 'quiet', fallback: Duration, minMs = 0): number => {
+  const worstOf = below === undefined ? 'max' : 'min'
+  const durationOf = (field: 'over' | 'for' | 'quiet', fallback: Duration, minMs = 0): number => {
     const ms = durationArgument(`${name}.${field}`, rule[field] ?? fallback, minMs)
     if (ms > dayMs) throw invalidArgument(`${name}.${field}`, rule[field], 'at most a day')
     return ms
@@ -90,9 +90,9 @@ export function planRule(rule: AlertRule): RulePlan {
     severity,
     by,
     measure,
-    combine: rule.combine ?? (isSummed ? 'sum' : extreme),
-    overMs: time('over', '5m', 1_000),
-    forMs: time('for', 0),
-    quietMs: time('quiet', '1m'),
+    combine: rule.combine ?? (isSummed ? 'sum' : worstOf),
+    overMs: durationOf('over', '5m', 1_000),
+    forMs: durationOf('for', 0),
+    quietMs: durationOf('quiet', '1m'),
   }
 }

@@ -27,8 +27,7 @@ const callTimeoutMs = 5_000
 const maxPerRequest = 100
 /** An ended alert that was never announced is dropped from the notifications after this long. */
 const maxNoticeAgeMs = 3_600_000
-/** After each failure, the webhook is skipped for twice as many rounds, up to this many. */
-const maxPauses = 30
+const maxBackoffRounds = 30
 
 /**
  * Evaluates the alert rules at an interval on the leading node, and notifies the webhook. All that a successor needs
@@ -40,35 +39,28 @@ export class AlertWatch {
   readonly #book: AlertBook
   readonly #config: ConfigService
   readonly #closing = new AbortController()
+  readonly #call = { timeoutMs: callTimeoutMs, signal: this.#closing.signal }
   /** All nodes follow the settings, so that they know the webhook even when there is no leader. */
   readonly #settings: ConfigReader
   readonly #leaderless: LeaderlessNotice
   readonly #timer: Timer
   #judge: AlertJudge | undefined
-  #problems = ''
+  #loggedProblems = ''
   #hasSchema = false
-  #pause = { rounds: 0, next: 1 }
+  /** After a failed delivery, the webhook is skipped for some rounds. The interval doubles with each failure. */
+  #webhookBackoff = { roundsToSkip: 0, interval: 1 }
 
   constructor(options: AlertWatchOptions) {
     const { store, world, secrets } = options
     this.#options = options
     this.#book = new AlertBook(store, world)
-    this.#config = new ConfigService({
-      store,
-      world,
-      accept: configRequirements.needs,
-      ...(secrets === undefined ? {} : { secrets: secrets() }),
-    })
+    this.#config = new ConfigService({ store, world, accept: configRequirements.needs, secrets: secrets?.() })
     this.#settings = this.#config.open(alertsConfig, { report: false })
     this.#leaderless = new LeaderlessNotice(options)
     this.#timer = every(options.world.timers, options.everyMs ?? defaultEveryMs, () =>
       this.#round().catch((error: unknown) => {
         if (this.#closing.signal.aborted || isAlthingError(error, 'closed')) return
-        options.world.logger.log(
-          'warn',
-          'could not evaluate the alert rules; trying again at the next interval',
-          { error: errorText(error) },
-        )
+        this.#warn('could not evaluate the alert rules; trying again at the next interval', error)
       }),
     )
   }
@@ -79,11 +71,12 @@ export class AlertWatch {
     await this.#config.close()
   }
 
+  /** Evaluates the rules once, if this node leads. It stores the changed alerts, and then notifies the webhook. */
   async #round(): Promise<void> {
-    const call = { timeoutMs: callTimeoutMs, signal: this.#closing.signal }
-    const known = this.#settings.current
-    if (known === undefined) return
-    const settings = alertSettingsFrom(known)
+    const call = this.#call
+    const configState = this.#settings.current
+    if (configState === undefined) return
+    const settings = alertSettingsFrom(configState)
     await this.#leaderless.check(settings, call.signal)
     if (this.#options.leader() !== this.#options.node) {
       this.#judge = undefined
@@ -113,8 +106,9 @@ export class AlertWatch {
   ): void {
     const { logger } = this.#options.world
     for (const [key, alert] of changes) {
-      if (alert === undefined || alert.state === 'pending' || alert === before.alerts.get(key)?.replaced)
-        continue
+      if (alert === undefined || alert.state === 'pending') continue
+      // A pending alert that never fired gives way to the ended one that it had replaced, which is no news.
+      if (alert === before.alerts.get(key)?.replaced) continue
       const { rule, summary, severity, labels, state } = alert
       const fields = { rule, summary, severity, ...labels }
       if (state === 'ended') logger.log('info', 'an alert was resolved', fields)
@@ -124,13 +118,14 @@ export class AlertWatch {
     }
   }
 
+  /** Sends the alerts whose state the webhook does not know yet, and records that state in their `told`. */
   async #notify(url: string, { secret }: AlertSettings, silences: readonly Silence[]): Promise<void> {
-    if (this.#pause.rounds > 0) {
-      this.#pause.rounds--
+    if (this.#webhookBackoff.roundsToSkip > 0) {
+      this.#webhookBackoff.roundsToSkip--
       return
     }
     const { world, clusterId } = this.#options
-    const call = { timeoutMs: callTimeoutMs, signal: this.#closing.signal }
+    const call = this.#call
     const stored = await this.#book.alerts(call)
     const nowMs = world.clock.wallMs()
     const byAction = grouped(stored.alerts, ([, alert]) => actionFor(alert, silences, nowMs))
@@ -138,25 +133,18 @@ export class AlertWatch {
     try {
       const alerts = batch.map(([, alert]) => alert)
       if (alerts.length > 0) await notifyWebhook(world, { url, secret }, clusterId, alerts, call.signal)
-      this.#pause = { rounds: 0, next: 1 }
+      this.#webhookBackoff = { roundsToSkip: 0, interval: 1 }
     } catch (error) {
-      const { next } = this.#pause
-      this.#pause = { rounds: next - 1, next: Math.min(maxPauses, next * 2) }
-      world.logger.log('warn', 'could not deliver an alert to the webhook; retrying', {
-        error: errorText(error),
-      })
-      return
+      const { interval } = this.#webhookBackoff
+      this.#webhookBackoff = {
+        roundsToSkip: interval - 1,
+        interval: Math.min(maxBackoffRounds, interval * 2),
+      }
+      return this.#warn('could not deliver an alert to the webhook; retrying', error)
     }
-    await this.#markNotified([...batch, ...(byAction.get('skip') ?? [])], stored, call)
-  }
-
-  async #markNotified(
-    alerts: readonly (readonly [string, Alert])[],
-    stored: StoredAlerts,
-    call: { readonly timeoutMs: number; readonly signal: AbortSignal },
-  ): Promise<void> {
-    const marked = alerts.map(([key, alert]) => [key, { ...alert, told: toldOf(alert) }] as const)
-    if (marked.length > 0) await this.#book.write(new Map(marked), stored, call)
+    const done = [...batch, ...(byAction.get('skip') ?? [])]
+    const marked = done.map(([key, alert]) => [key, { ...alert, told: toldOf(alert) }] as const)
+    await this.#book.write(new Map(marked), stored, call)
   }
 
   /** Stores the configuration's schema, so that invalid rules are refused when they are written. */
@@ -166,21 +154,23 @@ export class AlertWatch {
     if (schema !== undefined) return
     const signed = { author: 'althing', message: 'the form of rules' }
     await this.#config.setSchema(alertsConfig, alertSettings, signed).catch((error: unknown) => {
-      this.#options.world.logger.log(
-        'warn',
-        'could not store the schema for alert rules; changes to them will not be validated on write',
-        { error: errorText(error) },
-      )
+      const message =
+        'could not store the schema for alert rules; changes to them will not be validated on write'
+      this.#warn(message, error)
     })
+  }
+
+  #warn(message: string, error: unknown): void {
+    this.#options.world.logger.log('warn', message, { error: errorText(error) })
   }
 
   #logProblems(problems: readonly string[]): void {
     const text = problems.join('; ')
-    if (text !== this.#problems && text !== '')
+    if (text !== this.#loggedProblems && text !== '')
       this.#options.world.logger.log('warn', 'ignoring some alert rules; check the alert configuration', {
         problems: text,
       })
-    this.#problems = text
+    this.#loggedProblems = text
   }
 }
 

@@ -42,10 +42,8 @@ export async function notifyWebhook(
     .catch((error: unknown) => {
       // Hide the URL's path: the error is logged, and a chat webhook's URL is its password.
       const { code, message } = asAlthingError(error)
-      throw new AlthingError(
-        code,
-        message.replaceAll(url, URL.canParse(url) ? new URL(url).origin : 'the webhook'),
-      )
+      const shown = URL.canParse(url) ? new URL(url).origin : 'the webhook'
+      throw new AlthingError(code, message.replaceAll(url, shown))
     })
   if (status < 200 || status > 299)
     throw new AlthingError('unavailable', `the webhook answered with status ${status}`)

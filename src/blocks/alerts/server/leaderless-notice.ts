@@ -33,31 +33,8 @@ export class LeaderlessNotice {
   }
 
   async check({ plans, webhook, secret }: AlertSettings, signal: AbortSignal): Promise<void> {
-    const { world, clusterId, node, leader, outage } = this.#options
-    const rule = outage?.rule ?? 'AlthingNoLeader'
-    const nowMs = world.clock.wallMs()
-    const plan = plans.find((each) => each.rule.name === rule)
-    this.#sinceMs = leader() === 0 ? (this.#sinceMs ?? nowMs) : undefined
-    const sinceMs = this.#sinceMs
-    let notice: Alert | undefined
-    if (sinceMs === undefined) {
-      if (this.#announced !== undefined) notice = { ...this.#announced, state: 'ended', endedMs: nowMs }
-    } else if (this.#announced === undefined && plan !== undefined && nowMs - sinceMs >= plan.forMs) {
-      const summary = `node ${node} sees no leader, so it cannot accept writes`
-      const { severity } = plan
-      const { advice } = plan.rule
-      notice = {
-        rule,
-        labels: { node: String(node) },
-        severity,
-        summary,
-        advice,
-        state: 'firing',
-        sinceMs,
-        ...outage,
-      }
-      if (!(await this.#hasLowestId())) return
-    }
+    const { world, clusterId } = this.#options
+    const notice = await this.#dueNotice(plans)
     if (notice === undefined) return
     try {
       if (webhook !== undefined)
@@ -72,6 +49,24 @@ export class LeaderlessNotice {
         error: errorText(error),
       })
     }
+  }
+
+  /** Returns the start or the end of an outage, if this node should announce one now. */
+  async #dueNotice(plans: AlertSettings['plans']): Promise<Alert | undefined> {
+    const { world, node, leader, outage } = this.#options
+    const rule = outage?.rule ?? 'AlthingNoLeader'
+    const nowMs = world.clock.wallMs()
+    this.#sinceMs = leader() === 0 ? (this.#sinceMs ?? nowMs) : undefined
+    const sinceMs = this.#sinceMs
+    if (sinceMs === undefined)
+      return this.#announced && { ...this.#announced, state: 'ended', endedMs: nowMs }
+    const plan = plans.find((each) => each.rule.name === rule)
+    if (this.#announced !== undefined || plan === undefined || nowMs - sinceMs < plan.forMs) return undefined
+    if (!(await this.#hasLowestId())) return undefined
+    const summary = `node ${node} sees no leader, so it cannot accept writes`
+    const labels = { node: String(node) }
+    const { severity } = plan
+    return { rule, labels, severity, summary, advice: plan.rule.advice, state: 'firing', sinceMs, ...outage }
   }
 
   async #hasLowestId(): Promise<boolean> {

@@ -1,9 +1,7 @@
 import type { AlertRule } from './alert-rule.ts'
 
-type Finding = Pick<AlertRule, 'metric' | 'where' | 'above'>
-
 /** The condition for a rule that fires on a finding of `althing doctor`. */
-const finding = (check: string, severity: 'problem' | 'warning'): Finding => ({
+const finding = (check: string, severity: 'problem' | 'warning') => ({
   metric: 'althing_findings',
   where: { check, severity },
   above: 0,

@@ -34,24 +34,26 @@ export class UsualHours {
   /** Adds a sample. Returns true if an hour has ended, so that {@link known} has changed. */
   add(value: number, nowMs: number): boolean {
     const hour = Math.floor(nowMs / hourMs)
-    const hasEnded = this.#hour !== undefined && hour !== this.#hour && this.#keep(this.#hour)
+    const hasEnded = this.#hour !== undefined && hour !== this.#hour && this.#recordHour(this.#hour)
     if (hour !== this.#hour) this.#minutes = new Map()
     this.#hour = hour
     this.#minutes.set(Math.floor(nowMs / minuteMs) % 60, value)
     return hasEnded
   }
 
-  /** The usual range now, and the `room` by which an unusual value exceeds it. Undefined without enough days. */
-  usual(nowMs: number): { readonly low: number; readonly high: number; readonly room: number } | undefined {
+  /** This hour's usual range, and the `margin` by which an unusual value exceeds it. Undefined without enough days. */
+  usual(nowMs: number): { readonly low: number; readonly high: number; readonly margin: number } | undefined {
     const days = this.#hours[Math.floor(nowMs / hourMs) % 24] ?? []
     if (days.length < minDays) return undefined
-    const low = sorted(days.map(([, each]) => each))[1] ?? 0
-    const high = sorted(days.map(([, , each]) => each)).at(-2) ?? 0
-    const middle = sorted(days.map(([, least, most]) => (least + most) / 2))[days.length >> 1] ?? 0
-    return { low, high, room: Math.max((high - low) / 2, Math.abs(middle) / 10) }
+    // Takes the second lowest low and the second highest high, and the median of the days' midpoints.
+    const low = sorted(days.map(([, dayLow]) => dayLow)).at(1) ?? 0
+    const high = sorted(days.map(([, , dayHigh]) => dayHigh)).at(-2) ?? 0
+    const midpoints = sorted(days.map(([, dayLow, dayHigh]) => (dayLow + dayHigh) / 2))
+    const middle = midpoints[Math.floor(days.length / 2)] ?? 0
+    return { low, high, margin: Math.max((high - low) / 2, Math.abs(middle) / 10) }
   }
 
-  #keep(hour: number): boolean {
+  #recordHour(hour: number): boolean {
     const values = sorted([...this.#minutes.values()])
     if (values.length < minMinutes) return false
     const cut = Math.floor(values.length * trimmedShare)

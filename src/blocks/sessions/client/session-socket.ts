@@ -71,6 +71,7 @@ const reconnectBackoff = { minMs: 200, maxMs: 10_000 }
 /** Opening can be slow, since a worker may have to wait for the previous owner's lease to expire. */
 const openTimeoutMs = 30_000
 const closeTimeoutMs = 10_000
+/** Acknowledgements wait this long, so that one covers several messages. */
 const receivedAfterMs = 50
 
 const finalCodes: ReadonlySet<number> = new Set([
@@ -113,13 +114,15 @@ export class SessionSocket extends EventTarget {
   #socket: PlainSocket | undefined
   #isConnected = false
   #session: string | undefined
-  #kept = new KeptMessages(maxUnreceived)
+  #unacknowledged = new KeptMessages(maxUnreceived)
   /** The number of the last message sent on this connection. */
   #sent = 0
+  /** The number of the last message from the worker, and of the last one that was acknowledged to it. */
   #received = 0
   #reportedReceived = 0
+  /** The time over which the worker wants its clients to spread their reconnects. */
   #spreadMs = 0
-  #failures = 0
+  #connectFailures = 0
   /** The number of heartbeats since the last frame from the worker. */
   #silentBeats = 0
   #heartbeat: Timer | undefined
@@ -160,7 +163,7 @@ export class SessionSocket extends EventTarget {
 
   /** The total length, in characters, of messages that the server has not acknowledged. */
   get bufferedAmount(): number {
-    return this.#kept.characters
+    return this.#unacknowledged.characters
   }
 
   /**
@@ -170,7 +173,7 @@ export class SessionSocket extends EventTarget {
    */
   send(data: unknown): void {
     if (this.#readyState >= states.closing) throw refusal('closed', 'the session was closed')
-    this.#kept.add(data)
+    this.#unacknowledged.add(data)
     this.#pump()
   }
 
@@ -179,10 +182,11 @@ export class SessionSocket extends EventTarget {
     if (this.#readyState >= states.closing) return
     this.#readyState = states.closing
     const { timers } = this.#surroundings
-    this.#endUnlessConnected()
+    this.#armCloseTimeout()
     // As with WebSocket, the event is asynchronous, so a listener that is added after `close()` receives it.
     timers.after(0, () => {
-      if (this.#session === undefined && this.#kept.characters === 0) this.#end(closeCodes.ended, '')
+      if (this.#session === undefined && this.#unacknowledged.characters === 0)
+        this.#end(closeCodes.ended, '')
       else this.#pump()
     })
   }
@@ -196,7 +200,7 @@ export class SessionSocket extends EventTarget {
   }
 
   // Times out a close only while disconnected. A connected worker may be slow, and the heartbeat detects a dead one.
-  #endUnlessConnected(): void {
+  #armCloseTimeout(): void {
     this.#closeTimer?.cancel()
     this.#closeTimer = this.#surroundings.timers.after(closeTimeoutMs, () => {
       if (!this.#isConnected) this.#end(abnormalClosure, 'no answer')
@@ -209,18 +213,18 @@ export class SessionSocket extends EventTarget {
       if (this.#readyState === states.closed) return
       const Socket =
         this.#options.WebSocket ?? (webSocketClass() as NonNullable<SessionSocketOptions['WebSocket']>)
-      this.#use(new Socket(url, this.#options.protocols))
+      this.#attachSocket(new Socket(url, this.#options.protocols))
     } catch (error) {
       // A fixed URL that is invalid will never work, so do not retry.
       if (typeof this.#url === 'string') return this.#end(closeCodes.refused, String(error))
-      this.#lost(abnormalClosure)
+      this.#scheduleReconnect(abnormalClosure)
     }
   }
 
-  #use(socket: PlainSocket): void {
+  #attachSocket(socket: PlainSocket): void {
     this.#socket = socket
     this.#silentBeats = 0
-    this.#beat(openTimeoutMs)
+    this.#scheduleHeartbeat(openTimeoutMs)
     const isCurrent = (): boolean => this.#socket === socket
     const openFrame = (): OpenFrame => ({
       type: 'open',
@@ -236,7 +240,7 @@ export class SessionSocket extends EventTarget {
     })
     socket.addEventListener('error', () => {})
     socket.addEventListener('close', ({ code, reason }) => {
-      if (isCurrent()) this.#closed(code, reason)
+      if (isCurrent()) this.#onSocketClosed(code, reason)
     })
   }
 
@@ -244,8 +248,9 @@ export class SessionSocket extends EventTarget {
     const frame = workerFrameFrom(text)
     if (frame === undefined) return this.#end(closeCodes.refused, 'the other side speaks another protocol')
     this.#silentBeats = 0
-    if (frame.type === 'opened') return this.#opened(frame)
-    if (frame.type === 'received') return this.#acknowledged(frame)
+    if (frame.type === 'opened') return this.#onOpenedFrame(frame)
+    if (frame.type === 'received') return this.#onReceivedFrame(frame)
+    // A duplicate is ignored. After a gap, a new connection makes the worker resend.
     if (frame.number <= this.#received) return
     if (frame.number > this.#received + 1) return this.#drop()
     this.#received = frame.number
@@ -253,20 +258,21 @@ export class SessionSocket extends EventTarget {
     this.#emit(new SessionMessageEvent(frame.data), this.onmessage)
   }
 
-  #opened({ session, isNew, received, spreadMs, quietMs, failed }: OpenedFrame): void {
+  /** Resumes sending on a new connection. If the worker began a new session in place of ours, it fires `restart`. */
+  #onOpenedFrame({ session, isNew, received, spreadMs, quietMs, failed }: OpenedFrame): void {
     const isRestart = isNew && this.#session !== undefined
-    const lost = isRestart ? this.#kept.all.map((text) => parseExactJson(text)) : []
+    const lost = isRestart ? this.#unacknowledged.all.map((text) => parseExactJson(text)) : []
     if (isRestart) {
-      this.#kept = new KeptMessages(maxUnreceived)
+      this.#unacknowledged = new KeptMessages(maxUnreceived)
       this.#received = 0
     }
     this.#session = session
-    this.#failures = 0
+    this.#connectFailures = 0
     this.#spreadMs = spreadMs
     this.#reportedReceived = this.#received
-    const failures = this.#acknowledge(received, failed)
-    this.#sent = this.#kept.received
-    this.#beat(quietMs / 3)
+    const failures = this.#dropAcknowledged(received, failed)
+    this.#sent = this.#unacknowledged.received
+    this.#scheduleHeartbeat(quietMs / 3)
     this.#isConnected = true
     if (this.#readyState === states.opening) {
       this.#readyState = states.open
@@ -278,14 +284,14 @@ export class SessionSocket extends EventTarget {
     this.#pump()
   }
 
-  #acknowledged({ number, spreadMs, failed }: ReceivedFrame): void {
+  #onReceivedFrame({ number, spreadMs, failed }: ReceivedFrame): void {
     this.#spreadMs = spreadMs ?? this.#spreadMs
-    for (const event of this.#acknowledge(number, failed)) this.#emit(event, this.onfailure)
+    for (const event of this.#dropAcknowledged(number, failed)) this.#emit(event, this.onfailure)
     this.#pump()
   }
 
-  #acknowledge(number: number, failed: unknown): SessionMessageEvent[] {
-    const kept = this.#kept
+  #dropAcknowledged(number: number, failed: unknown): SessionMessageEvent[] {
+    const kept = this.#unacknowledged
     const failedNumbers = Array.isArray(failed) ? failed.filter((each) => each <= number) : []
     // A failure that was reported before is no longer kept, and so has no text.
     const texts = failedNumbers.flatMap((each) => kept.textOf(each) || [])
@@ -296,7 +302,7 @@ export class SessionSocket extends EventTarget {
   /** Sends the buffered messages that fit in the in-flight window, and finishes a pending close. */
   #pump(): void {
     if (!this.#isConnected) return
-    const kept = this.#kept
+    const kept = this.#unacknowledged
     let characters = 0
     for (let number = kept.received + 1; number <= kept.last; number++) {
       if (number - kept.received > maxInFlight.messages || characters > maxInFlight.characters) break
@@ -319,7 +325,7 @@ export class SessionSocket extends EventTarget {
   }
 
   /** Sends heartbeats, and drops the connection after three without a frame from the worker. */
-  #beat(everyMs: number): void {
+  #scheduleHeartbeat(everyMs: number): void {
     this.#heartbeat?.cancel()
     this.#heartbeat = this.#surroundings.timers.after(everyMs, () => {
       this.#silentBeats++
@@ -327,7 +333,7 @@ export class SessionSocket extends EventTarget {
       // The heartbeat is a repeated acknowledgement, so forget that it was sent.
       this.#reportedReceived = -1
       this.#sendReceived()
-      this.#beat(everyMs)
+      this.#scheduleHeartbeat(everyMs)
     })
   }
 
@@ -335,24 +341,25 @@ export class SessionSocket extends EventTarget {
     const socket = this.#socket
     this.#socket = undefined
     socket?.close()
-    this.#lost(abnormalClosure)
+    this.#scheduleReconnect(abnormalClosure)
   }
 
-  #closed(code: number, reason: string): void {
+  #onSocketClosed(code: number, reason: string): void {
     this.#socket = undefined
     if (finalCodes.has(code)) this.#end(code, reason)
-    else this.#lost(code)
+    else this.#scheduleReconnect(code)
   }
 
-  /** Schedules a reconnect: at once if the session has moved, and otherwise with jitter and backoff. */
-  #lost(code: number): void {
+  /** Reconnects at once if the session has moved, and otherwise with jitter and backoff. */
+  #scheduleReconnect(code: number): void {
     if (this.#readyState === states.closed) return
-    if (this.#readyState === states.closing && this.#isConnected) this.#endUnlessConnected()
+    if (this.#readyState === states.closing && this.#isConnected) this.#armCloseTimeout()
     this.#disconnected()
     const { timers, random } = this.#surroundings
     const spreadMs = code === closeCodes.moved ? 0 : random.float() * this.#spreadMs
-    const pauseMs = this.#failures === 0 ? 0 : backoffMs(random, reconnectBackoff, this.#failures - 1)
-    this.#failures++
+    const pauseMs =
+      this.#connectFailures === 0 ? 0 : backoffMs(random, reconnectBackoff, this.#connectFailures - 1)
+    this.#connectFailures++
     this.#reconnectTimer = timers.after(spreadMs + pauseMs, () => void this.#connect())
   }
 

@@ -10,11 +10,6 @@ export const webSurroundings = {
 }
 
 /** Returns the runtime's global `WebSocket` class, if it has one. */
-export function webSocketClass():
-  | (new (
-      url: string,
-      protocols?: string | string[],
-    ) => WebSocket)
-  | undefined {
+export function webSocketClass(): typeof WebSocket | undefined {
   return globalThis.WebSocket
 }

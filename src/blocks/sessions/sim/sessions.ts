@@ -40,6 +40,7 @@ class SessionWorkload extends Workload<Worker> {
   readonly #owners = new Map<string, { readonly session: LiveSession<Counted>; readonly user: User }>()
   #successor: CountingClient | undefined
 
+  /** `take` and `takeOver` test failover: a client counts on the process `first`, and goes on after that has died. */
   async take(user: User): Promise<void> {
     this.#open(serviceOf(user), user, 'durable')
     const client = new CountingClient(this, this.stage, 'durable', 'successor')
@@ -88,7 +89,7 @@ class SessionWorkload extends Workload<Worker> {
   }
 
   /** Picks a random worker for a client to connect to. */
-  place(kind: Kind, random: SeededRandom): (SocketServer & { readonly user?: string }) | undefined {
+  pickWorker(kind: Kind, random: SeededRandom): (SocketServer & { readonly user?: string }) | undefined {
     const workers = [...this.present.keys()].filter((each) => each.kind === kind)
     if (workers.length === 0) return undefined
     const { user, sessions } = random.pick(workers)
@@ -100,7 +101,7 @@ class SessionWorkload extends Workload<Worker> {
       for (let n = 1; n <= clientsOfKind; n++) {
         const client = new CountingClient(this, this.stage, kind, `${kind}${n}`)
         this.clients.push(client)
-        client.goOn(() => user.isStopping())
+        client.keepCounting(() => user.isStopping())
       }
   }
 
@@ -210,14 +211,14 @@ class CountingClient {
   }
 
   /** Keeps counting until it is asked to stop, and closes once every number has been answered. */
-  goOn(isStopping: () => boolean): void {
+  keepCounting(isStopping: () => boolean): void {
     const { thinkMsMean } = this.#stage.configuration
     this.#stage.after(this.#random.exponential(thinkMsMean), () => {
       if (!isStopping()) {
         if (this.#sent - this.answered < 50) this.count()
         if (this.#socket.isConnected && this.#random.chance(0.05)) this.#breakConnection()
       } else if (this.answered === this.#sent) return this.#socket.close()
-      this.goOn(isStopping)
+      this.keepCounting(isStopping)
     })
   }
 
@@ -227,7 +228,7 @@ class CountingClient {
   }
 
   #connect(): BrowserSocket['client'] {
-    const server = this.#workload.place(this.#kind, this.#random)
+    const server = this.#workload.pickWorker(this.#kind, this.#random)
     this.#serverName = server?.user ?? ''
     this.#connection = new BrowserSocket(this.#stage, server, this.#random.integer(1, 40))
     return this.#connection.client

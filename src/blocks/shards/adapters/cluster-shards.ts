@@ -32,7 +32,7 @@ export class ClusterShards implements ShardAdmin {
 
   async create(shards: NewShards, options?: CallOptions): Promise<boolean> {
     checkShardsName(shards?.name)
-    return (await this.#link.operate('shards.create', plain(shards), options, true)) === true
+    return (await this.#link.operate('shards.create', plain(shards), options, 'idempotent')) === true
   }
 
   list(options?: CallOptions): Promise<readonly ShardSettings[]> {
@@ -43,23 +43,19 @@ export class ClusterShards implements ShardAdmin {
     const { map, places } = await this.#link.newestMap(checkShardsName(name), options)
     const { settings, version } = map
     const copies = await Promise.all(places.map((place) => this.#copiesAt(place, options)))
-    const shards = map.shards.map(({ id, replication, spans }, i) => ({
-      id,
-      replication,
-      holds: describeSpans(settings.by, spans),
-      isMoving: places[i]?.isMoving === true,
-      ...totalsOf(copies[i] ?? []),
-    }))
-    const isShown = (_: unknown, i: number): boolean => {
-      const { id = 0, spans = [] } = map.shards[i] ?? {}
-      return spans.length > 0 || map.transfers.some(({ from, to }) => from === id || to === id)
-    }
+    const shards = map.shards.flatMap(({ id, replication, spans }, i) => {
+      // A shard that was merged away stays in the map for a while, and is not shown.
+      const isInTransfer = map.transfers.some(({ from, to }) => from === id || to === id)
+      if (spans.length === 0 && !isInTransfer) return []
+      const holds = describeSpans(settings.by, spans)
+      return { id, replication, holds, isMoving: places[i]?.isMoving === true, ...totalsOf(copies[i] ?? []) }
+    })
     const transfers = map.transfers.map(({ reason, from, to, sinceMs }) => ({ reason, from, to, sinceMs }))
-    return { settings, version, shards: withHeat(shards.filter(isShown), settings), transfers }
+    return { settings, version, shards: withHeat(shards, settings), transfers }
   }
 
   async configure(name: string, tuning: ShardTuning, options?: CallOptions): Promise<void> {
-    await this.#link.operate('shards.configure', { name, tuning: plain(tuning) }, options, true)
+    await this.#link.operate('shards.configure', { name, tuning: plain(tuning) }, options, 'idempotent')
   }
 
   async split(name: string, shard: number, options: SplitOptions = {}): Promise<number> {
@@ -80,7 +76,7 @@ export class ClusterShards implements ShardAdmin {
   }
 
   async move(name: string, shard: number, nodes: readonly number[], options?: CallOptions): Promise<void> {
-    await this.#link.operate('shards.move', { name, shard, nodes }, options, true)
+    await this.#link.operate('shards.move', { name, shard, nodes }, options, 'idempotent')
   }
 
   async remove(name: string, options?: CallOptions): Promise<void> {
@@ -119,6 +115,7 @@ function totalsOf(
   }
 }
 
+/** Marks the hot shards: those over the store's call limit, or with over twice the mean load of the others. */
 function withHeat(shards: readonly Omit<ShardStatus, 'isHot'>[], settings: ShardSettings): ShardStatus[] {
   const total = sum(shards.map(({ callsPerSecond }) => callsPerSecond))
   return shards.map((shard) => {

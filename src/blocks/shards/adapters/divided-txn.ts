@@ -1,3 +1,5 @@
+// Splits a transaction by the shards that own its keys, and merges the shards' replies.
+import { sum } from '../../../core/base/sum.ts'
 import type {
   KeyRange,
   KeyValue,
@@ -16,6 +18,7 @@ type RangePart = Extract<OperationReply, { op: 'range' }>
 /** Splits a transaction into one part per shard, in id order. One without keys reads every shard's revision. */
 export function divide(finder: ShardFinder, txn: TxnMutation): readonly TxnPart[] {
   const items = [...txn.compare, ...txn.then, ...txn.else]
+  // The common case, one item on one shard, needs no map.
   const [only] = items
   const owners = items.length === 1 && only !== undefined ? finder.of(rangeOf(only)) : []
   if (owners.length === 1) return [{ shard: owners[0] as MappedShard, txn }]
@@ -44,14 +47,14 @@ export function joinReplies(
 ): OperationReply[] {
   const branch = replies[0]?.succeeded === true ? 'then' : 'else'
   const budget = { bytes: storeLimits.rangeReplyBytesMax }
-  const next = parts.map(() => 0)
+  const nextReplyIndex = parts.map(() => 0)
   return txn[branch].map((operation) => {
     const partReplies: OperationReply[] = []
     for (const [i, part] of parts.entries()) {
-      const at = next[i] as number
+      const at = nextReplyIndex[i] as number
       if (part.txn[branch][at] !== operation) continue
       partReplies.push(replies[i]?.replies[at] as OperationReply)
-      next[i] = at + 1
+      nextReplyIndex[i] = at + 1
     }
     if (operation.op === 'range') return joinRanges(operation, partReplies as RangePart[], budget)
     return operation.op === 'put' ? (partReplies[0] as OperationReply) : joinDeletes(operation, partReplies)
@@ -70,18 +73,18 @@ export function joinRanges(
 ): RangePart {
   const sign = request.order === 'descending' ? -1 : 1
   // A truncated part may be missing any key after its last, so the merged result must end there.
-  const lastKvs = new Set(parts.filter(({ more }) => more).map(({ kvs }) => kvs.at(-1)))
-  const all = parts.flatMap(({ kvs }) => kvs).sort((a, b) => sign * byKey(a, b))
+  const truncationPoints = new Set(parts.filter(({ more }) => more).map(({ kvs }) => kvs.at(-1)))
+  const sortedKvs = parts.flatMap(({ kvs }) => kvs).sort((a, b) => sign * byKey(a, b))
   const kvs: KeyValue[] = []
-  const isCutOffAtStart = lastKvs.has(undefined)
-  for (const kv of isCutOffAtStart ? [] : all) {
+  const isCutOffAtStart = truncationPoints.has(undefined)
+  for (const kv of isCutOffAtStart ? [] : sortedKvs) {
     if (keyValueBytes(kv) > budget.bytes) break
     budget.bytes -= keyValueBytes(kv)
     kvs.push(kv)
-    if (kvs.length === request.limit || lastKvs.has(kv)) break
+    if (kvs.length === request.limit || truncationPoints.has(kv)) break
   }
-  const count = parts.reduce((sum, part) => sum + part.count, 0)
-  return { op: 'range', kvs, count, more: lastKvs.size > 0 || kvs.length < all.length }
+  const count = sum(parts.map((part) => part.count))
+  return { op: 'range', kvs, count, more: truncationPoints.size > 0 || kvs.length < sortedKvs.length }
 }
 
 function joinDeletes(
@@ -89,7 +92,7 @@ function joinDeletes(
   partReplies: readonly OperationReply[],
 ): OperationReply {
   const parts = partReplies as readonly Extract<OperationReply, { op: 'delete' }>[]
-  const deleted = parts.reduce((sum, part) => sum + part.deleted, 0)
+  const deleted = sum(parts.map((part) => part.deleted))
   if (previous !== true) return { op: 'delete', deleted }
   return { op: 'delete', deleted, previous: parts.flatMap((part) => part.previous ?? []).sort(byKey) }
 }

@@ -30,7 +30,7 @@ export class ShardCommands {
     this.#random = random
   }
 
-  /** Returns an unguessable id. */
+  /** Returns an unguessable id, for a session's owner or a transaction. */
   secret(): string {
     return Buffer.from(this.#random.bytes(12)).toString('base64url')
   }
@@ -48,7 +48,7 @@ export class ShardCommands {
     return this.#link.ask(shard, encodeShardRequest(request), { signal, timeoutMs, kind, to, work })
   }
 
-  /** Applies a command exactly once. If the shard rejects it, the error has the outcome `none`. */
+  /** Applies a command exactly once, stamped with a session and a sequence number. A rejection has outcome `none`. */
   async once(
     shard: number,
     call: TimedCall,
@@ -68,7 +68,7 @@ export class ShardCommands {
           timeoutMs,
           kind: 'change',
           to: 'leader',
-          check: refuseExpired,
+          check: throwIfSessionExpired,
           work,
         })
         return txnReplyOf(await answer)
@@ -83,6 +83,7 @@ export class ShardCommands {
     }
   }
 
+  /** Opens a session on a shard. Concurrent callers share one request. */
   #open(shard: number): Promise<CommandStamps> {
     const opening =
       this.#opening.get(shard) ??
@@ -106,8 +107,8 @@ export function txnReplyOf(answer: unknown): TxnReply {
   return unwrapReply(decodeStoreReply(answer), 'txn').reply
 }
 
-/** Throws `session-expired`, for which the shard does not check earlier attempts. The link then sets the outcome. */
-function refuseExpired(answer: unknown): void {
+/** Throws a `session-expired` reply. The shard has forgotten earlier attempts, so the link must set the outcome. */
+function throwIfSessionExpired(answer: unknown): void {
   if (!Array.isArray(answer) || answer[0] !== 'error') return
   const reply = decodeStoreReply(answer)
   if (!reply.ok && reply.error.code === 'session-expired') throw errorFromJson(reply.error)

@@ -31,7 +31,7 @@ interface ShardLocation {
   leader: string | undefined
 }
 
-const newestWithinMs = 1_500
+const leaderTimeoutMs = 1_500
 
 /** Routes requests to a cluster's shards, over one connection per node. */
 export class ShardLink {
@@ -55,7 +55,6 @@ export class ShardLink {
     this.bursts = new BurstTracker(world)
   }
 
-  /** Whether the link has been closed. */
   get isClosed(): boolean {
     return this.#pool.isClosed
   }
@@ -69,7 +68,7 @@ export class ShardLink {
 
   /** Fetches the latest shard map. If the cluster has no leader, it falls back to one node's copy. */
   newestMap(name: string, options: CallOptions = {}): Promise<PlacedMap> {
-    const timeoutMs = Math.min(newestWithinMs, options.timeoutMs ?? this.timeoutMs)
+    const timeoutMs = Math.min(leaderTimeoutMs, options.timeoutMs ?? this.timeoutMs)
     return this.map(name, Number.MAX_SAFE_INTEGER, { ...options, timeoutMs }).catch((error: AlthingError) =>
       error.retryable ? this.map(name, 0, options) : Promise.reject(error),
     )
@@ -80,7 +79,6 @@ export class ShardLink {
     return this.#shards.has(shard)
   }
 
-  /** Lists the settings of all sharded stores. */
   async list(options: CallOptions = {}): Promise<readonly ShardSettings[]> {
     return JSON.parse(String(await this.#read([shardVerbs.list], options))) as ShardSettings[]
   }
@@ -90,12 +88,10 @@ export class ShardLink {
     return ((await this.#read([shardVerbs.report, shard], options, () => address)) ?? undefined) as CopyReport
   }
 
-  /** Sends an admin request. It is retried only if it certainly had no effect, or if `mayRepeat` is set. */
-  operate(name: string, argument: Plain, options: CallOptions = {}, mayRepeat = false): Promise<unknown> {
-    return this.#call(
-      { method: methods.operate, body: [name, argument], isMutation: true, isOnce: !mayRepeat },
-      options,
-    )
+  /** Sends an admin request. Unless it is idempotent, it is retried only if it certainly had no effect. */
+  operate(name: string, argument: Plain, options: CallOptions = {}, kind?: 'idempotent'): Promise<unknown> {
+    const isOnce = kind !== 'idempotent'
+    return this.#call({ method: methods.operate, body: [name, argument], isMutation: true, isOnce }, options)
   }
 
   /** Caches the locations of these shards. */
@@ -112,9 +108,10 @@ export class ShardLink {
     const isMutation = call.kind !== 'read'
     const isLocal = call.to === 'nearest'
     const failed: string[] = []
-    let asked: string | undefined
+    let lastTried: string | undefined
     let mayBeApplied = false
-    const attempts = {
+    // The cluster client calls `at` to choose each attempt's address, and `noticed` after each failed attempt.
+    const clusterCall = {
       method: shardMethod,
       body: [shardVerbs.ask, shard, !isLocal, request],
       isMutation,
@@ -122,27 +119,28 @@ export class ShardLink {
       isOnce: call.kind === 'change-once',
       isNewWork: () => call.work === 'new',
       isFinishing: call.work === 'finishing',
-      at: () => (asked = isLocal ? this.#nearest(shard, failed) : this.#shards.get(shard)?.leader),
+      at: () => (lastTried = isLocal ? this.#nearest(shard, failed) : this.#shards.get(shard)?.leader),
       noticed: (error: AlthingError) => {
         mayBeApplied ||= error.outcome !== 'none'
-        if (isLocal && asked !== undefined) failed.push(asked)
-        if (error.code !== 'overloaded') this.#redirect(shard, isLocal ? undefined : asked, error)
+        if (isLocal && lastTried !== undefined) failed.push(lastTried)
+        if (error.code !== 'overloaded') this.#redirect(shard, isLocal ? undefined : lastTried, error)
       },
     } as const
     try {
-      return await this.#call(attempts, call, call.check)
+      return await this.#call(clusterCall, call, call.check)
     } catch (error) {
       // The last attempt's rejection says nothing about earlier attempts.
       throw isMutation && mayBeApplied ? withOutcome(asAlthingError(error), 'unknown') : error
     }
   }
 
-  /** Closes this handle and releases its resources. */
   close(): void {
     this.#pool.close()
   }
 
-  /** Returns the shard's own limiter of calls in flight, so that a slow shard does not delay others. */
+  /**
+   * Returns the shard's window, which limits its calls in flight. Each shard has one, so a slow one delays no other.
+   */
   windowOf(shard: number): CallWindow {
     if (!this.#windows.has(shard))
       this.#windows.set(shard, new CallWindow(this.#world, this.#reserveShare, this.bursts))
@@ -151,12 +149,12 @@ export class ShardLink {
 
   /** Narrows the windows of the shards that an overloaded node leads, in proportion to their calls in flight. */
   #narrow(excess: number, address: string): void {
-    const led = [...this.#windows].filter(
+    const ledWindows = [...this.#windows].filter(
       ([shard]) => this.#pool.isAlone || this.#shards.get(shard)?.leader === address,
     )
     // Start from 1, so that idle windows do not divide by zero.
-    const running = led.reduce((sum, [, window]) => sum + window.running, 1)
-    for (const [, window] of led) window.narrow((excess * window.running) / running)
+    const running = ledWindows.reduce((sum, [, window]) => sum + window.running, 1)
+    for (const [, window] of ledWindows) window.narrow((excess * window.running) / running)
   }
 
   /** Returns the nearest replica that has not failed yet, so that each is tried once before any is retried. */
@@ -171,15 +169,16 @@ export class ShardLink {
     return this.#pool.nearestOf(untried)
   }
 
-  /** Updates a shard's location from an error. `asked` is the presumed leader that failed. */
-  #redirect(shard: number, asked: string | undefined, { details }: AlthingError): void {
+  /** Updates a shard's location from an error. `lastTried` is the presumed leader that failed. */
+  #redirect(shard: number, lastTried: string | undefined, { details }: AlthingError): void {
     const known = this.#shards.get(shard) ?? { addresses: [], leader: undefined }
     this.#shards.set(shard, known)
-    const { ask, copies } = details ?? {}
+    const { ask: leader, copies } = details ?? {}
     if (Array.isArray(copies)) known.addresses = copies.map(String)
-    if (typeof ask === 'string') known.leader = ask
-    // Of calls that fail together, only the first advances. After the last replica, any node is asked.
-    else if (known.leader === asked) known.leader = known.addresses[known.addresses.indexOf(asked ?? '') + 1]
+    if (typeof leader === 'string') known.leader = leader
+    // Of calls that fail together, only the first moves on to the next replica. After the last one, any node is asked.
+    else if (known.leader === lastTried)
+      known.leader = known.addresses[known.addresses.indexOf(lastTried ?? '') + 1]
   }
 
   #read(body: unknown, options: CallOptions, at?: () => string): Promise<unknown> {

@@ -19,6 +19,7 @@ const maxUnverifiedLead = 65_536
 
 const emptyTxn: TxnMutation = { type: 'txn', compare: [], then: [], else: [] }
 
+/** How current a replica must be for a read. `floor` is the revision up to which it must have every change. */
 interface ReadNeed {
   readonly freshness: Freshness
   readonly floor: number
@@ -26,14 +27,17 @@ interface ReadNeed {
   readonly maxStalenessMs?: number | undefined
 }
 
-const newest: ReadNeed = { freshness: 'linearizable', floor: 0, to: 'leader' }
+const linearizableRead: ReadNeed = { freshness: 'linearizable', floor: 0, to: 'leader' }
 
-/** Runs validated transactions and reads on an ordered store's shards. It retries after a map change or a lock. */
+/**
+ * Runs validated transactions and reads on an ordered store's shards. It retries after a map change or a lock.
+ * Revisions are Lamport times, and a session's `marks` are the greatest ones that it has seen.
+ */
 export class ShardTxns {
   readonly #router: ShardRouter
   readonly #commands: ShardCommands
   readonly #defaultMarks: SessionMarks
-  #seen = 0
+  #seenRevision = 0
 
   constructor(router: ShardRouter, commands: ShardCommands) {
     this.#router = router
@@ -43,29 +47,30 @@ export class ShardTxns {
 
   /** The greatest revision that this client has seen. Its writes get greater ones. */
   get seen(): number {
-    return this.#seen
+    return this.#seenRevision
   }
 
   saw(revision: number): number {
-    return (this.#seen = Math.max(this.#seen, revision))
+    return (this.#seenRevision = Math.max(this.#seenRevision, revision))
   }
 
   /** Runs a transaction as plain reads if it can, as one command on a single shard, or else by two-phase commit. */
   async run(txn: TxnMutation, options: ReadOptions, call: TimedCall): Promise<TxnReply> {
     const marks =
       options.session === undefined ? this.#defaultMarks : new SessionMarks(options.session, this.#router.map)
+    // The session has seen keys move between shards, and this client's map has not.
     if (marks.handovers > this.#router.map.handovers) await call.join(this.#router.catchUp(call.options))
-    if (marks.time > this.#seen + maxUnverifiedLead && !(await this.hasReached(marks.time, call)))
+    if (marks.time > this.#seenRevision + maxUnverifiedLead && !(await this.hasReached(marks.time, call)))
       throw invalidArgument(
         'session',
         marks.time,
         'at a revision that this store has reached: the session token may come from another store',
       )
-    const needsLeader = (options.consistency ?? 'linearizable') === 'linearizable'
-    return await this.#attempts(txn, call, marks, needsLeader, (parts, isRetry) => {
-      const after = Math.max(this.#seen, marks.time)
+    const { consistency = 'linearizable' } = options
+    const needsLeader = consistency === 'linearizable'
+    return await this.#runWithRetries(txn, call, marks, needsLeader, (parts, isRetry) => {
+      const after = Math.max(this.#seenRevision, marks.time)
       const isSingleShard = parts.length === 1
-      const { consistency = 'linearizable' } = options
       const needsSnapshot =
         txn.compare.length > 0 || ['linearizable', 'sequential', 'causal'].includes(consistency)
       if (isReadOnly(txn) && (isSingleShard || !needsSnapshot))
@@ -82,25 +87,25 @@ export class ShardTxns {
   async readAt(txn: TxnMutation, revision: number, call: TimedCall): Promise<TxnReply> {
     await this.assertReached(revision, call)
     const need: ReadNeed = { freshness: 'reach-floor', floor: revision, to: 'leader' }
-    return await this.#attempts(txn, call, this.#defaultMarks, true, (parts) =>
+    return await this.#runWithRetries(txn, call, this.#defaultMarks, true, (parts) =>
       Promise.all(parts.map((part) => this.#read(part, need, call))),
     )
   }
 
   async assertReached(revision: number, call: TimedCall): Promise<void> {
-    if (!(await this.hasReached(revision, call))) throw futureRevision(revision, this.#seen)
+    if (!(await this.hasReached(revision, call))) throw futureRevision(revision, this.#seenRevision)
   }
 
   /** Whether any shard's clock has reached the revision. */
   async hasReached(revision: number, call: TimedCall): Promise<boolean> {
-    if (revision <= this.#seen) return true
+    if (revision <= this.#seenRevision) return true
     await call.join(this.#router.catchUp(call.options))
-    const clocks = this.#router.map.shards.map(async (shard) => {
-      this.saw((await this.#read({ shard, txn: emptyTxn }, newest, call)).revision)
-      if (revision > this.#seen) throw futureRevision(revision, this.#seen)
+    const probes = this.#router.map.shards.map(async (shard) => {
+      this.saw((await this.#read({ shard, txn: emptyTxn }, linearizableRead, call)).revision)
+      if (revision > this.#seenRevision) throw futureRevision(revision, this.#seenRevision)
     })
     // One shard that has reached the revision is enough, and another may be down.
-    return await Promise.any(clocks).then(
+    return await Promise.any(probes).then(
       () => true,
       ({ errors }: AggregateError) => {
         const failure: unknown = errors.find((error) => !isAlthingError(error, 'future-revision'))
@@ -110,7 +115,7 @@ export class ShardTxns {
   }
 
   /** Divides the transaction by the current map and runs `attempt`, until no stale map or lock is in the way. */
-  async #attempts(
+  async #runWithRetries(
     txn: TxnMutation,
     call: TimedCall,
     marks: SessionMarks,
@@ -145,12 +150,13 @@ export class ShardTxns {
 
   /** Prepares a retry, by refreshing the map or backing off. Rethrows an error that a retry cannot fix. */
   async #prepareRetry(error: unknown, version: number, call: TimedCall): Promise<void> {
-    const hindrance = hindranceOf(error)
+    const rejection = hindranceOf(error)
     const isRemoved = isAlthingError(error, 'not-found')
-    if ((hindrance === undefined && !isRemoved) || (error as AlthingError).outcome === 'unknown') throw error
-    const isOutdated = hindrance === 'moved' || isRemoved
-    if (isOutdated && this.#router.map.version === version) await call.join(this.#router.refresh())
-    if (!isOutdated || this.#router.map.version === version) await call.pause(error as AlthingError)
+    if ((rejection === undefined && !isRemoved) || (error as AlthingError).outcome === 'unknown') throw error
+    const isOutdated = rejection === 'moved' || isRemoved
+    const hasSameMap = (): boolean => this.#router.map.version === version
+    if (isOutdated && hasSameMap()) await call.join(this.#router.refresh())
+    if (!isOutdated || hasSameMap()) await call.pause(error as AlthingError)
   }
 
   async #read(part: TxnPart, need: ReadNeed, call: TimedCall): Promise<TxnReply> {
@@ -188,6 +194,6 @@ function needOf(
     case 'serializable':
       return { freshness: 'any', floor: 0, to: 'nearest', maxStalenessMs }
     default:
-      return newest
+      return linearizableRead
   }
 }

@@ -410,7 +410,7 @@ test('a burst of listings takes its locks a part at a time', () =>
     halves,
     async ({ store }) => {
       await put(store, 'k', 'x')
-      using blocks = vi.spyOn(PreparedTxns.prototype, 'block')
+      using blocks = vi.spyOn(PreparedTxns.prototype, 'conflictsWith')
       let maxLocks = 0
       blocks.mockImplementation(function (this: PreparedTxns) {
         maxLocks = Math.max(maxLocks, this.size)

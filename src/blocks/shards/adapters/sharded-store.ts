@@ -39,7 +39,7 @@ import { closedError } from '../../../cluster/store/command-store.ts'
 import { problemOfWatch } from '../../../cluster/store/watch-validation.ts'
 import { hindranceOf } from '../model/hindrance.ts'
 import { readsThePast } from '../model/shard-model.ts'
-import type { ShardRequest } from '../model/shard-requests.ts'
+import { type ShardRequest, txnOf } from '../model/shard-requests.ts'
 import { clientMutation, clientRange } from '../../../core/model/system-keys.ts'
 import { isReadOnly, type TxnMutation } from '../../../core/model/txn.ts'
 import { validateMutation, validateRange } from '../../../core/model/validate.ts'
@@ -58,9 +58,11 @@ export const shardedCapabilities: StoreCapabilities = {
   sharded: true,
 }
 
-/** Splits keep creating new sets of shards, so the gates are forgotten once there are this many. */
+/**
+ * A gate limits concurrent listings of one set of shards. Splits create new sets, so gates are dropped at this count.
+ */
 const maxGates = 1_000
-/** A listing locks its range on each shard. Thousands at once would hold those locks until they expire. */
+/** A listing (a range read) locks its range on each shard. Thousands at once would hold the locks until they expire. */
 const maxListings = 512
 
 /** A {@link Store} over shards whose writes are ordered. Leases live in the cluster's default store, `home`. */
@@ -78,7 +80,7 @@ export class ShardedStore implements Store {
   readonly #txns: ShardTxns
   readonly #watches = new Set<ShardedWatch>()
   /** Limits concurrent listings for each set of shards, so that a shard that is down delays no others. */
-  readonly #listings = new Map<string, EntryGate>()
+  readonly #listingGates = new Map<string, EntryGate>()
 
   constructor(world: World, router: ShardRouter, home: ClusterStore) {
     this.#world = world
@@ -99,7 +101,7 @@ export class ShardedStore implements Store {
   async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
     validateRange(request)
     const txn = rangeTxn(clientRange(request))
-    const call = this.#begin(options, true)
+    const call = this.#begin(options, 'read')
     let reply: TxnReply
     if (request.revision !== undefined) reply = await this.#txns.readAt(txn, request.revision, call)
     else if (request.end !== undefined && options.timeoutMs === undefined)
@@ -115,7 +117,7 @@ export class ShardedStore implements Store {
     const given = { type: 'txn', compare, then, else: otherwise } as const
     validateMutation(given)
     const txn = ownCopy(clientMutation(given))
-    const call = this.#begin(options, isReadOnly(txn))
+    const call = this.#begin(options, isReadOnly(txn) ? 'read' : 'write')
     if (txn.then.some(readsThePast) || txn.else.some(readsThePast))
       return await this.#withPastReads(txn, options, call)
     return await this.#txns.run(txn, options, call)
@@ -137,7 +139,7 @@ export class ShardedStore implements Store {
   }
 
   async revokeLease(lease: LeaseId, options: CallOptions = {}): Promise<{ readonly revision: number }> {
-    const call = this.#begin(options, false)
+    const call = this.#begin(options, 'write')
     await this.#home.revokeLease(lease, call.options)
     try {
       const clocks = await this.#askAll({ type: 'endLeases', leases: [lease], after: this.#txns.seen }, call)
@@ -148,7 +150,7 @@ export class ShardedStore implements Store {
   }
 
   async leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
-    const call = this.#begin(options, true)
+    const call = this.#begin(options, 'read')
     const statuses = await this.#home.leases({ ...options, ...call.options })
     const keysByLease = new Map<LeaseId, ByteString[]>()
     for (const answer of await this.#askAll({ type: 'leaseKeys' }, call))
@@ -164,7 +166,7 @@ export class ShardedStore implements Store {
 
   async compact(revision: number, options: CallOptions = {}): Promise<{ readonly compactRevision: number }> {
     validateMutation({ type: 'compact', revision })
-    const call = this.#begin(options, false)
+    const call = this.#begin(options, 'write')
     await this.#txns.assertReached(revision, call)
     const floors = await this.#askAll({ type: 'compact', revision }, call)
     return { compactRevision: Math.max(...(floors as number[])) }
@@ -212,7 +214,9 @@ export class ShardedStore implements Store {
     return this.#home.close()
   }
 
-  #begin(options: ReadOptions, onlyReads: boolean): TimedCall {
+  /** Validates a call's options, and starts its timeout. */
+  #begin(options: ReadOptions, kind: 'read' | 'write'): TimedCall {
+    const onlyReads = kind === 'read'
     checkReadOptions(options, onlyReads)
     if (options.quorum !== undefined)
       throw invalidArgument(
@@ -226,13 +230,13 @@ export class ShardedStore implements Store {
 
   /** Reads a range through its shards' gate. The timeout starts when the listing gets its turn. */
   #list(txn: TxnMutation, options: ReadOptions): Promise<TxnReply> {
-    const run = (): Promise<TxnReply> => this.#txns.run(txn, options, this.#begin(options, true))
+    const run = (): Promise<TxnReply> => this.#txns.run(txn, options, this.#begin(options, 'read'))
     const shards = divide(this.#router.finder, txn).map(({ shard }) => shard.id)
     if (shards.length === 1) return run()
     const name = `${options.consistency} ${shards.join()}`
-    const gate = this.#listings.get(name) ?? new EntryGate(maxListings)
-    if (this.#listings.size > maxGates) this.#listings.clear()
-    this.#listings.set(name, gate)
+    const gate = this.#listingGates.get(name) ?? new EntryGate(maxListings)
+    if (this.#listingGates.size > maxGates) this.#listingGates.clear()
+    this.#listingGates.set(name, gate)
     const listed = gate.pass(this.#world.clock, options.signal, async (served) => {
       const reply = await run()
       served()
@@ -287,12 +291,7 @@ export class ShardedStore implements Store {
 }
 
 function rangeTxn({ key, end, limit, order, keysOnly, countOnly, revision }: RangeRequest): TxnMutation {
-  return {
-    type: 'txn',
-    compare: [],
-    then: [{ op: 'range', key, end, limit, order, keysOnly, countOnly, revision }],
-    else: [],
-  }
+  return txnOf({ op: 'range', key, end, limit, order, keysOnly, countOnly, revision })
 }
 
 /** Copies a validated transaction, since the caller may change its objects before they are sent. */

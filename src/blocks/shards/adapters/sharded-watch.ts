@@ -31,6 +31,7 @@ export interface ShardedWatchOptions {
 /** One shard's changes to the watched range. */
 interface Feed {
   readonly shard: number
+  /** The id of the last key transfer that changed the shard's range, according to this watch's map. */
   epoch: number
   /** Whether the shard holds part of the range now. From a former owner, only past changes are read. */
   isOwner: boolean
@@ -40,8 +41,8 @@ interface Feed {
   /** Whether the shard is a former owner whose changes have all been read. */
   isDrained: boolean
   heardAtMs: number
-  /** The requests in flight: one that waits for events, and one that advances the shard's clock. */
-  readonly asking: { wait: boolean; reach: boolean }
+  /** The requests in flight: `wait` waits for events, and `reach` advances the shard's clock to the target. */
+  readonly inFlight: { wait: boolean; reach: boolean }
 }
 
 const waitMs = 1_000
@@ -60,7 +61,7 @@ export class ShardedWatch {
   readonly #stopped = sharedAbortController()
   readonly #feeds = new Map<number, Feed>()
   #finder: ShardFinder
-  #delivered = 0
+  #deliveredRevision = 0
   /** The revision that all feeds should reach. */
   #targetRevision = 0
   #reportedAtMs = 0
@@ -86,23 +87,24 @@ export class ShardedWatch {
         fromRevision === undefined
           ? (await this.#options.range({ ...this.#range, countOnly: true }, signal)).revision
           : fromRevision - 1
-      this.#delivered = revision
+      this.#deliveredRevision = revision
       this.#reportedAtMs = this.#options.world.clock.monotonicMs()
       this.stream.push({ kind: 'created', revision })
-      this.#follow(finder, fromRevision !== undefined)
+      this.#updateFeeds(finder, fromRevision !== undefined)
     })
   }
 
   /** Updates the feeds for a map. `mayHaveMissed` means that the range may have been on shards without a feed. */
-  #follow(finder: ShardFinder, mayHaveMissed: boolean): void {
+  #updateFeeds(finder: ShardFinder, mayHaveMissed: boolean): void {
     this.#finder = finder
     const { map } = finder
     const owners = finder.of(this.#range)
-    const needsAll = mayHaveMissed && owners.some(({ since }) => since > this.#delivered)
-    if (needsAll && this.#delivered < map.forgottenRevision) return this.#resync()
+    // `since` is the revision at which keys last moved in. Any shard may hold their changes from before that.
+    const needsFormerOwners = mayHaveMissed && owners.some(({ since }) => since > this.#deliveredRevision)
+    if (needsFormerOwners && this.#deliveredRevision < map.forgottenRevision) return this.#resync()
     for (const shard of map.shards) {
       const isOwner = owners.includes(shard)
-      const isWanted = isOwner || needsAll
+      const isWanted = isOwner || needsFormerOwners
       const feed = this.#feeds.get(shard.id) ?? (isWanted ? this.#addFeed(shard.id) : undefined)
       if (feed !== undefined)
         Object.assign(feed, { epoch: shard.epoch, isOwner, isDrained: feed.isDrained && !isWanted })
@@ -111,9 +113,9 @@ export class ShardedWatch {
   }
 
   #addFeed(shard: number): Feed {
-    const asking = { wait: false, reach: false }
-    const progress = { revision: this.#delivered, events: [], isDrained: false, heardAtMs: 0 }
-    const feed = { shard, epoch: 0, isOwner: false, ...progress, asking }
+    const inFlight = { wait: false, reach: false }
+    const progress = { revision: this.#deliveredRevision, events: [], isDrained: false, heardAtMs: 0 }
+    const feed = { shard, epoch: 0, isOwner: false, ...progress, inFlight }
     this.#feeds.set(shard, feed)
     return feed
   }
@@ -127,15 +129,15 @@ export class ShardedWatch {
     for (const feed of this.#feeds.values()) {
       if (feed.events.length > 0) continue
       if (feed.isDrained) this.#feeds.delete(feed.shard)
-      else this.#ask(feed, feed.isOwner && feed.revision < this.#targetRevision ? 'reach' : 'wait')
+      else this.#fetchChanges(feed, feed.isOwner && feed.revision < this.#targetRevision ? 'reach' : 'wait')
     }
   }
 
   #deliver(): void {
     const feeds = [...this.#feeds.values()]
     const passed = Math.min(...feeds.filter(({ isDrained }) => !isDrained).map(({ revision }) => revision))
-    if (passed <= this.#delivered) return
-    this.#delivered = passed
+    if (passed <= this.#deliveredRevision) return
+    this.#deliveredRevision = passed
     const events = feeds.flatMap((feed) =>
       feed.events.splice(0, feed.events.findLastIndex((event) => eventRevision(event) <= passed) + 1),
     )
@@ -144,9 +146,9 @@ export class ShardedWatch {
   }
 
   /** Fetches a shard's next changes. If the shard is in another epoch than the feed, it refreshes the map instead. */
-  #ask(feed: Feed, how: 'wait' | 'reach'): void {
-    if (feed.asking[how]) return
-    feed.asking[how] = true
+  #fetchChanges(feed: Feed, how: 'wait' | 'reach'): void {
+    if (feed.inFlight[how]) return
+    feed.inFlight[how] = true
     const { commands, router, world } = this.#options
     const { previous = false, progressMs = waitMs } = this.#request
     void this.#retry(async (signal) => {
@@ -160,18 +162,19 @@ export class ShardedWatch {
         .then(decodeChanges, unlessForgotten)
       if (this.#feeds.get(feed.shard) !== feed) return
       if (changes === undefined) return this.#resync()
-      if (changes.epoch === feed.epoch) this.#take(feed, changes)
+      if (changes.epoch === feed.epoch) this.#addChanges(feed, changes)
       else if (router.finder === this.#finder) {
         await router.refresh({ signal })
         if (shardIn(router.map, feed.shard)?.epoch !== changes.epoch) await pause(world, retryMs, signal)
       }
-      feed.asking[how] = false
-      if (this.#feeds.get(feed.shard) !== feed || router.finder === this.#finder) this.#pump()
-      else this.#follow(router.finder, router.map.handovers > this.#finder.map.handovers + 1)
+      feed.inFlight[how] = false
+      if (this.#feeds.get(feed.shard) !== feed || router.finder === this.#finder) return this.#pump()
+      const hasSkippedHandover = router.map.handovers > this.#finder.map.handovers + 1
+      this.#updateFeeds(router.finder, hasSkippedHandover)
     })
   }
 
-  #take(feed: Feed, { events, revision, more }: ShardChanges): void {
+  #addChanges(feed: Feed, { events, revision, more }: ShardChanges): void {
     // Two requests may return the same events.
     for (const event of events) if (eventRevision(event) > feed.revision) feed.events.push(event)
     feed.revision = Math.max(feed.revision, revision)
@@ -183,16 +186,17 @@ export class ShardedWatch {
     this.#options.saw(this.#targetRevision)
   }
 
+  /** Replaces changes that are no longer kept by a full read of the range, and continues from there. */
   #resync(): void {
     this.#feeds.clear()
     void this.#retry(async (signal) => {
       const finder = this.#options.router.finder
       const range = (request: RangeRequest) => this.#options.range(request, signal)
       const { revision, kvs } = await readWholeRange({ range }, this.#range)
-      const fromRevision = this.#delivered + 1
+      const fromRevision = this.#deliveredRevision + 1
       this.stream.push({ kind: 'resync', reason: 'compacted', fromRevision, revision, kvs })
-      this.#delivered = revision
-      this.#follow(finder, false)
+      this.#deliveredRevision = revision
+      this.#updateFeeds(finder, false)
     })
   }
 
@@ -205,9 +209,9 @@ export class ShardedWatch {
     const feeds = [...this.#feeds.values()]
     if (feeds.some(({ heardAtMs, isDrained }) => heardAtMs <= this.#reportedAtMs && !isDrained)) return
     this.#reportedAtMs = nowMs
-    this.stream.push({ kind: 'progress', revision: this.#delivered })
+    this.stream.push({ kind: 'progress', revision: this.#deliveredRevision })
     // A watch that starts at a future revision must not report that revision as seen.
-    const reached = feeds.map(({ revision }) => (revision > this.#delivered ? revision : 0))
+    const reached = feeds.map(({ revision }) => (revision > this.#deliveredRevision ? revision : 0))
     this.#targetRevision = this.#options.saw(Math.max(this.#targetRevision, ...reached))
   }
 

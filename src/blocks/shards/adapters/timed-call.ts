@@ -15,7 +15,7 @@ export class TimedCall {
   readonly #timeoutMs: number
   readonly #bursts: BurstTracker | undefined
   #endMs: number
-  #pauses = 0
+  #retries = 0
 
   constructor(world: World, { signal, timeoutMs }: CallOptions, defaultMs: number, bursts?: BurstTracker) {
     if (Number.isNaN(timeoutMs)) throw invalidArgument('timeoutMs', timeoutMs, 'a number of milliseconds')
@@ -26,14 +26,20 @@ export class TimedCall {
     this.#bursts = timeoutMs === undefined ? bursts : undefined
   }
 
-  /** The deadline. A default timeout is extended while a burst is being answered, until the call first retries. */
+  /**
+   * The deadline. While the servers work off this client's burst of calls, each answer restarts a default timeout,
+   * until the call first retries.
+   */
   get endMs(): number {
-    const movedMs = this.#pauses === 0 ? this.#bursts?.lastAnswerMs(Infinity) : undefined
-    if (movedMs !== undefined) this.#endMs = Math.max(this.#endMs, movedMs + this.#timeoutMs)
+    const lastAnswerMs = this.#retries === 0 ? this.#bursts?.lastAnswerMs(Infinity) : undefined
+    if (lastAnswerMs !== undefined) this.#endMs = Math.max(this.#endMs, lastAnswerMs + this.#timeoutMs)
     return this.#endMs
   }
 
-  /** The options for a request that may be queued behind a burst of calls. */
+  /**
+   * The options for a request that may queue behind a burst. With most of its time left, it gets the link's default
+   * timeout, which a burst extends.
+   */
   get queuedOptions(): CallOptions {
     const { options } = this
     const mayWait = this.#bursts?.isBusy === true && options.timeoutMs > this.#timeoutMs / 2
@@ -61,7 +67,7 @@ export class TimedCall {
 
   /** Backs off after an attempt that changed nothing. Rejects with `timeout` if no time would be left. */
   async pause(cause: AlthingError): Promise<void> {
-    const delayMs = backoffMs(this.#world.random, backoff, this.#pauses++)
+    const delayMs = backoffMs(this.#world.random, backoff, this.#retries++)
     if (delayMs >= this.options.timeoutMs) {
       const problem = `${cause.message} (tried for ${this.#timeoutMs} ms)`
       throw new AlthingError('timeout', problem, { outcome: 'none', cause })

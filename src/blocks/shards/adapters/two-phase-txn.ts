@@ -33,9 +33,9 @@ export class TwoPhaseTxn {
   }
 
   /**
-   * Resolves with each part's reply. With `inTurn`, it locks the shards one by one and waits for their locks, which
-   * is slower but cannot deadlock or starve. Otherwise it asks all at once, and fails on any conflict. A failure with
-   * a `Hindrance` has changed nothing.
+   * Resolves with each part's reply, at a revision of at least `after`. With `inTurn`, it locks the shards one by one
+   * and waits for their locks, which is slower but cannot deadlock or starve. Otherwise it asks all at once, and
+   * fails on any conflict. A failure with a `Hindrance` (keys locked or moved) has changed nothing.
    */
   async run(after: number, inTurn: boolean): Promise<TxnReply[]> {
     let votes: TxnReply[]
@@ -46,25 +46,27 @@ export class TwoPhaseTxn {
       throw withOutcome(asAlthingError(error), 'none')
     }
     const succeeded = votes.every((vote) => vote.succeeded)
-    const newest = Math.max(...votes.map(({ revision }) => revision))
-    const writes = this.#parts.some(({ txn }) =>
+    const newestRevision = Math.max(...votes.map(({ revision }) => revision))
+    const hasWrites = this.#parts.some(({ txn }) =>
       txn[succeeded ? 'then' : 'else'].some(({ op }) => op !== 'range'),
     )
-    return await (writes ? this.#commit(newest + 1, succeeded) : this.#release(newest, succeeded))
+    return await (hasWrites
+      ? this.#commit(newestRevision + 1, succeeded)
+      : this.#release(newestRevision, succeeded))
   }
 
   async #prepareAll(after: number): Promise<TxnReply[]> {
     const others = this.#parts.slice(1)
     let votes: Promise<TxnReply>[] = []
     // The other shards need the transaction id, which is known once the primary's request has its stamp.
-    const first = this.#prepare(this.#primary, after, false, () => {
+    const primaryVote = this.#prepare(this.#primary, after, false, () => {
       votes = others.map((part) => this.#prepare(part, after, false))
       for (const vote of votes) vote.catch(() => {})
     })
-    await Promise.allSettled([first])
+    await Promise.allSettled([primaryVote])
     // An abort must not overtake a request that is still in flight.
     await Promise.allSettled(votes)
-    return await Promise.all([first, ...votes])
+    return await Promise.all([primaryVote, ...votes])
   }
 
   async #prepareInTurn(after: number): Promise<TxnReply[]> {
@@ -80,13 +82,14 @@ export class TwoPhaseTxn {
     return votes
   }
 
+  /** Locks one shard's part. `onStamped` runs once the request has its session stamp, just before it is sent. */
   async #prepare(part: TxnPart, after: number, mayWait: boolean, onStamped?: () => void): Promise<TxnReply> {
     const { id: shard, epoch } = part.shard
     const primary = this.#primary.shard.id
     let isStamped = false
     try {
       return await this.#commands.once(shard, this.#call, (stamp) => {
-        // The primary's session expired, and the other shards may already have an id from it.
+        // A second stamp means that the primary's session expired. The other shards have an id from the old one.
         if (isStamped && onStamped !== undefined) throw hindered('gone')
         isStamped = true
         if (shard === primary) this.#id = txnId(stamp, this.#commands.secret())
@@ -104,23 +107,20 @@ export class TwoPhaseTxn {
   async #commit(revision: number, succeeded: boolean): Promise<TxnReply[]> {
     const others = this.#parts.slice(1)
     const ids = others.map(({ shard }) => shard.id)
-    let first: TxnReply
+    let primaryReply: TxnReply
     try {
-      first = await this.#finish(this.#primary, revision, succeeded, ids)
+      primaryReply = await this.#finish(this.#primary, revision, succeeded, ids)
     } catch (error) {
       if (asAlthingError(error).outcome === 'none') this.#abort()
       throw error
     }
     // The commit is decided, so the locks must be released whether or not the caller keeps waiting.
-    const detachedCall = this.#call.detached()
-    const finished = Promise.all(
-      others.map((part) => this.#finish(part, revision, succeeded, [], detachedCall)),
-    )
+    const finished = this.#finishAll(others, revision, succeeded)
     finished
       .then(() => this.#commands.ask(this.#primary.shard.id, { type: 'forget', id: this.#id }, {}))
       .catch(() => {})
     try {
-      return [first, ...(await this.#call.join(finished))]
+      return [primaryReply, ...(await this.#call.join(finished))]
     } catch (cause) {
       const { code, message } = asAlthingError(cause)
       const problem = `the transaction is committed, but not all of its shards have answered: ${message}`
@@ -131,13 +131,16 @@ export class TwoPhaseTxn {
 
   /** Finishes a read-only transaction, which needs no decision. A shard that still has its locks reads under them. */
   async #release(revision: number, succeeded: boolean): Promise<TxnReply[]> {
-    const detachedCall = this.#call.detached()
-    const finished = Promise.all(
-      this.#parts.map((part) => this.#finish(part, revision, succeeded, [], detachedCall)),
-    )
+    const finished = this.#finishAll(this.#parts, revision, succeeded)
     return await this.#call.join(finished).catch((error: unknown) => {
       throw withOutcome(asAlthingError(error), 'none')
     })
+  }
+
+  /** Applies the decision at these shards, even if the caller stops waiting. */
+  #finishAll(parts: readonly TxnPart[], revision: number, succeeded: boolean): Promise<TxnReply[]> {
+    const call = this.#call.detached()
+    return Promise.all(parts.map((part) => this.#finish(part, revision, succeeded, [], call)))
   }
 
   #finish(

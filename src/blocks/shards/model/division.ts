@@ -1,22 +1,18 @@
+// Maps keys to positions, of which each shard owns a set. Stored data depends on every line of this file.
+//
+//     range                    the key itself
+//     hash, consistent-hash    four bytes: the hash of the key, or of its `{tag}`
+//     directory                the hash of its first segment, and then that segment
 import { type ByteString, prefixEnd } from '../../../core/base/bytes.ts'
 import { textHash } from '../../../core/base/text-hash.ts'
 import type { Division } from '../../../core/contracts/shards.ts'
 import type { KeyRange } from '../../../core/contracts/store.ts'
 import type { Position } from './spans.ts'
 
-/**
- * Maps keys to positions, of which each shard owns a set. Stored data depends on every line of this file.
- *
- *     range                    the key itself
- *     hash, consistent-hash    four bytes: the hash of the key, or of its `{tag}`
- *     directory                the hash of its first segment, and then that segment
- *
- * The keys of one block share a position, as do those of one lock, semaphore, election, queue or topic, because their
- * recipes compare revisions among those keys.
- */
+// Matches the prefix of a block's keys, such as `/althing/cron/`, or of one lock, semaphore, election, queue or
+// topic, such as `/althing/locks/NAME/`. Those keys share a position, because the block compares their revisions.
 const blockPrefix =
   /^\/althing\/(?:(?:locks|semaphores|elections|queues|topics)\/[^/]*|(?!(?:locks|semaphores|elections|queues|topics)\/)[^/]*)\//
-
 export const maxHashes = 2 ** 32
 
 export function positionOf(by: Division, key: ByteString): Position {

@@ -28,9 +28,12 @@ export interface TransferState {
 
 export const noTransfer: TransferState = { id: 0, attempt: 0, step: 0, isClosing: false, revision: 0 }
 
-/** The number of keys that one `sweep` examines. */
+/**
+ * The number of keys that one `sweep` examines. A sweep removes "strangers": keys that a shard has but does not own.
+ */
 const sweepKeys = 4_096
 
+/** The part of a shard's model that a transfer changes. `prepared` holds its open cross-shard transactions. */
 interface Shard {
   readonly keys: ShardKeys
   clock: number
@@ -40,7 +43,7 @@ interface Shard {
 
 /** Starts a new attempt at the target, and returns its number, or 0 if the keys were already taken over. */
 export function receive(shard: Shard, { transfer }: RequestOf<'receive'>): number {
-  const { revision, attempt } = enter(shard, transfer)
+  const { revision, attempt } = enterTransfer(shard, transfer)
   if (revision > 0) return 0
   shard.transfer = { ...noTransfer, id: transfer, attempt: attempt + 1 }
   return attempt + 1
@@ -49,11 +52,11 @@ export function receive(shard: Shard, { transfer }: RequestOf<'receive'>): numbe
 /** Removes a page of keys that the shard does not own. Returns the next key, or `null`. The source uses attempt 0. */
 export function sweep(shard: Shard, { transfer, attempt, from }: RequestOf<'sweep'>): ByteString | null {
   const { keys } = shard
-  if (inAttempt(shard, transfer, attempt).step > 0) throw hindered('superseded')
+  if (requireAttempt(shard, transfer, attempt).step > 0) throw hindered('superseded')
   if (!keys.ownership.hasStrangers) return null
-  const seen = keys.versions.keys(from, null, sweepKeys + 1, false)
-  const next = seen.length > sweepKeys ? (seen.pop() as ByteString) : null
-  for (const key of seen) if (!keys.owns(key)) keys.remove(key)
+  const page = keys.versions.keys(from, null, sweepKeys + 1, false)
+  const next = page.length > sweepKeys ? (page.pop() as ByteString) : null
+  for (const key of page) if (!keys.owns(key)) keys.remove(key)
   if (next === null) keys.ownership = { ...keys.ownership, hasStrangers: false }
   return next
 }
@@ -61,7 +64,7 @@ export function sweep(shard: Shard, { transfer, attempt, from }: RequestOf<'swee
 /** Applies a numbered batch of the moving keys at the target, which does not serve them yet. */
 export function stage(shard: Shard, { transfer, attempt, step, events }: RequestOf<'stage'>): null {
   const { keys } = shard
-  const state = inAttempt(shard, transfer, attempt)
+  const state = requireAttempt(shard, transfer, attempt)
   if (step <= state.step) return null
   if (step !== state.step + 1 || state.revision > 0) throw hindered('superseded')
   shard.transfer = { ...state, step }
@@ -75,8 +78,8 @@ export function stage(shard: Shard, { transfer, attempt, step, events }: Request
 
 /** Gives up the spans at the source. Returns the handover's revision, or 0 while transactions are prepared. */
 export function handOver(shard: Shard, { transfer, spans }: RequestOf<'handOver'>): number {
-  enter(shard, transfer)
-  if (!close(shard, shard.clock)) return shard.transfer.revision
+  enterTransfer(shard, transfer)
+  if (!tryFixRevision(shard, shard.clock)) return shard.transfer.revision
   const { ownership } = shard.keys
   shard.keys.ownership = {
     ...ownership,
@@ -92,8 +95,8 @@ export function takeOver(
   shard: Shard,
   { transfer, attempt, spans, revision }: RequestOf<'takeOver'>,
 ): number {
-  inAttempt(shard, transfer, attempt)
-  if (!close(shard, Math.max(shard.clock, revision))) return shard.transfer.revision
+  requireAttempt(shard, transfer, attempt)
+  if (!tryFixRevision(shard, Math.max(shard.clock, revision))) return shard.transfer.revision
   const { by, spans: before, since } = shard.keys.ownership
   shard.clock = shard.transfer.revision
   shard.keys.ownership = {
@@ -106,21 +109,24 @@ export function takeOver(
   return shard.transfer.revision
 }
 
-/** Whether the spans may change now. Prepared transactions were divided by the old spans, so they must end first. */
-function close(shard: Shard, revision: number): boolean {
+/**
+ * Records the revision at which the spans change, and returns true. Returns false if they have already changed, or
+ * must wait for prepared transactions, which were divided by the old spans.
+ */
+function tryFixRevision(shard: Shard, revision: number): boolean {
   if (shard.transfer.revision > 0) return false
   const isClosing = shard.prepared.size > 0
   shard.transfer = { ...shard.transfer, isClosing, revision: isClosing ? 0 : revision }
   return !isClosing
 }
 
-function enter(shard: Shard, id: number): TransferState {
+function enterTransfer(shard: Shard, id: number): TransferState {
   if (id < shard.transfer.id) throw hindered('superseded')
   if (id > shard.transfer.id) shard.transfer = { ...noTransfer, id }
   return shard.transfer
 }
 
-function inAttempt({ transfer }: Shard, id: number, attempt: number): TransferState {
+function requireAttempt({ transfer }: Shard, id: number, attempt: number): TransferState {
   if (transfer.id !== id || transfer.attempt !== attempt) throw hindered('superseded')
   return transfer
 }

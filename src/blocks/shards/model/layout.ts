@@ -10,10 +10,9 @@ const virtualNodes = 64
 /** Returns each shard's spans in a new store. `boundaries` are the ascending cuts of a division by range. */
 export function firstSpans(by: Division, ids: readonly number[], boundaries: readonly Position[]): Spans[] {
   if (by === 'consistent-hash') return ringSpans(ids)
-  const cuts =
-    by === 'range'
-      ? boundaries
-      : ids.slice(1).map((_, i) => hashPosition(Math.floor((maxHashes * (i + 1)) / ids.length)))
+  const equalShare = (i: number): Position => hashPosition(Math.floor((maxHashes * (i + 1)) / ids.length))
+  const cuts = by === 'range' ? boundaries : ids.slice(1).map((_, i) => equalShare(i))
+  // A shard's span runs from one cut to the next. The last has no end.
   return ids.map((_, i) => ['', ...cuts].slice(i, i + 2))
 }
 
@@ -52,6 +51,7 @@ export function describeSpans(by: Division, spans: Spans): string {
   const share = `${((100 * hashesIn(spans)) / maxHashes).toFixed(1)} %`
   if (by === 'consistent-hash') return `${share} of the ring`
   if (by === 'hash') return `${share} of the hashes`
+  // A directory that was assigned to this shard is a span of one position: four bytes of hash, then its name.
   const named = intervals
     .filter(({ from, to }) => to === `${from}\0`)
     .map(({ from }) => quoted(from.slice(4)))

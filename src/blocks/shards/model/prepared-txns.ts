@@ -1,3 +1,4 @@
+// A shard's side of two-phase commit: the transactions that hold locks on it, and the decisions that it keeps.
 import type { KeyRange } from '../../../core/contracts/store.ts'
 import { rangeEnd } from '../../../core/model/key-space.ts'
 import type { TxnMutation } from '../../../core/model/txn.ts'
@@ -55,35 +56,35 @@ export function footprintOf(txn: TxnMutation): Footprint {
 
 /** A shard's prepared transactions, which act as its lock table. */
 export class PreparedTxns {
-  readonly #all = new Map<string, { readonly prepared: PreparedTxn; readonly footprint: Footprint }>()
+  readonly #byId = new Map<string, { readonly prepared: PreparedTxn; readonly footprint: Footprint }>()
 
   get size(): number {
-    return this.#all.size
+    return this.#byId.size
   }
 
   get all(): PreparedTxn[] {
-    return [...this.#all.values()].map(({ prepared }) => prepared)
+    return [...this.#byId.values()].map(({ prepared }) => prepared)
   }
 
   add(prepared: PreparedTxn): void {
-    this.#all.set(prepared.id, { prepared, footprint: footprintOf(prepared.txn) })
+    this.#byId.set(prepared.id, { prepared, footprint: footprintOf(prepared.txn) })
   }
 
   take(id: string): PreparedTxn | undefined {
-    const entry = this.#all.get(id)
-    this.#all.delete(id)
+    const entry = this.#byId.get(id)
+    this.#byId.delete(id)
     return entry?.prepared
   }
 
-  block(wanted: Footprint): boolean {
-    for (const { footprint } of this.#all.values()) if (conflict(footprint, wanted)) return true
+  conflictsWith(wanted: Footprint): boolean {
+    for (const { footprint } of this.#byId.values()) if (conflict(footprint, wanted)) return true
     return false
   }
 
   /** Returns the revision up to which no prepared transaction can change the range. */
   settledRevision(range: KeyRange): number {
     let revision = Number.POSITIVE_INFINITY
-    for (const { prepared, footprint } of this.#all.values())
+    for (const { prepared, footprint } of this.#byId.values())
       if (overlap(footprint.writes, [range])) revision = Math.min(revision, prepared.revision)
     return revision
   }

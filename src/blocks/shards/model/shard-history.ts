@@ -4,7 +4,7 @@ import { eventKey, eventRevision, isInRange, keyValueBytes, rangeEnd } from '../
 
 const maxBytes = 32 * 1024 * 1024
 
-/** A shard's recent changes, by revision. It is in no snapshot and differs between replicas, so commands ignore it. */
+/** A shard's recent changes, in revision order. It differs between replicas, so commands must not depend on it. */
 export class ShardHistory {
   #events: WatchEvent[] = []
   #bytes = 0

@@ -25,20 +25,21 @@ import { holds, type Spans } from './spans.ts'
 export interface Ownership {
   readonly by: Division
   readonly spans: Spans
-  /** See `MappedShard` for this and `since`. */
+  /** The id of the last key transfer that changed `spans`, or 0. */
   readonly epoch: number
+  /** The revision at which keys last moved in. Earlier revisions cannot be read here. */
   readonly since: number
   /** Whether the shard may hold keys outside its spans, which are staged for a transfer or not yet swept. */
   readonly hasStrangers: boolean
 }
 
-/** A large delete truncates a shard's history, so its threshold is this many times that of a store. */
+/** A large delete truncates a shard's history, so its threshold is this many times a store's `largeDeleteBytes`. */
 const largeDeleteFactor = 32
 
 /** A shard's keys, in the shape that the store's transaction code needs. Keys outside its spans are invisible. */
 export class ShardKeys {
   versions: VersionMap = new BTree<ByteString, KeyValue>()
-  /** A shard uses only the total size, and no hash. */
+  /** The total size of the keys. A shard does not use its hash. */
   sums = new KeySums()
   leased = new LeasedKeys()
   largeDeleteBytes = Infinity
@@ -98,21 +99,26 @@ export class ShardKeys {
     return previous
   }
 
-  /** Deletes many keys without reading them, as a store does. The history then starts after this revision. */
+  /**
+   * Deletes the keys in `span`, or only `names`, without reading their values, and returns their number. The history
+   * then starts after this revision. Returns 0 and deletes nothing unless the keys are on disk and large enough.
+   */
   deleteLarge(span: KeySpan, names?: readonly ByteString[]): number {
     const { versions } = this
     if (!(versions instanceof LayeredVersions)) return 0
-    const bytesEach = Math.floor(this.sums.bytes / Math.max(1, versions.size))
+    const meanBytes = Math.floor(this.sums.bytes / Math.max(1, versions.size))
+    // The whole span can be cleared only if every key in it is to go. Otherwise the keys are listed.
     const listed = names ?? (this.ownership.hasStrangers ? [...this.#ownKeys(versions, span)] : undefined)
     const count = listed?.length ?? versions.count(span.key, span.end)
-    if (count * bytesEach <= largeDeleteFactor * this.largeDeleteBytes) return 0
-    const keys = listed && new BTree<ByteString, true>()
-    for (const key of listed ?? []) keys?.set(key, true)
-    this.sums.removeLater(new Removal(versions.clone(), span, bytesEach, keys))
-    if (keys === undefined) {
+    if (count * meanBytes <= largeDeleteFactor * this.largeDeleteBytes) return 0
+    if (listed === undefined) {
+      this.sums.removeLater(new Removal(versions.clone(), span, meanBytes, undefined))
       versions.clear(span)
       this.leased.clear(span)
     } else {
+      const keys = new BTree<ByteString, true>()
+      for (const key of listed) keys.set(key, true)
+      this.sums.removeLater(new Removal(versions.clone(), span, meanBytes, keys))
       versions.deleteAll(keys)
       for (const [key, lease] of this.leased.clone().entries())
         if (keys.has(key)) this.leased.move(key, lease, 0)
@@ -186,6 +192,7 @@ export class ShardKeys {
     for (const key of walkKeys(versions, span, isDescending)) if (this.owns(key)) yield key
   }
 
+  /** Rebuilds a range as it was at a revision, by undoing the later changes on a copy. */
   #treeAt(revision: number, range: KeyRange): VersionMap {
     this.assertReadable(revision)
     const later = [...this.history.after(revision, range)]

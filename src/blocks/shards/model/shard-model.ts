@@ -24,7 +24,10 @@ import { holds } from './spans.ts'
 /** The most transactions that may be prepared, or decided and not yet forgotten. `prepare` fails beyond it. */
 const maxOpenTxns = 4_096
 
-/** Treats all leases but `ended` as alive. They live in group 1, which the leader checked before proposing. */
+/**
+ * Treats all leases but `ended` as alive. Leases live in the default store, which the leader checked before
+ * proposing.
+ */
 const leasesExcept = (ended: readonly number[]): TxnLeases => ({
   has: (id) => !ended.includes(id),
   move: () => {},
@@ -33,8 +36,10 @@ const anyLease = leasesExcept([])
 
 /**
  * One shard of an ordered store, as a deterministic state machine. Its revisions are Lamport times: a change gets one
- * above the shard's clock and above everything that its caller has seen. A cross-shard transaction locks its keys,
- * then commits above the clocks of all its shards.
+ * above the shard's clock and above `after`, the last that its caller has seen. A cross-shard transaction locks its
+ * keys in `prepare`, then commits above the clocks of all its shards in `finish`.
+ *
+ * `hindered(...)` is a rejection that the client retries. `shard-requests.ts` describes each command.
  */
 export class ShardModel {
   keys = new ShardKeys({ by: 'hash', spans: [], epoch: 0, since: 0, hasStrangers: false }, 0)
@@ -64,7 +69,10 @@ export class ShardModel {
     return Math.min(this.clock, this.prepared.settledRevision(range))
   }
 
-  /** Whether this shard owns the keys. A range with several positions must have been routed in the current epoch. */
+  /**
+   * Whether this shard owns the keys. For a range, the caller's map must have this shard's `epoch` (its last
+   * transfer).
+   */
   serves({ reads, writes }: Footprint, epoch: number): boolean {
     const { ownership } = this.keys
     const isServed = (range: KeyRange): boolean => {
@@ -126,8 +134,8 @@ export class ShardModel {
 
   /** Runs a command once. A rejection is kept too, or a late duplicate could succeed once the keys are free. */
   #once(stamp: SessionStamp, work: () => TxnReply): unknown {
-    const answered = stamp.session === 0 ? undefined : this.sessions.admit(stamp)
-    if (answered !== undefined) return encodeStoreReply(answered)
+    const earlierReply = stamp.session === 0 ? undefined : this.sessions.admit(stamp)
+    if (earlierReply !== undefined) return encodeStoreReply(earlierReply)
     let reply: StoreReply
     try {
       reply = { ok: true, type: 'txn', reply: work() }
@@ -139,17 +147,17 @@ export class ShardModel {
     return encodeStoreReply(reply)
   }
 
-  #admit(txn: TxnMutation, epoch: number): void {
+  #assertRunnable(txn: TxnMutation, epoch: number): void {
     // The history differs between replicas, so a command must not read it.
     if (txn.then.some(readsThePast) || txn.else.some(readsThePast))
       throw invalidArgument('revision', 'given', 'left out in a command to a shard')
     const footprint = footprintOf(txn)
     if (!this.serves(footprint, epoch)) throw hindered('moved')
-    if (this.prepared.block(footprint)) throw hindered('locked')
+    if (this.prepared.conflictsWith(footprint)) throw hindered('locked')
   }
 
   #txn({ txn, after, epoch, ended }: RequestOf<'txn'>): TxnReply {
-    this.#admit(txn, epoch)
+    this.#assertRunnable(txn, epoch)
     const succeeded = evaluateCompares(this.keys, txn.compare)
     const branch = succeeded ? txn.then : txn.else
     const budget = checkBranch(this.keys, leasesExcept(ended), branch)
@@ -162,7 +170,7 @@ export class ShardModel {
   }
 
   #prepare({ txn, after, epoch, ended, id, primary }: RequestOf<'prepare'>): TxnReply {
-    this.#admit(txn, epoch)
+    this.#assertRunnable(txn, epoch)
     if (this.transfer.isClosing) throw hindered('locked')
     if (this.prepared.size + this.decisions.size >= maxOpenTxns)
       throw refusal('overloaded', `the shard is at its limit of ${maxOpenTxns} open cross-shard transactions`)
@@ -192,9 +200,10 @@ export class ShardModel {
     if (!isPrimary) return null
     // Reject a `prepare` that is still in flight, or its client could commit what other shards have aborted.
     const stamp = stampOfTxn(id)
-    const answered = this.sessions.admit(stamp)
-    if (answered === undefined) this.sessions.keep(stamp, { ok: false, error: hindered('gone').toJSON() })
-    else if (!answered.ok && answered.error.code === 'overloaded' && !this.sessions.hasReply(stamp))
+    const earlierReply = this.sessions.admit(stamp)
+    if (earlierReply === undefined) this.sessions.keep(stamp, { ok: false, error: hindered('gone').toJSON() })
+    // The session has no room to remember the rejection, so the caller must try again.
+    else if (!earlierReply.ok && earlierReply.error.code === 'overloaded' && !this.sessions.hasReply(stamp))
       throw hindered('locked')
     return null
   }
@@ -202,10 +211,12 @@ export class ShardModel {
   /** Deletes the keys of ended leases, and returns the clock. */
   #endLeases({ leases, after }: RequestOf<'endLeases'>): number {
     const keys = leases.flatMap((lease) => this.keys.keysOf(lease))
-    if (this.prepared.block({ reads: [], writes: keys.map((key) => ({ key })) })) throw hindered('locked')
+    if (this.prepared.conflictsWith({ reads: [], writes: keys.map((key) => ({ key })) }))
+      throw hindered('locked')
     if (keys.length === 0) return this.clock
     this.keys.revision = this.clock = Math.max(this.clock, after) + 1
-    if (this.keys.deleteLarge(everyKey, keys) === 0) for (const key of keys) this.keys.delete(key)
+    const isDeletedInBulk = this.keys.deleteLarge(everyKey, keys) > 0
+    if (!isDeletedInBulk) for (const key of keys) this.keys.delete(key)
     return this.clock
   }
 

@@ -1,6 +1,6 @@
 // The requests to an ordered shard, and their encoding. Each type's fields are declared once, in wire order.
 import { type Division, divisions } from '../../../core/contracts/shards.ts'
-import type { RangeRequest, WatchEvent } from '../../../core/contracts/store.ts'
+import type { Operation, RangeRequest, WatchEvent } from '../../../core/contracts/store.ts'
 import { decodeCommand, encodeMutation } from '../../../core/model/codec.ts'
 import type { TxnMutation } from '../../../core/model/txn.ts'
 import type { SessionStamp } from '../../../core/model/types.ts'
@@ -16,9 +16,16 @@ export function stamped({ compare, then, else: otherwise }: TxnMutation, stamp: 
   return { type: 'txn', compare, then, else: otherwise, session, sequence, acknowledged }
 }
 
-/** How up to date a replica must be to answer a read. For the floor, see `read` below. */
+// How current a replica must be to answer a read, whose `floor` is a revision:
+// - `reach-floor`: its clock has reached the floor. If needed, the leader advances the clock.
+// - `floor-or-newest`: its clock has reached the floor, or it has every write of the shard.
 const freshnesses = ['linearizable', 'reach-floor', 'floor-or-newest', 'any'] as const
 export type Freshness = (typeof freshnesses)[number]
+
+/** Returns a transaction of one operation, without conditions. */
+export function txnOf(operation: Operation): TxnMutation {
+  return { type: 'txn', compare: [], then: [operation], else: [] }
+}
 
 interface FieldCodec<Value> {
   encode(value: Value): unknown

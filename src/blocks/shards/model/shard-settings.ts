@@ -41,16 +41,16 @@ export function checkNewShards(given: NewShards): {
   const by = oneOf('by', given.by ?? 'hash', divisions)
   const replication = oneOf('replication', given.replication ?? 'raft', replications)
   const replicas = wholeNumber('replicas', given.replicas ?? 3, 1, 9)
-  const isFixed = isConvergent(replication)
+  const hasFixedShards = isConvergent(replication)
   const defaults: ShardSettings = {
     name: checkShardsName(given.name),
     by,
     replication,
     replicas,
     onPartition: replication === 'multi-primary' ? 'continue' : 'read-only',
-    splitCallsPerSecond: isFixed ? 0 : 20_000,
-    splitBytes: isFixed ? 0 : 256 * 1024 * 1024,
-    ...styleSettings(given, replication, replicas),
+    splitCallsPerSecond: hasFixedShards ? 0 : 20_000,
+    splitBytes: hasFixedShards ? 0 : 256 * 1024 * 1024,
+    ...replicationSettings(given, replication, replicas),
   }
   const settings = tuned(defaults, Object.fromEntries(tunableSettings.map((name) => [name, given[name]])))
   const boundaries = boundariesOf(given)
@@ -65,11 +65,11 @@ export function checkNewShards(given: NewShards): {
 export function tuned(settings: ShardSettings, tuning: ShardTuning): ShardSettings {
   onlyFields(tuning, tunableSettings)
   const { leaderRegion: currentRegion, ...current } = settings
-  const isFixed = isConvergent(settings.replication)
-  const policies = partitionPolicies.filter((policy) => isFixed || policy !== 'continue')
-  const bound = (name: 'splitCallsPerSecond' | 'splitBytes'): number => {
+  const hasFixedShards = isConvergent(settings.replication)
+  const policies = partitionPolicies.filter((policy) => hasFixedShards || policy !== 'continue')
+  const splitThreshold = (name: 'splitCallsPerSecond' | 'splitBytes'): number => {
     const value = wholeNumber(name, tuning[name] ?? current[name], 0)
-    if (isFixed && value > 0)
+    if (hasFixedShards && value > 0)
       throw invalidArgument(name, value, `0: ${current.replication} shards are not split`)
     return value
   }
@@ -78,8 +78,8 @@ export function tuned(settings: ShardSettings, tuning: ShardTuning): ShardSettin
   return {
     ...current,
     onPartition: oneOf('onPartition', tuning.onPartition ?? current.onPartition, policies),
-    splitCallsPerSecond: bound('splitCallsPerSecond'),
-    splitBytes: bound('splitBytes'),
+    splitCallsPerSecond: splitThreshold('splitCallsPerSecond'),
+    splitBytes: splitThreshold('splitBytes'),
     ...(leaderRegion === '' ? {} : { leaderRegion }),
   }
 }
@@ -99,7 +99,12 @@ export function boundaryAt(field: string, key: unknown): Position {
   throw invalidArgument(field, key, `a key of 1 to ${storeLimits.keyBytesMax} bytes`)
 }
 
-function styleSettings(given: NewShards, replication: Replication, replicas: number): Partial<ShardSettings> {
+/** Returns the settings that only some replication modes have, and rejects those of other modes. */
+function replicationSettings(
+  given: NewShards,
+  replication: Replication,
+  replicas: number,
+): Partial<ShardSettings> {
   const majority = Math.floor(replicas / 2) + 1
   const replicaCount = (name: 'minInSync' | 'r' | 'w', otherwise: number): number =>
     wholeNumber(name, given[name] ?? otherwise, 1, replicas)

@@ -28,6 +28,7 @@ const chunkBytes = 128 * 1024
 /** Encodes snapshots and log entries. Decoded bytes are copies, so they do not keep a larger buffer alive. */
 export const shardPackr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
+/** A snapshot's first value. `sessions` and `keys` count what follows. `uses` orders the sessions for eviction. */
 interface Head {
   readonly format: number
   readonly clock: number
@@ -107,6 +108,7 @@ export class ShardReader {
     return model
   }
 
+  /** Takes the next value: first the head, then as many sessions as it announces, then lists of keys. */
   #take(value: unknown): void {
     if (this.#head === undefined) {
       const head = value as Head | undefined

@@ -1,3 +1,4 @@
+// Encodes a sharded store's keys as the blocks of a backup file, and counts them when the file is read.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { isConvergent } from '../../../core/contracts/shards.ts'
 import type { KeyValue, RangeReply, Store } from '../../../core/contracts/store.ts'
@@ -24,7 +25,7 @@ export interface SavedShards extends BackupShards {
   readonly keys: number
 }
 
-/** A sharded store as group 1 lists it. */
+/** What a backup needs to know of a sharded store's map. */
 export interface ListedShards {
   readonly store: string
   /** The groups of the shards that serve keys. */
@@ -107,6 +108,7 @@ export function keysInBlock(data: Uint8Array): Pick<RangeReply, 'revision' | 'kv
 /** Adds up the blocks of one sharded store. */
 export class ShardsTally {
   saved: SavedShards
+  /** What the store holds of the files block: its identity key, and whether it has the contents of files. */
   files: FileMarks = { hasBytes: false }
 
   constructor(shards: BackupShards) {

@@ -1,4 +1,5 @@
-// Encodes a client's call to a convergent shard, and its answer. The decoders throw `corrupt`.
+// Encodes a client's call to a convergent shard, whose replicas all accept writes, and its answer. A write is named
+// by its `writer`, a replica, and its `stamp`, a timestamp. The decoders throw `corrupt`.
 import { noSession } from '../../../cluster/store/command-store.ts'
 import * as form from '../../../core/contracts/binary-format.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
@@ -6,9 +7,9 @@ import type { ShardSettings } from '../../../core/contracts/shards.ts'
 import type { Operation, ReplicaOptions } from '../../../core/contracts/store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { decodeCommand, encodeMutation } from '../../../core/model/codec.ts'
-import type { TxnMutation } from '../../../core/model/txn.ts'
 import { maxCauses, maxWriters } from '../../../protocols/convergent/causes.ts'
 import { causes, stamps } from '../../../protocols/convergent/entry-codec.ts'
+import { txnOf } from '../model/shard-requests.ts'
 
 export interface Quorum {
   readonly n: number
@@ -37,7 +38,9 @@ const callFormat = record({
   quorum: record({ n: uint, r: uint, w: uint }),
   /** The writes to this shard that the session has seen. */
   floor: form.checked(stamps, ({ size }) => size <= maxWriters, 'names too many writes'),
+  /** The writes, to any shard, that a write causally follows. */
   after: form.checked(causes, ({ length }) => length <= maxCauses, 'names too many writes'),
+  // On the wire, 0 means no bound, so a bound is sent plus one.
   maxStalenessMs: form.mapped(
     uint,
     (bound) => (bound === 0 ? undefined : bound - 1),
@@ -57,14 +60,12 @@ const answerFormat = record({
   /** The key from which a range delete continues. */
   next: optional(byteString),
   stamp: uint,
+  // The session adds `floor` and `after` to the writes that it has seen, and drops the writers in `forget`.
   floor: stamps,
   forget: list(uint),
   after: causes,
 })
 export type ConvergentAnswer = form.ValueOf<typeof answerFormat>
-export function txnOf(operation: Operation): TxnMutation {
-  return { type: 'txn', compare: [], then: [operation], else: [] }
-}
 
 /** Validates a call's quorum, and fills in the store's defaults, capped at `n`. */
 export function quorumOf(settings: ShardSettings, given: ReplicaOptions['quorum'] = {}): Quorum {

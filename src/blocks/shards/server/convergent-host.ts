@@ -15,6 +15,7 @@ import { MultiPrimaryStyle } from '../../../protocols/multi-primary/multi-primar
 import { QuorumStyle } from '../../../protocols/quorum/quorum-style.ts'
 import type { CopyStart, ReplicatedGroup } from '../../../cluster/replication/replicated-group.ts'
 import type { Callback } from '../../../cluster/store/group-copy.ts'
+import { txnOf } from '../model/shard-requests.ts'
 import { CallMeter } from './call-meter.ts'
 import {
   type ConvergentAnswer,
@@ -22,7 +23,6 @@ import {
   decodeCall,
   encodeAnswer,
   quorumOf,
-  txnOf,
 } from './convergent-calls.ts'
 import type { FrozenKeys, ShardCaller, ShardCopy, ShardCopyOptions } from './shard-copy.ts'
 import { ShardQuota } from './shard-quota.ts'
@@ -79,10 +79,10 @@ export class ConvergentHost implements ShardCopy {
     const settings = this.#options.settings()
     if (settings === undefined) throw refusal('unavailable', 'the shard is still starting; try again')
     const machineRequest = requestOf(call, settings, this.#options.world.clock.wallMs())
-    const admitted = this.#quota.admit(txn)
+    const reservedBytes = this.#quota.admit(txn)
     this.#meter.count()
     this.group.ask(machineRequest, (error, given) => {
-      this.#quota.release(admitted)
+      this.#quota.release(reservedBytes)
       const answer = given as Answer
       if (error !== undefined) done(error, undefined)
       else if ('error' in answer) done(answer.error, undefined)
@@ -124,6 +124,7 @@ export class ConvergentHost implements ShardCopy {
   }
 }
 
+/** Translates a call for the protocol's machine. A delete is a write without a value, and a range delete a `clear`. */
 function requestOf(call: ConvergentCall, settings: ShardSettings, wallMs: number): Request {
   const { operation, floor, after, replaces, maxStalenessMs } = call
   const { key } = operation

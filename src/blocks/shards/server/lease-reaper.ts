@@ -22,8 +22,10 @@ export class LeaseReaper {
   readonly #options: LeaseReaperOptions
   #timer: Timer | undefined
   #isEnding = false
-  /** The count of ended leases at the last check that found nothing, or -1 if the keys have changed since. */
-  #endedSeen = -1
+  /**
+   * The number of ended leases at the last check that found nothing to delete, or -1 if the keys have changed since.
+   */
+  #checkedEndedCount = -1
 
   constructor(options: LeaseReaperOptions) {
     this.#options = options
@@ -31,7 +33,7 @@ export class LeaseReaper {
 
   /** Called when the keys may have changed, or this replica has become the leader. */
   wake(): void {
-    this.#endedSeen = -1
+    this.#checkedEndedCount = -1
     this.#arm()
   }
 
@@ -52,14 +54,15 @@ export class LeaseReaper {
 
   #reap(): void {
     const { model } = this.#options.home()
-    const ended = model.nextLease - model.leaseCount
-    if (this.#isEnding || ended === this.#endedSeen) return
+    const endedCount = model.nextLease - model.leaseCount
+    if (this.#isEnding || endedCount === this.#checkedEndedCount) return
     const keys = this.#options.keys()
+    // An id from `nextLease` on is not ended, but granted after what this replica of group 1 has applied.
     const due = [...keys.leases.keys()]
       .filter((lease) => lease < model.nextLease && !model.hasLease(lease) && keys.keysOf(lease).length > 0)
       .slice(0, leasesAtOnce)
     if (due.length === 0) {
-      this.#endedSeen = ended
+      this.#checkedEndedCount = endedCount
       return
     }
     this.#isEnding = true

@@ -20,12 +20,12 @@ export class LockQueue {
     this.#locks = locks
   }
 
-  /** Calls `propose` in the request's turn. `leave` frees its place. Throws if the request would wait but may not. */
+  /** Calls `propose` once the request's keys are free. `leave` frees its place. Throws if it must wait but may not. */
   enter(request: RequestOf<'txn' | 'prepare'>, propose: (leave: () => void) => void): void {
     if (this.#locks().size === 0 && this.#queue.size === 0) return propose(() => {})
     const footprint = footprintOf(request.txn)
     const isTurn = (): boolean =>
-      !this.#locks().block(footprint) && (request.type === 'txn' || !this.#isBehindOthers(footprint))
+      !this.#locks().conflictsWith(footprint) && (request.type === 'txn' || !this.#isBehindOthers(footprint))
     if (isTurn()) return propose(() => {})
     if (request.type === 'prepare' && !request.mayWait) throw hindered('locked')
     const leave = (): void => {

@@ -6,7 +6,7 @@ import {
   withOutcome,
 } from '../../../core/contracts/errors.ts'
 import type { CopyReport } from '../../../core/contracts/shards.ts'
-import type { LeaseId, Operation } from '../../../core/contracts/store.ts'
+import type { LeaseId } from '../../../core/contracts/store.ts'
 import type { ShardModel } from '../model/shard-model.ts'
 import {
   decodeShardRequest,
@@ -15,11 +15,11 @@ import {
   type RequestOf,
   type ShardCommand,
   type ShardRequest,
+  txnOf,
 } from '../model/shard-requests.ts'
 import { shardPackr } from '../model/shard-snapshot.ts'
 import { hindered } from '../model/hindrance.ts'
 import type { MappedShard } from '../model/shard-map.ts'
-import type { TxnMutation } from '../../../core/model/txn.ts'
 import { runInSlices } from '../../../cluster/replication/in-slices.ts'
 import type { CopyStart, ReplicatedGroup } from '../../../cluster/replication/replicated-group.ts'
 import { DiskState } from '../../../cluster/state/disk-state.ts'
@@ -53,7 +53,10 @@ const clientRequests: ReadonlySet<ShardRequest['type']> = new Set([
   'leaseKeys',
 ] as const)
 
-/** A replica of a shard whose writes are ordered by Raft, primary-backup or chain replication. */
+/**
+ * A node's replica of a shard whose writes are ordered by Raft, primary-backup or chain replication. It checks each
+ * request, and passes it to the log or to `ShardReads`. `home` is the node's replica of group 1, the default store.
+ */
 export class OrderedHost implements ShardCopy {
   readonly group: ReplicatedGroup
   readonly #options: OrderedHostOptions
@@ -62,9 +65,10 @@ export class OrderedHost implements ShardCopy {
   readonly #reads: ShardReads
   readonly #survey: ShardSurvey
   readonly #reaper: LeaseReaper
-  readonly #form: ShardForm
+  readonly #state: ShardForm
   readonly #disk: DiskState | undefined
-  readonly #held = new HeldWrites()
+  /** Writes that wait because the disk is behind. */
+  readonly #heldWrites = new HeldWrites()
   readonly #quota = new ShardQuota({
     home: () => this.#options.home(),
     size: () => ({ keys: this.model.keys.versions.size, bytes: this.model.keys.bytes }),
@@ -92,7 +96,7 @@ export class OrderedHost implements ShardCopy {
   ) {
     const { world, home } = options
     this.#options = options
-    this.#form = form
+    this.#state = form
     this.#disk = disk
     this.#waiting = new WaitingCalls(world.timers)
     this.#lockQueue = new LockQueue(this.#waiting, () => this.model.prepared)
@@ -124,7 +128,7 @@ export class OrderedHost implements ShardCopy {
         },
         notLeading: () => {
           this.#reaper.stop()
-          this.#held.release()
+          this.#heldWrites.release()
         },
         applied: changed,
         replaced: changed,
@@ -139,21 +143,24 @@ export class OrderedHost implements ShardCopy {
     })
     disk?.start({
       failed: (cause) => this.group.fail(cause),
-      caughtUp: () => this.#held.release(),
+      caughtUp: () => this.#heldWrites.release(),
       emptied: () => this.group.takeSnapshotIfDue?.(),
     })
   }
 
   get model(): ShardModel {
-    return this.#form.model
+    return this.#state.model
   }
 
-  /** Serves a request. Reads wait for their freshness, commands go through the log, and queries follow a barrier. */
+  /**
+   * Serves a request. Reads wait until the replica is current enough, and commands go through the log. Other queries
+   * are answered once the leader is confirmed. `wire` is the request as it came, which spares encoding it again.
+   */
   ask(wire: unknown, caller: ShardCaller, done: Callback<unknown>): void {
     const request = decodeShardRequest(wire)
     this.#authorize(request, caller)
-    if (this.model.clock === 0 && !this.#begin() && isCommand(request))
-      throw refusal('unavailable', 'the shard is still starting; try again')
+    const isReady = this.model.clock > 0 || this.#begin()
+    if (!isReady && isCommand(request)) throw refusal('unavailable', 'the shard is still starting; try again')
     if ('txn' in request) this.#survey.called(request.txn.then[0] ?? request.txn.compare[0])
     if (request.type === 'read') return this.#reads.read(request, done)
     if (request.type === 'events') return this.#reads.events(request, done)
@@ -194,16 +201,17 @@ export class OrderedHost implements ShardCopy {
   close(): void {
     this.#reaper.stop()
     this.group.close()
-    this.#held.release()
+    this.#heldWrites.release()
     this.#waiting.endAll()
   }
 
+  /** Answers with two split points: the one that halves the load, and the one that halves the keys. */
   *#middle(done: Callback<unknown>): Generator<void> {
     done(undefined, [this.#survey.middleOfLoad(this.model), yield* middleOfKeys(this.model)])
   }
 
-  // Proposes `begin` if needed, and returns whether later proposals follow it. No transfer can have reached a shard
-  // before `begin`, so the map still has its first spans.
+  // Proposes `begin`, which initializes the shard, unless it is applied. Returns false if this replica cannot propose
+  // it. No transfer can have reached a shard before `begin`, so the map still has its first spans.
   #begin(): boolean {
     const by = this.#options.settings()?.by
     const spans = this.#options.mapped()?.spans
@@ -214,7 +222,7 @@ export class OrderedHost implements ShardCopy {
 
   #authorize(request: ShardRequest, caller: ShardCaller): void {
     if ('txn' in request) caller.authorize(request.txn)
-    else if (request.type === 'events') caller.authorize(rangeTxn(request.range))
+    else if (request.type === 'events') caller.authorize(txnOf({ op: 'range', ...request.range }))
     else if (!clientRequests.has(request.type)) caller.authorizeOperator(`shard.${request.type}`)
     // Bound revisions at a million per second since 1970. Otherwise one caller could exhaust them.
     const maxRevision = Math.max(2 ** 40, this.#options.world.clock.wallMs() * 1_000)
@@ -224,15 +232,15 @@ export class OrderedHost implements ShardCopy {
       throw invalidArgument('revision', greatest, 'a revision that the store has reached')
   }
 
+  /** Proposes a transaction, after checking the quota and its leases, and waiting for its locks. */
   #transact(request: RequestOf<'txn' | 'prepare'>, wire: unknown, answered: Callback<unknown>): void {
     const { txn } = request
-    const puts = [...txn.then, ...txn.else].filter((operation) => operation.op === 'put')
     // A retry gets its earlier reply. It must not queue, since it may hold the very lock that it would wait for.
     if (this.model.sessions.hasReply(txn)) return this.#propose(request, answered, wire)
     // Only the leader checks the quota. Another replica may be behind, and redirects the client.
-    const admitted = this.group.isLeaderReady ? this.#quota.admit(txn) : 0
+    const reservedBytes = this.group.isLeaderReady ? this.#quota.admit(txn) : 0
     const done: Callback<unknown> = (error, reply) => {
-      this.#quota.release(admitted)
+      this.#quota.release(reservedBytes)
       answered(error, reply)
     }
     const propose = (ended: readonly LeaseId[]): void =>
@@ -244,9 +252,10 @@ export class OrderedHost implements ShardCopy {
         if (ended.length === 0) this.#propose(request, answer, wire)
         else this.#propose({ ...request, ended }, answer)
       })
+    const puts = [...txn.then, ...txn.else].filter((operation) => operation.op === 'put')
     const leases = puts.flatMap(({ lease }) => (typeof lease === 'number' && lease > 0 ? [lease] : []))
     if (leases.length === 0) guarded(done, () => propose([]))(undefined)
-    else this.#findEnded(leases, done, propose)
+    else this.#findEndedLeases(leases, done, propose)
   }
 
   /** Deletes the keys of those leases that have really ended in group 1, so any client may ask for it. */
@@ -262,7 +271,7 @@ export class OrderedHost implements ShardCopy {
       if (leases.length === 0) done(undefined, this.model.clock)
       else this.#propose({ ...request, leases }, done)
     }
-    this.group.readBarrier(guarded(done, () => this.#findEnded(request.leases, done, end)))
+    this.group.readBarrier(guarded(done, () => this.#findEndedLeases(request.leases, done, end)))
   }
 
   // Whether keys are moving between shards, so that a client that asks each shard about a lease could miss them or
@@ -272,7 +281,11 @@ export class OrderedHost implements ShardCopy {
     return mapped !== undefined && this.model.keys.ownership.epoch > mapped.epoch
   }
 
-  #findEnded(leases: readonly LeaseId[], done: Callback<unknown>, proceed: (ended: LeaseId[]) => void): void {
+  #findEndedLeases(
+    leases: readonly LeaseId[],
+    done: Callback<unknown>,
+    proceed: (ended: LeaseId[]) => void,
+  ): void {
     const { group, model } = this.#options.home()
     const next = guarded(done, () => proceed(leases.filter((lease) => !model.hasLease(lease))))
     group.readBarrier((error) => next(error && withOutcome(error, 'none')))
@@ -292,7 +305,7 @@ export class OrderedHost implements ShardCopy {
         return this.#survey.take(model)
       case 'leaseKeys': {
         if (this.#isAheadOfMap) throw hindered('locked')
-        const isReadable = (key: string): boolean => caller.may(rangeTxn({ key }))
+        const isReadable = (key: string): boolean => caller.may(txnOf({ op: 'range', key }))
         return [...model.keys.leases.keys()].map((lease) => [
           lease,
           model.keys.keysOf(lease).filter(isReadable),
@@ -328,13 +341,10 @@ export class OrderedHost implements ShardCopy {
         else if (isAlthingError(result.reply)) done(result.reply, undefined)
         else done(undefined, result.reply)
       })
-    const mustWaitForDisk = !this.#held.isEmpty || (this.#disk?.isBehind === true && this.group.isLeaderReady)
+    const mustWaitForDisk =
+      !this.#heldWrites.isEmpty || (this.#disk?.isBehind === true && this.group.isLeaderReady)
     if (!mustWaitForDisk) return propose()
-    const refused = this.#held.hold(data.byteLength, propose)
+    const refused = this.#heldWrites.hold(data.byteLength, propose)
     if (refused !== undefined) done(refused, undefined)
   }
-}
-
-function rangeTxn(range: Omit<Extract<Operation, { op: 'range' }>, 'op'>): TxnMutation {
-  return { type: 'txn', compare: [], then: [{ op: 'range', ...range }], else: [] }
 }

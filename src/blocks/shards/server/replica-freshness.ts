@@ -6,13 +6,16 @@ import type { ReplicatedGroup } from '../../../cluster/replication/replicated-gr
 /** At most one weak read per interval is checked for staleness. */
 const checkEveryMs = 500
 
-/** Bounds a replica's staleness by its own clock: it has every write acknowledged before its last barrier began. */
+/**
+ * Tracks how stale a replica may be. A read barrier makes it apply every write that the leader had acknowledged, so
+ * by its own clock it is as fresh as the start of its last barrier. It also measures a sample of reads.
+ */
 export class ReplicaFreshness {
   readonly #clock: Clock
   readonly #group: ReplicatedGroup
   #freshAtMs = Number.NEGATIVE_INFINITY
   #barrierStartMs = Number.NEGATIVE_INFINITY
-  #sampledRead: { readonly atMs: number; hasMissed(): boolean } | undefined
+  #sampledRead: { readonly atMs: number; wasStale(): boolean } | undefined
   #checkedAtMs = Number.NEGATIVE_INFINITY
   #staleness: Staleness = { checked: 0, stale: 0, behindMsMax: 0 }
 
@@ -33,7 +36,7 @@ export class ReplicaFreshness {
     })
   }
 
-  /** Whether the replica is within a staleness bound. It catches up in the background, so later reads need not wait. */
+  /** Whether the replica is within a staleness bound. It refreshes at a quarter of it, so that reads rarely wait. */
   isWithin(boundMs: number): boolean {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#freshAtMs > boundMs) return false
@@ -41,12 +44,12 @@ export class ReplicaFreshness {
     return true
   }
 
-  /** Samples a read that was answered locally. After catching up, `hasMissed` says whether its answer was stale. */
-  served(hasMissed: () => boolean): void {
+  /** Samples a read that was answered locally. After catching up, `wasStale` says whether its answer was stale. */
+  served(wasStale: () => boolean): void {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#checkedAtMs < checkEveryMs) return
     this.#checkedAtMs = nowMs
-    this.#sampledRead ??= { atMs: nowMs, hasMissed }
+    this.#sampledRead ??= { atMs: nowMs, wasStale }
     this.catchUp(() => {})
   }
 
@@ -56,7 +59,7 @@ export class ReplicaFreshness {
     if (read === undefined || read.atMs > startMs) return
     this.#sampledRead = undefined
     const { checked, stale, behindMsMax } = this.#staleness
-    const behindMs = read.hasMissed() ? Math.ceil(this.#clock.monotonicMs() - read.atMs) : undefined
+    const behindMs = read.wasStale() ? Math.ceil(this.#clock.monotonicMs() - read.atMs) : undefined
     this.#staleness = {
       checked: checked + 1,
       stale: stale + (behindMs === undefined ? 0 : 1),

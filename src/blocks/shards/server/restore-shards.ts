@@ -51,10 +51,6 @@ function restoredMap(map: ShardMap, revision: number): ShardMap {
   return { ...map, shards, transfers: [], forgottenRevision: revision }
 }
 
-function builderOf(store: RestoredShards, shard: MappedShard): ShardBuilder {
-  return isConvergent(shard.replication) ? convergentBuilder(store) : orderedBuilder(store, shard)
-}
-
 function orderedBuilder(store: RestoredShards, shard: MappedShard): ShardBuilder {
   const { map, revision, nextSession, keyCount, scratch } = store
   const { spans, epoch, since } = shard
@@ -62,6 +58,7 @@ function orderedBuilder(store: RestoredShards, shard: MappedShard): ShardBuilder
   model.clock = revision
   model.keys = new ShardKeys({ by: map.settings.by, spans, epoch, since, hasStrangers: false }, revision)
   const { keys } = model
+  // Keys that outgrow the cache go to a scratch file, sized for all keys at the mean size so far.
   const spill = new KeySpill(keys, cacheBytesDefault, async () =>
     scratch?.((keyCount * keys.versionBytes) / keys.versions.size),
   )
@@ -95,6 +92,7 @@ function convergentBuilder({ map }: RestoredShards): ShardBuilder {
   }
 }
 
+/** Plans the restore. `own` is the saved group 1, which has the maps. `bumpRevision` is added to every revision. */
 export function planShards({ backup, own, bumpRevision }: RestoreStart): BlockRestore {
   const { nextSession } = restoredState(own.state, bumpRevision).sessions
   const shards = shardMapsIn(own.state).map((map) => {
@@ -134,11 +132,16 @@ async function restoreShards(
   const builders = new Map<GroupId, ShardBuilder>()
   let finder: ShardFinder | undefined
   for await (const part of remaining.size === 0 ? [] : (readAgain?.() ?? [])) {
+    // A store's section is a `shards` head and its `data` blocks. Any other part ends it.
     const store = part.type === 'shards' ? remaining.get(part.shards.store) : undefined
     if (store !== undefined) {
       finder = new ShardFinder(store.map)
       for (const shard of store.map.shards)
-        if (shardGroups.has(shard.id)) builders.set(shard.id, builderOf(store, shard))
+        if (shardGroups.has(shard.id))
+          builders.set(
+            shard.id,
+            isConvergent(shard.replication) ? convergentBuilder(store) : orderedBuilder(store, shard),
+          )
     } else if (finder !== undefined && part.type === 'data') {
       const keepsIdentity = remaining.get(finder.map.settings.name)?.hasFileBytes === true
       const kvs = keysInBlock(part.data).kvs.filter(({ key }) => keepsIdentity || key !== fileIdentityKey)

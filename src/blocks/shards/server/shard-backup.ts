@@ -1,6 +1,6 @@
 // How sharded stores are saved to a backup file, verified, described and restored.
-import { answerFields } from '../../../cluster/backup/answer-fields.ts'
 import type { SectionKind } from '../../../cluster/backup/backup-format.ts'
+import { answerFields } from '../../../cluster/operating/call-fields.ts'
 import type { CalledNode } from '../../../cluster/operating/operator-links.ts'
 import { assert } from '../../../core/base/assert.ts'
 import { AlthingError, asAlthingError } from '../../../core/contracts/errors.ts'
@@ -57,7 +57,8 @@ export const shardBackup: BlockBackup = {
   }),
   storesIn: ({ shards }) => shards.map(({ store }) => store),
   savedIn: ({ shards }) => ({ shards }),
-  restoredFrom: ({ shards }, from) => ({ shards: from === 1 ? shards : [] }),
+  // Sharded stores are restored only together with group 1, which holds their maps.
+  restoredFrom: ({ shards }, group) => ({ shards: group === 1 ? shards : [] }),
   save({ answer }, options) {
     const listed = (answer['shards'] ?? []) as ListedShards[]
     if (listed.length === 0) return undefined
@@ -65,7 +66,7 @@ export const shardBackup: BlockBackup = {
       format: shardSection.format,
       async *write(writer) {
         const shards: SavedShards[] = []
-        for (const each of listed) shards.push(yield* takeShards(writer, each, options))
+        for (const each of listed) shards.push(yield* saveStore(writer, each, options))
         return { shards }
       },
     }
@@ -79,10 +80,10 @@ export const shardBackup: BlockBackup = {
         tallies.push(tally)
         return { name: `sharded store ${head.shards.store}`, add: (data) => tally.add(data) }
       },
-      finish(own) {
+      finish(defaultStore) {
         const shards = tallies.map(({ saved }) => saved)
-        if (own !== undefined)
-          readOf(fileName, 'group 1 (the default store)', () => assertSaved(own.state, shards))
+        if (defaultStore !== undefined)
+          readOf(fileName, 'group 1 (the default store)', () => assertSaved(defaultStore.state, shards))
         return { shards, shardFiles: new Map(tallies.map(({ saved, files }) => [saved.store, files])) }
       },
     }
@@ -91,7 +92,7 @@ export const shardBackup: BlockBackup = {
 }
 
 /** Saves a store through a client. A `serializable` backup reads one replica per shard, which needs no quorum. */
-async function* takeShards(
+async function* saveStore(
   writer: BackupWriter,
   listed: ListedShards,
   options: TakeBackupOptions,
@@ -151,8 +152,8 @@ async function* replicaBlocks(replicas: ReadonlyMap<number, CalledNode>): AsyncG
   }
 }
 
-function assertSaved(own: StoreState, shards: readonly SavedShards[]): void {
-  for (const { settings } of shardMapsIn(own))
+function assertSaved(defaultStore: StoreState, shards: readonly SavedShards[]): void {
+  for (const { settings } of shardMapsIn(defaultStore))
     if (!shards.some(({ store }) => store === settings.name))
       throw new Error(
         `the backup's metadata lists the sharded store ${settings.name}, which the backup lacks`,

@@ -27,7 +27,7 @@ export interface ShardChanges {
   readonly events: readonly WatchEvent[]
 }
 
-/** Returns an encoded page of changes. Throws `compacted` if they are no longer kept. */
+/** Returns a page of changes as `[epoch, revision, more, events]`. Throws `compacted` if they are no longer kept. */
 export function changesAfter(
   model: ShardModel,
   { range, after, previous }: { range: KeyRange; after: number; previous: boolean },
@@ -35,22 +35,23 @@ export function changesAfter(
 ): unknown {
   const { history, ownership } = model.keys
   if (after < history.floor) throw compacted(after, history.floor)
-  const settled = model.settledRevision(range)
+  // Above this revision, a prepared transaction may still insert changes.
+  const settledRevision = model.settledRevision(range)
   const events: unknown[] = []
   let bytes = 0
-  let last = after
+  let lastRevision = after
   for (const change of history.after(after, range)) {
     const revision = eventRevision(change)
-    if (revision > settled) break
+    if (revision > settledRevision) break
     if (spans !== undefined && !holds(spans, positionOf(ownership.by, eventKey(change)))) continue
-    if (bytes > pageBytes && revision > last) return [ownership.epoch, last, true, events]
+    if (bytes > pageBytes && revision > lastRevision) return [ownership.epoch, lastRevision, true, events]
     const event = previous ? change : { ...change, previous: undefined }
     bytes += bytesOfEvent(event)
     if (bytes > maxAnswerBytes) throw compacted(after, revision)
     events.push(encodeWatchEvent(event))
-    last = revision
+    lastRevision = revision
   }
-  return [ownership.epoch, Math.max(after, settled), false, events]
+  return [ownership.epoch, Math.max(after, settledRevision), false, events]
 }
 
 export function decodeChanges(wire: unknown): ShardChanges {

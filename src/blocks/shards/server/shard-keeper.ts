@@ -35,9 +35,10 @@ const maxShardsPerNode = 8
 /** A merged shard is kept this long, so that retries find their replies and watches read its last changes. */
 const retiredMs = 30_000
 
+/** The position at which to split a shard, or `null` if there is none. */
 type Cut = Position | null
 
-interface ShardWatch {
+interface SurveyHistory {
   surveyedAtMs: number
   hotInARow: number
   emptySinceMs?: number | undefined
@@ -50,7 +51,7 @@ interface ShardWatch {
 export class ShardKeeper {
   readonly #options: ShardKeeperOptions
   readonly #jobs: Jobs
-  readonly #watched = new Map<number, ShardWatch>()
+  readonly #histories = new Map<number, SurveyHistory>()
   #link: ShardLink | undefined
 
   constructor(options: ShardKeeperOptions) {
@@ -58,10 +59,12 @@ export class ShardKeeper {
     this.#jobs = new Jobs(options.world.logger, 'shard maintenance failed; retrying')
   }
 
+  /** Starts the jobs that are due. `Jobs` skips one whose last run under the same name is still going. */
   tick(): void {
     const { catalog, isLeading, world } = this.#options
     if (!isLeading()) return this.close()
-    for (const id of this.#watched.keys()) if (catalog.withShard(id) === undefined) this.#watched.delete(id)
+    for (const id of this.#histories.keys())
+      if (catalog.withShard(id) === undefined) this.#histories.delete(id)
     const nowMs = world.clock.monotonicMs()
     for (const map of catalog.all) {
       const { name, replication, leaderRegion } = map.settings
@@ -77,11 +80,11 @@ export class ShardKeeper {
       if (leaderRegion !== 'writers')
         this.#jobs.run(`lead ${name}`, () => this.#options.leadFrom(ids, leaderRegion))
       for (const { id } of map.shards) {
-        const watched = this.#watched.get(id) ?? { surveyedAtMs: nowMs, hotInARow: 0 }
-        this.#watched.set(id, watched)
-        if (nowMs - watched.surveyedAtMs < surveyEveryMs) continue
-        watched.surveyedAtMs = nowMs
-        this.#jobs.run(`survey ${id}`, () => this.#survey(map, id, watched))
+        const history = this.#histories.get(id) ?? { surveyedAtMs: nowMs, hotInARow: 0 }
+        this.#histories.set(id, history)
+        if (nowMs - history.surveyedAtMs < surveyEveryMs) continue
+        history.surveyedAtMs = nowMs
+        this.#jobs.run(`survey ${id}`, () => this.#survey(map, id, history))
       }
     }
   }
@@ -96,7 +99,7 @@ export class ShardKeeper {
   close(): void {
     this.#link?.close()
     this.#link = undefined
-    this.#watched.clear()
+    this.#histories.clear()
   }
 
   async #transfer(map: ShardMap, transfer: Transfer): Promise<void> {
@@ -105,6 +108,7 @@ export class ShardKeeper {
     const ask = (shard: number, request: ShardRequest): Promise<unknown> => this.#ask(map, shard, request)
     const isFirst = (current: ShardMap): boolean =>
       current.id === map.id && current.transfers[0]?.id === transfer.id
+    // Transfers are numbered in order, so `handovers` says whether this one's keys have changed owner yet.
     if (map.handovers < transfer.id) {
       const revision = await transferKeys(world, ask, transfer)
       await registry.rewrite(name, (current) =>
@@ -122,7 +126,7 @@ export class ShardKeeper {
   }
 
   /** Checks on one shard: resolves its abandoned transactions, then moves its leader, retires it or splits it. */
-  async #survey(map: ShardMap, id: number, watched: ShardWatch): Promise<void> {
+  async #survey(map: ShardMap, id: number, history: SurveyHistory): Promise<void> {
     const survey = (await this.#ask(map, id, { type: 'survey' })) as Survey
     await Promise.all([
       ...survey.prepared.map((prepared) => this.#resolve(map, id, prepared)),
@@ -133,14 +137,14 @@ export class ShardKeeper {
     if (leaderRegion === 'writers' && survey.writersRegion !== null)
       await leadFrom([id], survey.writersRegion)
     const isHot = splitCallsPerSecond > 0 && survey.callsPerSecond > splitCallsPerSecond
-    watched.hotInARow = isHot && map.transfers.length === 0 ? watched.hotInARow + 1 : 0
+    history.hotInARow = isHot && map.transfers.length === 0 ? history.hotInARow + 1 : 0
     if (map.transfers.length > 0) return
     const shard = shardIn(map, id) as MappedShard
-    if (shard.spans.length === 0) return await this.#retire(map, shard, survey, watched)
+    if (shard.spans.length === 0) return await this.#retire(map, shard, survey, history)
     const isLarge = splitBytes > 0 && survey.bytes > splitBytes
-    const gainsFromSplit = watched.hotInARow >= hotSurveys && map.shards.length < maxShardsPerNode * nodes()
+    const gainsFromSplit = history.hotInARow >= hotSurveys && map.shards.length < maxShardsPerNode * nodes()
     if (!isLarge && !gainsFromSplit) return
-    watched.hotInARow = 0
+    history.hotInARow = 0
     const cut = await this.middleOf(map, id, isLarge ? 'keys' : 'load')
     if (cut !== null) await registry.splitAt(name, id, cut)
   }
@@ -165,15 +169,16 @@ export class ShardKeeper {
     await this.#ask(map, primary, { type: 'forget', id })
   }
 
+  /** Removes a shard that was merged away, once it keeps no commit decisions and `retiredMs` has passed. */
   async #retire(
     map: ShardMap,
     shard: MappedShard,
     { decisions }: Survey,
-    watched: ShardWatch,
+    history: SurveyHistory,
   ): Promise<void> {
     const nowMs = this.#options.world.clock.monotonicMs()
-    watched.emptySinceMs ??= nowMs
-    if (decisions > 0 || nowMs - watched.emptySinceMs < retiredMs) return
+    history.emptySinceMs ??= nowMs
+    if (decisions > 0 || nowMs - history.emptySinceMs < retiredMs) return
     // Repeating `handOver` returns the revision of the shard's handover.
     const handOver = { type: 'handOver', transfer: shard.epoch, spans: [] } as const
     const revision = (await this.#ask(map, shard.id, handOver)) as number

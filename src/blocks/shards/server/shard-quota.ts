@@ -34,21 +34,22 @@ export class ShardQuota {
 
   /** Admits a transaction or throws `no-space`. Returns the bytes to {@link release} once it is answered. */
   admit(txn: TxnMutation): number {
-    let added = 0
+    let addedBytes = 0
     for (const operation of [...txn.then, ...txn.else])
-      if (operation.op === 'put') added += versionBytes(operation)
-    if (added === 0) return 0
+      if (operation.op === 'put') addedBytes += versionBytes(operation)
+    if (addedBytes === 0) return 0
     const bytes = countedBytes(this.#shard.size())
     const quotaBytes = this.#shard.home().memoryQuotaBytes
     const reason = this.#refusalReason
-    if (reason !== undefined && !this.#reserve.admitsOnLowDisk(txn, added)) throw refusal('no-space', reason)
-    const inFlight = this.#bytesInFlight + added
+    if (reason !== undefined && !this.#reserve.admitsOnLowDisk(txn, addedBytes))
+      throw refusal('no-space', reason)
+    const inFlight = this.#bytesInFlight + addedBytes
     if (bytes + inFlight > quotaBytes && !this.#reserve.admits(txn, bytes, inFlight, quotaBytes)) {
       const message = `the shard has ${bytes} bytes, and its quota is ${quotaBytes}: delete keys, split the shard, or raise the quota`
       throw refusal('no-space', message, { bytes, quotaBytes })
     }
     this.#bytesInFlight = inFlight
-    return added
+    return addedBytes
   }
 
   release(bytes: number): void {

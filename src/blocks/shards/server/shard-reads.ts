@@ -34,6 +34,10 @@ export class ShardReads {
     this.freshness = new ReplicaFreshness(options.world.clock, options.group)
   }
 
+  /**
+   * Answers at once if this replica is current enough. Otherwise it first catches up with the leader. A `reach-floor`
+   * read also needs the shard's clock at its `floor` revision, and only the leader can advance the clock.
+   */
   read(request: RequestOf<'read'>, done: Callback<unknown>): void {
     const { group, model, advance } = this.#options
     const { freshness, floor } = request
@@ -54,6 +58,10 @@ export class ShardReads {
     )
   }
 
+  /**
+   * A long poll: answers once there are changes, the range is final up to `until`, the shard's keys move, or time is
+   * up.
+   */
   events(request: RequestOf<'events'>, done: Callback<unknown>): void {
     const { model, waiting, advance } = this.#options
     const { range, until, epoch, previous } = request
@@ -79,6 +87,7 @@ export class ShardReads {
       return false
     if (group.failure !== undefined) return false
     if (settings()?.onPartition === 'refuse' && !group.standing().hasQuorum) return false
+    // On the wire, 0 means no bound, and a bound is sent plus one.
     return maxStalenessMs === 0 || this.freshness.isWithin(maxStalenessMs - 1)
   }
 
@@ -86,7 +95,7 @@ export class ShardReads {
   // eventual read does not wait.
   #whenUnlocked(request: RequestOf<'read'>, footprint: Footprint, done: Callback<unknown>): void {
     const { model, waiting } = this.#options
-    const isFree = (): boolean => request.freshness === 'any' || !model().prepared.block(footprint)
+    const isFree = (): boolean => request.freshness === 'any' || !model().prepared.conflictsWith(footprint)
     const answer = (): void => {
       if (!model().serves(footprint, request.epoch)) throw hindered('moved')
       if (!isFree()) throw hindered('locked')

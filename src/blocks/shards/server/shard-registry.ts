@@ -53,7 +53,7 @@ export interface ShardRegistryOptions {
   planned(): void
 }
 
-type Plan = Pick<Transfer, 'from' | 'to' | 'spans'>
+type TransferPlan = Pick<Transfer, 'from' | 'to' | 'spans'>
 
 const writeAttempts = 8
 /** The most groups to remove in one transaction. */
@@ -68,6 +68,7 @@ export class ShardRegistry {
     this.#options = options
   }
 
+  /** The operator's calls that change a sharded store, by name. */
   get calls(): Readonly<Record<string, OperatorCall>> {
     const storeCall =
       (names: readonly string[], call: (name: string, fields: Fields) => Promise<Plain>): OperatorCall =>
@@ -76,12 +77,12 @@ export class ShardRegistry {
         return await call(checkShardsName(fields['name']), fields)
       }
     return {
-      'shards.create': (argument) => this.#attempt(() => this.#create(argument as unknown as NewShards)),
+      'shards.create': (argument) => this.#withRetries(() => this.#create(argument as unknown as NewShards)),
       'shards.configure': storeCall(['tuning'], (name, { tuning }) =>
         this.rewrite(name, (map) => ({ ...map, settings: tuned(map.settings, tuning as ShardTuning) })),
       ),
       'shards.split': storeCall(['shard', 'at', 'replication'], (name, fields) => this.#split(name, fields)),
-      'shards.grow': storeCall([], (name) => this.#attempt(() => this.#grow(name))),
+      'shards.grow': storeCall([], (name) => this.#withRetries(() => this.#grow(name))),
       'shards.merge': storeCall(['shard', 'into'], (name, fields) =>
         this.rewrite(name, (map) => this.#merge(map, fields)),
       ),
@@ -93,14 +94,14 @@ export class ShardRegistry {
         await this.#options.registry.move(id, fields['nodes'] as number[])
         return null
       }),
-      'shards.remove': storeCall([], (name) => this.#attempt(() => this.#remove(name))),
+      'shards.remove': storeCall([], (name) => this.#withRetries(() => this.#remove(name))),
     }
   }
 
   /** Applies `change` to the current map, and removes the groups of any shards that it drops. */
   rewrite(name: string, change: (map: ShardMap) => ShardMap): Promise<null> {
     const { catalog, system, planned } = this.#options
-    return this.#attempt(async () => {
+    return this.#withRetries(async () => {
       const current = catalog.named(name)
       const map = change(current)
       if (map === current) return null
@@ -113,11 +114,12 @@ export class ShardRegistry {
 
   /** Splits a shard, giving the positions from `cut` on to a new one. Resolves with the new shard's id. */
   splitAt(name: string, shard: number, cut: Position, replication?: Replication): Promise<number> {
-    return this.#attempt(() => {
-      const map = changeable(this.#options.catalog.named(name))
+    return this.#withRetries(() => {
+      const map = repartitionable(this.#options.catalog.named(name))
       const source = shardOf(map, { shard }, 'shard')
       const spans = common(source.spans, [cut])
-      if (spans.length === 0 || common(source.spans, ['', cut]).length === 0)
+      const keptSpans = common(source.spans, ['', cut])
+      if (spans.length === 0 || keptSpans.length === 0)
         throw refusal(
           'invalid-argument',
           `the split key (at) must leave keys of shard ${shard} on both sides`,
@@ -130,7 +132,7 @@ export class ShardRegistry {
   }
 
   /** Runs changes one at a time. `attempt` returns `undefined` to be retried after a conflicting write. */
-  #attempt<T>(attempt: () => Promise<T | undefined>): Promise<T> {
+  #withRetries<T>(attempt: () => Promise<T | undefined>): Promise<T> {
     return this.#changes.run(async () => {
       for (let i = 0; i < writeAttempts; i++) {
         // Confirm leadership first, so that a rejection is not based on stale state.
@@ -161,21 +163,21 @@ export class ShardRegistry {
   }
 
   async #split(name: string, fields: Fields): Promise<number> {
-    const map = changeable(this.#options.catalog.named(name))
+    const map = repartitionable(this.#options.catalog.named(name))
     const { id } = shardOf(map, fields, 'shard')
     const { at, replication } = fields
     if (at !== undefined && map.settings.by !== 'range')
       throw invalidArgument('at', at, 'left out unless the store is partitioned by range')
-    const style =
+    const newReplication =
       replication === undefined ? undefined : oneOf('replication', replication, orderedReplications)
     const cut = at === undefined ? await this.#options.middleOf(map, id) : boundaryAt('at', at)
     if (cut === null)
       throw conflict(`cannot split: shard ${id} has too few keys, or only keys that must stay together`)
-    return await this.splitAt(name, id, cut, style)
+    return await this.splitAt(name, id, cut, newReplication)
   }
 
   #grow(name: string): Promise<number | undefined> {
-    const map = changeable(this.#options.catalog.named(name), 'consistent-hash')
+    const map = repartitionable(this.#options.catalog.named(name), 'consistent-hash')
     const serving = map.shards.filter(({ spans }) => spans.length > 0)
     return this.#addShard(map, 'grow', map.settings.replication, (to) => {
       const arcs = ringSpans([...serving.map(({ id }) => id), to]).at(-1) as Spans
@@ -185,14 +187,14 @@ export class ShardRegistry {
   }
 
   #merge(map: ShardMap, fields: Fields): ShardMap {
-    const { id: from, spans } = shardOf(changeable(map), fields, 'shard')
+    const { id: from, spans } = shardOf(repartitionable(map), fields, 'shard')
     const { id: to } = shardOf(map, fields, 'into')
     if (from === to) throw invalidArgument('into', to, 'different from the shard being merged')
     return this.#withTransfers(map, 'merge', [{ from, to, spans }])
   }
 
   #assign(map: ShardMap, fields: Fields): ShardMap {
-    const { id: to } = shardOf(changeable(map, 'directory'), fields, 'shard')
+    const { id: to } = shardOf(repartitionable(map, 'directory'), fields, 'shard')
     const directory = requiredText(fields, 'directory')
     if (!/^\/?[^/]{1,255}\/?$/.test(directory))
       throw invalidArgument(
@@ -219,7 +221,7 @@ export class ShardRegistry {
     map: ShardMap,
     reason: Transfer['reason'],
     replication: Replication,
-    plan: (shard: number) => readonly Plan[],
+    plan: (shard: number) => readonly TransferPlan[],
   ): Promise<number | undefined> {
     if (map.shards.length >= maxShards) throw conflict(`a store has at most ${maxShards} shards`)
     const ids = await this.#addGroups(map.settings, replication, 1, ([id = 0]) => {
@@ -230,6 +232,10 @@ export class ShardRegistry {
     return ids?.[0]
   }
 
+  /**
+   * Creates `count` replication groups and saves `mapWith(ids)` in one transaction. Returns `undefined` on a
+   * conflict.
+   */
   async #addGroups(
     { name, replicas, minInSync = Math.min(2, replicas), leaderRegion }: ShardSettings,
     replication: Replication,
@@ -249,7 +255,7 @@ export class ShardRegistry {
     return added?.map(({ id }) => id)
   }
 
-  #withTransfers(map: ShardMap, reason: Transfer['reason'], plans: readonly Plan[]): ShardMap {
+  #withTransfers(map: ShardMap, reason: Transfer['reason'], plans: readonly TransferPlan[]): ShardMap {
     const sinceMs = this.#options.world.clock.wallMs()
     return {
       ...map,
@@ -259,7 +265,7 @@ export class ShardRegistry {
 }
 
 /** Returns the map, or throws if the store's keys cannot be repartitioned now. */
-function changeable(map: ShardMap, neededDivision = map.settings.by): ShardMap {
+function repartitionable(map: ShardMap, neededDivision = map.settings.by): ShardMap {
   const { name, replication, by } = map.settings
   if (isConvergent(replication))
     throw refusal(

@@ -49,6 +49,7 @@ export class ShardServer {
 
   /** Either throws or calls `connection.done`. */
   serve(body: unknown, connection: ShardConnection): void {
+    // `shardVerbs` lists each verb's arguments: a shard id or a store's name, then a flag or a map version.
     const [verb, first, second, request] = Array.isArray(body) ? (body as unknown[]) : []
     const { catalog, copies, group } = this.#options
     const answer = (value: unknown): void => connection.done(undefined, value)
@@ -107,7 +108,7 @@ export class ShardServer {
     })
   }
 
-  /** Adds the addresses of the replicas that serve while a convergent one catches up. The client may not know them. */
+  /** A convergent replica that is catching up names the nodes that can serve. This gives the client their addresses. */
   #withHolders({ code, message, details }: AlthingError): AlthingError {
     const ids = details?.['holders'] as readonly NodeId[]
     return refusal(code, message, { copies: ids.flatMap((id) => this.#options.book.addressOf(id) ?? []) })

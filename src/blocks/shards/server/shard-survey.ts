@@ -11,7 +11,7 @@ import { CallMeter } from './call-meter.ts'
 
 /** The status that a shard's leader reports to the shard keeper. */
 export interface Survey {
-  /** This and `decided` list transactions that have been open so long that their clients may have died. */
+  /** Prepared transactions, and commit decisions, that have been open so long that their clients may have died. */
   readonly prepared: readonly { readonly id: string; readonly primary: number }[]
   readonly decided: readonly Decision[]
   /** The number of decisions that are kept, of any age. */
@@ -31,6 +31,7 @@ const maxRegionSamples = 32
 export class ShardSurvey {
   readonly meter: CallMeter
   readonly #clock: Clock
+  /** Ring buffers of the latest calls' keys, and of the latest writes' regions. */
   readonly #keys: string[] = []
   readonly #regions: (string | undefined)[] = []
   #writes = 0
@@ -52,15 +53,15 @@ export class ShardSurvey {
 
   take(model: ShardModel): Survey {
     const nowMs = this.#clock.monotonicMs()
-    const seen = new Map<string, number>()
+    const firstSeenMs = new Map<string, number>()
     const isOld = ({ id }: { readonly id: string }): boolean => {
       const sinceMs = this.#firstSeenMs.get(id) ?? nowMs
-      seen.set(id, sinceMs)
+      firstSeenMs.set(id, sinceMs)
       return nowMs - sinceMs >= abandonedAfterMs
     }
     const prepared = model.prepared.all.filter(isOld).map(({ id, primary }) => ({ id, primary }))
     const decided = [...model.decisions.values()].filter(isOld)
-    this.#firstSeenMs = seen
+    this.#firstSeenMs = firstSeenMs
     const isDominant = (region: string | undefined): boolean =>
       this.#regions.filter((each) => each === region).length * 3 >= maxRegionSamples * 2
     return {
@@ -88,13 +89,14 @@ export function* middleOfKeys({ keys }: ShardModel): Generator<void, Position | 
   // Sample about a thousand keys, evenly spaced.
   const step = Math.ceil(keys.versions.size / 1_024)
   const positions: Position[] = []
-  let seen = 0
+  let keyCount = 0
   for (const key of walkKeys(keys.versions.clone(), everyKey)) {
-    if (seen++ % step === 0 && keys.owns(key)) positions.push(positionOf(by, key))
-    if (seen % 4_096 === 0) yield
+    if (keyCount++ % step === 0 && keys.owns(key)) positions.push(positionOf(by, key))
+    if (keyCount % 4_096 === 0) yield
   }
   const cut = cutOf(positions.sort(), 2)
-  if (cut !== null || by === 'range' || seen > maxSamples) return cut
+  if (cut !== null || by === 'range' || keyCount > maxSamples) return cut
+  // A hashed shard with few keys can still be split, in the middle of its hashes.
   return middleOf(spans) ?? null
 }
 

@@ -20,11 +20,11 @@ const retryMs = 20
  */
 export async function transferKeys(world: World, ask: AskShard, transfer: Transfer): Promise<number> {
   try {
-    return await new Attempt(world, ask, transfer).run(false)
+    return await new Attempt(world, ask, transfer).run({ freezesKeys: false })
   } catch (error) {
     if (!isAlthingError(error, 'compacted')) throw error
     // The source changes faster than its history can hold, so the keys must be frozen while they are copied.
-    return await new Attempt(world, ask, transfer).run(true)
+    return await new Attempt(world, ask, transfer).run({ freezesKeys: true })
   }
 }
 
@@ -34,6 +34,7 @@ export async function sweepShard(ask: AskShard, shard: number, transfer: number,
     from = (await ask(shard, { type: 'sweep', transfer, attempt, from })) as string | null
 }
 
+/** One attempt at a transfer. The target "stages" keys: it stores them, but serves them only after `takeOver`. */
 class Attempt {
   readonly #world: World
   readonly #ask: AskShard
@@ -49,10 +50,12 @@ class Attempt {
     this.#transfer = transfer
   }
 
-  async run(freezesKeys: boolean): Promise<number> {
+  /** Copies the keys, catches up, and changes their owner. With `freezesKeys`, the source stops serving them first. */
+  async run({ freezesKeys }: { readonly freezesKeys: boolean }): Promise<number> {
     const { id: transfer, from, to, spans } = this.#transfer
     const handOver = (): Promise<number> => this.#untilRevision(from, { type: 'handOver', transfer, spans })
     const attempt = (await this.#ask(to, { type: 'receive', transfer })) as number
+    // The target has already taken over. Repeating `handOver` returns its revision.
     if (attempt === 0) return await handOver()
     this.#attempt = attempt
     await sweepShard(this.#ask, to, transfer, attempt)

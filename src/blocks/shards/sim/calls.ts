@@ -8,7 +8,7 @@ import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 /** A transaction in the form that the checkers take, with the workload's tag. */
 export type Call<Tag> = Operation & { readonly tag: Tag }
 
-export interface Asked<Tag> {
+interface CallRequest<Tag> {
   readonly process: string
   readonly tag: Tag
   readonly steps: readonly (readonly JsonValue[])[]
@@ -23,7 +23,7 @@ export class Calls<Tag> {
   /** Performs and records a call. Resolves with `undefined` if it failed. */
   perform<Reply>(
     user: ShardUser,
-    { process, tag, steps }: Asked<Tag>,
+    { process, tag, steps }: CallRequest<Tag>,
     call: () => Promise<Reply>,
     results: (reply: Reply) => readonly JsonValue[],
   ): Promise<Reply | undefined> {

@@ -14,7 +14,7 @@ export class Follower {
   isWatching = false
   readonly #mirror = new Map<string, KeyValue>()
   /** The batch number and revision of the event that put each value. */
-  readonly #seen = new Map<JsonValue, string>()
+  readonly #deliveryByValue = new Map<JsonValue, string>()
   #revision = 0
   #batches = 0
 
@@ -39,10 +39,11 @@ export class Follower {
   /** Checks that a transaction's puts were delivered together, and only if it took effect. Returns any problem. */
   judge(operations: readonly Operation[]): string | undefined {
     for (const { input, output, outcome } of operations) {
+      // A step is `[verb, key, value]`. An `if` step is a condition, and its output is the value that was found.
       const steps = input as readonly (readonly JsonValue[])[]
       const events = steps
         .filter(([verb]) => verb === 'put')
-        .map(([, , value]) => this.#seen.get(value ?? null))
+        .map(([, , value]) => this.#deliveryByValue.get(value ?? null))
       if (new Set(events).size > 1)
         return `the puts of ${JSON.stringify(input)} were not delivered atomically: ${events.join(', ')}`
       if (events.length === 0 || outcome === 'unknown') continue
@@ -90,9 +91,9 @@ export class Follower {
     const value = textOf(event.kv)
     if (event.kv.version !== (known?.version ?? 0) + 1)
       return `${key} went from ${describe(known)} to ${describe(event.kv)}`
-    if (event.kv.lease === 0 && this.#seen.has(value)) return `${value} was put twice`
+    if (event.kv.lease === 0 && this.#deliveryByValue.has(value)) return `${value} was put twice`
     this.#mirror.set(key, event.kv)
-    this.#seen.set(value, `batch ${this.#batches} revision ${event.kv.modRevision}`)
+    this.#deliveryByValue.set(value, `batch ${this.#batches} revision ${event.kv.modRevision}`)
     return undefined
   }
 }

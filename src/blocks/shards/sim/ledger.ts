@@ -5,6 +5,7 @@ import { Calls } from './calls.ts'
 import { accounts, items, rangeOf } from './keys.ts'
 import { putting, type ShardUser, textOf } from './shard-user.ts'
 
+/** One operation of a transaction. `if` is a condition: the key has this value, or is absent for `null`. */
 type Step =
   | readonly ['get', string]
   | readonly ['if', string, string | null]
@@ -32,12 +33,8 @@ export class Ledger {
     const range = { key: rangeOf('a').key, end: rangeOf('i').end }
     const asked = { process: user.name, tag: undefined, steps: [['range', range.key, range.end]] }
     const order = user.random.pick(['ascending', 'descending'] as const)
-    const reply = await this.calls.perform(
-      user,
-      asked,
-      () => user.store.range({ ...range, order }),
-      ({ kvs }) => [objectOf(kvs)],
-    )
+    const read = () => user.store.range({ ...range, order })
+    const reply = await this.calls.perform(user, asked, read, ({ kvs }) => [objectOf(kvs)])
     if (reply === undefined) return false
     this.counts.audits++
     const keys = reply.kvs.map(({ key }) => key)

@@ -17,7 +17,7 @@ export async function cutOffOneReplica(run: ShardRun): Promise<void> {
   const { testbed, registers: history } = run
   const { simulation, cluster, configuration } = testbed
   const { onPartition } = configuration.settings
-  const mustCome = mustComeIn(simulation)
+  const waitFor = mustComeIn(simulation)
   const random = simulation.random('minority')
   const key = random.pick(registers)
   const [shard] = new ShardFinder(testbed.map).of({ key })
@@ -39,13 +39,14 @@ export async function cutOffOneReplica(run: ShardRun): Promise<void> {
     await tryAll(run, user, key, id)
   }
   const minority = testbed.spawn('minority', cutOff, [address])
-  await mustCome('calls-end', 'the calls of the minority have ended', healingLimitMs, () => minority.isDone)
+  await waitFor('calls-end', 'the calls of the minority have ended', healingLimitMs, () => minority.isDone)
   const majority = testbed.spawn('majority', (user) => until(user, () => history.put(user, user.name, [key])))
-  await mustCome('makes-progress', 'the majority takes a write', healingLimitMs, () => majority.isDone)
+  await waitFor('makes-progress', 'the majority takes a write', healingLimitMs, () => majority.isDone)
   rejoin()
   run.counts[`minority: ${onPartition}`] = 1
 }
 
+/** Makes each kind of call at the isolated replica, and checks that it is served only if the policy allows. */
 async function tryAll(
   { registers: history, testbed }: ShardRun,
   user: ShardUser,
@@ -72,9 +73,9 @@ async function tryAll(
       `node ${node} was cut off under the policy ${onPartition}, and ${behavior}`,
     )
   }
-  const alone = replication === 'quorum' ? { quorum: { w: 1 } } : {}
-  const needOthers = ['linearizable', 'bounded', ...(onPartition === 'continue' ? [] : ['quorum'])]
-  const strong = levelsOf(settings).filter((level) => needOthers.includes(level))
+  const singleReplicaQuorum = replication === 'quorum' ? { quorum: { w: 1 } } : {}
+  const levelsNeedingPeers = ['linearizable', 'bounded', ...(onPartition === 'continue' ? [] : ['quorum'])]
+  const strong = levelsOf(settings).filter((level) => levelsNeedingPeers.includes(level))
   await Promise.all([
     expect('a weak read', onPartition !== 'refuse', (process) =>
       history.get(user, process, key, 'eventual', longTimeout),
@@ -83,7 +84,7 @@ async function tryAll(
       expect(`a ${level} read`, false, (process) => history.get(user, process, key, level, longTimeout)),
     ),
     expect('a write', onPartition === 'continue', (process) =>
-      history.put(user, process, [key], { ...longTimeout, ...alone }),
+      history.put(user, process, [key], { ...longTimeout, ...singleReplicaQuorum }),
     ),
   ])
 }

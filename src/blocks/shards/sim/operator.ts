@@ -22,7 +22,7 @@ export class Operator {
     this.#survival = survival
   }
 
-  async work(user: ShardUser, admin: ShardAdmin, begun: () => Promise<void>): Promise<void> {
+  async work(user: ShardUser, admin: ShardAdmin, onBegun: () => Promise<void>): Promise<void> {
     const { configuration, random } = user
     for (;;) {
       await think(user, configuration.operatorMsMean)
@@ -30,11 +30,11 @@ export class Operator {
       const status = await attempt(user, () => admin.describe(configuration.settings.name))
       if (status === undefined) continue
       const [action, perform] = random.pick(this.#actions(user, admin, status))
-      const endQuiet = this.#survival.keepQuiet(10_000)
+      const resumeDiskFaults = this.#survival.keepQuiet(10_000)
       if ((await attempt(user, () => perform().then(() => true), refusals)) === undefined) continue
-      endQuiet()
+      resumeDiskFaults()
       this.counts[action]++
-      if (random.chance(0.5)) await begun()
+      if (random.chance(0.5)) await onBegun()
     }
   }
 

@@ -21,7 +21,7 @@ export class Registers {
   readonly counts = { tokensPassed: 0 }
   readonly #configuration: ShardConfiguration
   readonly #visitors: readonly Visitor[]
-  readonly #stamps = new Map<unknown, number>()
+  readonly #revisionByValue = new Map<unknown, number>()
   #values = 0
   #newcomers = 0
 
@@ -33,27 +33,25 @@ export class Registers {
   /** Convergent stores order writes by their stamps, which follow clocks that faults may have skewed. */
   get writeOrder(): WriteOrderOptions {
     if (!isConvergent(this.#configuration.settings.replication)) return {}
-    return { versionOf: ({ input }) => this.#stamps.get((input as string[][])[0]?.[2]) as number }
+    return { versionOf: ({ input }) => this.#revisionByValue.get((input as string[][])[0]?.[2]) as number }
   }
 
   async once(user: ShardUser): Promise<void> {
-    const turn = user.random.float()
-    if (turn < 0.2) await this.#chase(user)
-    else if (turn < 0.3 && !isConvergent(this.#configuration.settings.replication)) await this.#race(user)
+    const roll = user.random.float()
+    if (roll < 0.2) await this.#readEffectThenCause(user)
+    else if (roll < 0.3 && !isConvergent(this.#configuration.settings.replication))
+      await this.#readDuringTxn(user)
     else await this.#serve(user)
   }
 
   /** Puts without pausing, so that writes land in each step of a transfer that has just begun. */
   async burst(user: ShardUser): Promise<void> {
-    await Promise.all(
-      user.random
-        .shuffle(registers)
-        .slice(0, 3)
-        .map(async (key) => {
-          const { name, session } = this.#newcomer()
-          for (let i = 0; i < 12; i++) if (!(await this.put(user, name, [key], { session }))) break
-        }),
-    )
+    const keys = user.random.shuffle(registers).slice(0, 3)
+    const putMany = async (key: string): Promise<void> => {
+      const { name, session } = this.#newSession()
+      for (let i = 0; i < 12; i++) if (!(await this.put(user, name, [key], { session }))) break
+    }
+    await Promise.all(keys.map(putMany))
   }
 
   /** Returns false if the read failed. */
@@ -66,13 +64,9 @@ export class Registers {
   ): Promise<boolean> {
     const options = { ...optionsOf(level, this.#configuration), ...more }
     const asked = { process, tag: level, steps: [['get', key]] }
-    const reply = await this.calls.perform(
-      user,
-      asked,
-      () => user.store.range({ key }, options),
-      ({ kvs }) => [textOf(kvs[0])],
-    )
-    for (const kv of reply?.kvs ?? []) this.#stamps.set(textOf(kv), kv.modRevision)
+    const read = () => user.store.range({ key }, options)
+    const reply = await this.calls.perform(user, asked, read, ({ kvs }) => [textOf(kvs[0])])
+    for (const kv of reply?.kvs ?? []) this.#revisionByValue.set(textOf(kv), kv.modRevision)
     return reply !== undefined
   }
 
@@ -86,13 +80,9 @@ export class Registers {
     const steps = keys.map((key) => ['put', key, `v${++this.#values}`] as const)
     const then = steps.map(([, key, value]) => putting(key, value))
     const asked = { process, tag: 'write', steps } as const
-    const reply = await this.calls.perform(
-      user,
-      asked,
-      () => user.store.txn({ then }, options),
-      () => steps.map(() => null),
-    )
-    if (reply !== undefined) this.#stamps.set(steps[0]?.[2], reply.revision)
+    const write = () => user.store.txn({ then }, options)
+    const reply = await this.calls.perform(user, asked, write, () => steps.map(() => null))
+    if (reply !== undefined) this.#revisionByValue.set(steps[0]?.[2], reply.revision)
     return reply !== undefined
   }
 
@@ -108,10 +98,10 @@ export class Registers {
     const { settings } = this.#configuration
     const level = random.pick(levelsOf(settings))
     for (let left = random.integer(1, 6); left > 0; left--) {
-      const isBoth = !isConvergent(settings.replication) && random.chance(0.1)
-      if (isBoth) user.mayBeStruck()
-      if (isBoth || random.chance(0.3))
-        await this.put(user, visitor.name, isBoth ? keys : [random.pick(keys)], { session })
+      const putsBothKeys = !isConvergent(settings.replication) && random.chance(0.1)
+      if (putsBothKeys) user.mayBeStruck()
+      if (putsBothKeys || random.chance(0.3))
+        await this.put(user, visitor.name, putsBothKeys ? keys : [random.pick(keys)], { session })
       else await this.get(user, visitor.name, random.pick(keys), level, level === 'quorum' ? {} : { session })
       visitor.token = session.token
     }
@@ -119,14 +109,14 @@ export class Registers {
   }
 
   /** One session puts a cause and its effect. Then fresh sessions read the effect, followed by the cause. */
-  async #chase(user: ShardUser): Promise<void> {
+  async #readEffectThenCause(user: ShardUser): Promise<void> {
     const keys = user.random.shuffle(registers).slice(0, 2)
-    const writer = this.#newcomer()
+    const writer = this.#newSession()
     for (const key of keys) await this.put(user, writer.name, [key], { session: writer.session })
     const levels = user.random.shuffle(levelsOf(this.#configuration.settings)).slice(0, 3)
     await Promise.all(
       levels.map(async (level) => {
-        const { name, session } = this.#newcomer()
+        const { name, session } = this.#newSession()
         for (const key of keys.toReversed())
           await this.get(user, name, key, level, level === 'quorum' ? {} : { session })
       }),
@@ -134,20 +124,20 @@ export class Registers {
   }
 
   /** Sessions read two keys alternately while one transaction puts both. */
-  async #race(user: ShardUser): Promise<void> {
+  async #readDuringTxn(user: ShardUser): Promise<void> {
     const keys = user.random.shuffle(registers).slice(0, 2)
     let isDone = false
     const read = async (level: Level): Promise<void> => {
-      const { name, session } = this.#newcomer()
+      const { name, session } = this.#newSession()
       for (let turn = 0; !isDone && turn < 8; turn++)
         await this.get(user, name, keys[turn % 2] as string, level, { session })
     }
     user.mayBeStruck()
-    const put = this.put(user, this.#newcomer().name, keys).then(() => (isDone = true))
+    const put = this.put(user, this.#newSession().name, keys).then(() => (isDone = true))
     await Promise.all([put, read('linearizable'), read(user.random.pick(['sequential', 'causal'] as const))])
   }
 
-  #newcomer(): { readonly name: string; readonly session: Session } {
+  #newSession(): { readonly name: string; readonly session: Session } {
     return { name: `newcomer${++this.#newcomers}`, session: new Session() }
   }
 }

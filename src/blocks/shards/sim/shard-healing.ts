@@ -19,7 +19,7 @@ export async function until({ world }: ShardUser, condition: () => Promise<boole
 export async function mustSettle(run: ShardRun): Promise<void> {
   const { testbed, ledger, follower } = run
   const { name } = testbed.configuration.settings
-  const mustCome = mustComeIn(testbed.simulation)
+  const waitFor = mustComeIn(testbed.simulation)
   const settler = run.administer('settler', async (user, admin) => {
     const stopSplits = () => admin.configure(name, { splitCallsPerSecond: 0 }).then(() => true)
     await until(user, async () => (await attempt(user, stopSplits, ['conflict'])) === true)
@@ -30,29 +30,22 @@ export async function mustSettle(run: ShardRun): Promise<void> {
       return status?.transfers.length === 0 && !isMoving
     })
   })
-  await mustCome('transfers-end', 'all transfers and moves have ended', healingLimitMs, () => settler.isDone)
+  await waitFor('transfers-end', 'all transfers and moves have ended', healingLimitMs, () => settler.isDone)
   run.counts['handovers'] = testbed.map.handovers
   if (!run.isOrdered) return
-  const steps = [
-    ['locks-end', 'all accounts can be read', (user: ShardUser) => ledger.audit(user)],
-    [
-      'lease-ends',
-      'the keys of all leases are gone',
-      async (user: ShardUser) => (await attempt(user, () => user.store.range(rangeOf('l'))))?.count === 0,
-    ],
-    [
-      'watch-delivery',
-      'the watch has delivered every change',
-      async (user: ShardUser) => {
-        const reply = await attempt(user, () => user.store.range({ key: 'a', end: 'z' }))
-        return reply !== undefined && follower.holds(reply.kvs)
-      },
-    ],
-  ] as const
-  for (const [invariant, what, condition] of steps) {
+  const mustSee = (invariant: string, what: string, condition: (user: ShardUser) => Promise<boolean>) => {
     const checker = testbed.spawn(invariant, (user) => until(user, () => condition(user)))
-    await mustCome(invariant, what, healingLimitMs, () => checker.isDone)
+    return waitFor(invariant, what, healingLimitMs, () => checker.isDone)
   }
+  await mustSee('locks-end', 'all accounts can be read', (user) => ledger.audit(user))
+  await mustSee('lease-ends', 'the keys of all leases are gone', async (user) => {
+    const reply = await attempt(user, () => user.store.range(rangeOf('l')))
+    return reply?.count === 0
+  })
+  await mustSee('watch-delivery', 'the watch has delivered every change', async (user) => {
+    const reply = await attempt(user, () => user.store.range({ key: 'a', end: 'z' }))
+    return reply !== undefined && follower.holds(reply.kvs)
+  })
 }
 
 /** Checks convergence: a client of each node reads every register locally, until all agree on the last write. */

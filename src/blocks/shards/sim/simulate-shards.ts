@@ -67,6 +67,7 @@ export class ShardRun {
     Object.assign(this.counts, { [replication]: 1, [`by ${by}`]: 1 })
   }
 
+  /** How often each notable event happened, which shows what the run has covered. */
   get reached(): Record<string, number> {
     const parts = [this, this.registers, this.ledger, this.#tenants, this.follower, this.#operator]
     return Object.assign({}, ...parts.map(({ counts }) => counts)) as Record<string, number>
@@ -75,18 +76,14 @@ export class ShardRun {
   async play(): Promise<Judgement> {
     const { testbed } = this
     const { simulation, configuration } = testbed
-    const mustCome = mustComeIn(simulation)
-    const first = testbed.spawn('follower', async (user) =>
+    const waitFor = mustComeIn(simulation)
+    const watcher = testbed.spawn('follower', async (user) =>
       this.isOrdered ? this.follower.follow(user) : undefined,
     )
-    await mustCome(
-      'makes-progress',
-      'the store is created',
-      healingLimitMs,
-      () => first.isDone || this.follower.isWatching,
-    )
+    const isCreated = (): boolean => watcher.isDone || this.follower.isWatching
+    await waitFor('makes-progress', 'the store is created', healingLimitMs, isCreated)
     const users = Array.from({ length: configuration.users }, (_, i) =>
-      testbed.spawn(`user${i + 1}`, (user) => this.#use(user)),
+      testbed.spawn(`user${i + 1}`, (user) => this.#runWorkloads(user)),
     )
     const operator = this.administer('operator', (user, admin) =>
       this.#operator.work(user, admin, () => this.registers.burst(user)),
@@ -95,7 +92,7 @@ export class ShardRun {
     await simulation.runUntil(simulation.nowMs + configuration.cluster.seconds * 1_000)
     testbed.heal()
     testbed.stopUsers()
-    await mustCome('calls-end', 'every simulated client has finished', healingLimitMs, () =>
+    await waitFor('calls-end', 'every simulated client has finished', healingLimitMs, () =>
       [...users, operator].every(({ isDone }) => isDone),
     )
     await mustSettle(this)
@@ -122,12 +119,9 @@ export class ShardRun {
     })
   }
 
-  async #use(user: ShardUser): Promise<void> {
+  async #runWorkloads(user: ShardUser): Promise<void> {
     const { thinkMsMean } = user.configuration
-    const repeat = async (
-      work: { once(user: ShardUser): Promise<void> },
-      restMsMean: number,
-    ): Promise<void> => {
+    const repeat = async (work: Registers | Ledger | Tenants, restMsMean: number): Promise<void> => {
       for (; !user.isStopping(); await think(user, restMsMean)) await work.once(user)
     }
     await Promise.all([

@@ -6,7 +6,7 @@ import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 const ttlMs = 1_500
 /** The share of the TTL for which a lease certainly lives, since the nodes' clocks may run fast. */
 const sureShare = 0.95
-const gone = ['lease-not-found']
+const leaseEnded = ['lease-not-found']
 
 /** A workload that puts keys in several shards on one lease. They must stay while it lives, and go with it. */
 export class Tenants {
@@ -24,18 +24,18 @@ export class Tenants {
       .slice(random.integer(0, 2))
       .map((key) => putting(`${key}${lease}`, `on ${lease}`, lease))
     user.mayBeStruck()
-    if ((await attempt(user, () => store.txn({ then }), gone)) === undefined) return
+    if ((await attempt(user, () => store.txn({ then }), leaseEnded)) === undefined) return
     await pause(world, random.between(0, ttlMs / 2))
-    const held = await this.#keysOn(user, lease)
-    if (held !== undefined && user.nowMs() < untilMs) {
+    const keyCount = await this.#keysOn(user, lease)
+    if (keyCount !== undefined && user.nowMs() < untilMs) {
       this.counts.leasesHeld++
-      if (held !== then.length)
+      if (keyCount !== then.length)
         user.observations.violated(
           'lease-never-early',
-          `lease ${lease} lives, with ${held} of its ${then.length} keys`,
+          `lease ${lease} lives, with ${keyCount} of its ${then.length} keys`,
         )
     }
-    if (random.chance(0.5) || (await attempt(user, () => store.revokeLease(lease), gone)) === undefined)
+    if (random.chance(0.5) || (await attempt(user, () => store.revokeLease(lease), leaseEnded)) === undefined)
       return
     this.counts.leasesRevoked++
     const left = (await this.#keysOn(user, lease)) ?? 0

@@ -8,7 +8,8 @@ import { ShardedStores } from './sharded-stores.ts'
 /** The most callers that may have requests or watches in flight on one node. */
 const maxCallers = 256
 
-interface Speaker {
+/** The caller in whose name this node acts, and the node's own credentials that allow it to. */
+interface Delegation {
   readonly principal: PrincipalRef
   credentials(): Credentials
 }
@@ -16,9 +17,9 @@ interface Speaker {
 export interface CallerStoresOptions {
   readonly world: World
   /** Opens a client of the cluster, through which this node acts in the caller's name. */
-  open(speaker: Speaker): Store
+  open(delegation: Delegation): Store
   /** Like `open`, for an existing sharded store. */
-  openSharded(speaker: Speaker, name: string): Promise<Store>
+  openSharded(delegation: Delegation, name: string): Promise<Store>
   credentials(): Credentials
 }
 
@@ -35,7 +36,7 @@ interface CallerStore {
   readonly store: Store
   readonly sharded: ShardedStores
   readonly services: Map<unknown, Closable>
-  uses: number
+  activeRequests: number
 }
 
 /** Keeps a cluster client for each HTTP caller, so that the nodes check its permissions as for any other client. */
@@ -56,7 +57,7 @@ export class CallerStores {
     const entry = this.#stores.get(name) ?? this.#open(principal)
     this.#stores.delete(name)
     this.#stores.set(name, entry)
-    entry.uses++
+    entry.activeRequests++
     let isReleased = false
     return {
       store: entry.store,
@@ -71,7 +72,7 @@ export class CallerStores {
       release: () => {
         if (isReleased) return
         isReleased = true
-        entry.uses--
+        entry.activeRequests--
       },
     }
   }
@@ -85,18 +86,18 @@ export class CallerStores {
   #open(principal: PrincipalRef): CallerStore {
     if (this.#stores.size >= maxCallers) this.#closeIdle()
     const { open, openSharded, credentials } = this.#options
-    const speaker = { principal, credentials }
+    const delegation = { principal, credentials }
     return {
-      store: open(speaker),
-      sharded: new ShardedStores((name) => openSharded(speaker, name)),
+      store: open(delegation),
+      sharded: new ShardedStores((name) => openSharded(delegation, name)),
       services: new Map(),
-      uses: 0,
+      activeRequests: 0,
     }
   }
 
   #closeIdle(): void {
     for (const [name, entry] of this.#stores) {
-      if (entry.uses > 0) continue
+      if (entry.activeRequests > 0) continue
       this.#stores.delete(name)
       void closeAll(entry)
       return

@@ -1,4 +1,5 @@
 import type { ByteString } from '../../../../core/base/bytes.ts'
+import { sum } from '../../../../core/base/sum.ts'
 import {
   type AlthingError,
   asAlthingError,
@@ -75,7 +76,7 @@ export class ConvergentStore implements Store {
   readonly #shards: ReadonlySet<number>
   readonly #isCausal: boolean
   readonly #session = new Session()
-  readonly #explained = new Set<string>()
+  readonly #warnedQuorums = new Set<string>()
 
   constructor(world: World, router: ShardRouter, home: ClusterStore) {
     const { settings, map } = router
@@ -94,7 +95,7 @@ export class ConvergentStore implements Store {
 
   async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
     validateRange(request)
-    if (request.revision !== undefined) throw this.#missing('reads at an older revision')
+    if (request.revision !== undefined) throw this.#unsupported('reads at an older revision')
     const operation = { ...clientRange(request), op: 'range' } as const
     const plan = this.#plan(operation, options)
     const shards = this.#router.shardsOf(operation)
@@ -118,44 +119,44 @@ export class ConvergentStore implements Store {
     const { compare = [], then = [], else: otherwise = [] } = request
     const given = { type: 'txn', compare, then, else: otherwise } as const
     validateMutation(given)
-    if (compare.length > 0) throw this.#missing('conditions')
-    if (then.length !== 1) throw this.#missing('multi-operation or conditional transactions')
+    if (compare.length > 0) throw this.#unsupported('conditions')
+    if (then.length !== 1) throw this.#unsupported('multi-operation or conditional transactions')
     const operation = clientMutation(given).then[0] as Operation
     if (operation.op === 'range') {
       const { revision, ...rangeReply } = await this.range(operation, options)
       return { revision, succeeded: true, replies: [{ op: 'range', ...rangeReply }] }
     }
-    if (operation.op === 'put' && (operation.lease ?? 0) !== 0) throw this.#missing('leases')
+    if (operation.op === 'put' && (operation.lease ?? 0) !== 0) throw this.#unsupported('leases')
     const plan = this.#plan(operation, options)
     const answers =
       operation.op === 'delete' && operation.end !== undefined
-        ? await this.#clear({ ...operation }, plan)
+        ? await this.#deleteRange({ ...operation }, plan)
         : [await this.#ask(this.#router.shardOf(operation.key), operation, plan)]
     return { revision: revisionOf(answers), succeeded: true, replies: [replyOf(operation, answers)] }
   }
 
   grantLease(): Promise<never> {
-    return Promise.reject(this.#missing('leases'))
+    return Promise.reject(this.#unsupported('leases'))
   }
 
   keepLeaseAlive(): Promise<never> {
-    return Promise.reject(this.#missing('leases'))
+    return Promise.reject(this.#unsupported('leases'))
   }
 
   revokeLease(): Promise<never> {
-    return Promise.reject(this.#missing('leases'))
+    return Promise.reject(this.#unsupported('leases'))
   }
 
   leases(): Promise<never> {
-    return Promise.reject(this.#missing('leases'))
+    return Promise.reject(this.#unsupported('leases'))
   }
 
   compact(): Promise<never> {
-    return Promise.reject(this.#missing('history to compact'))
+    return Promise.reject(this.#unsupported('history to compact'))
   }
 
   watch(): Watch {
-    const next = (): Promise<never> => Promise.reject(this.#missing('watches'))
+    const next = (): Promise<never> => Promise.reject(this.#unsupported('watches'))
     return { [Symbol.asyncIterator]: () => ({ next }), close: () => {} }
   }
 
@@ -175,20 +176,22 @@ export class ConvergentStore implements Store {
     return this.#home.close()
   }
 
+  /** Validates a call's options, and derives the settings of its requests. */
   #plan(operation: Operation, options: ReadOptions): Plan {
     const { settings, link } = this.#router
     const { consistency, session, maxStalenessMs, replaces } = options
     const isRead = operation.op === 'range'
     checkReadOptions(options, true)
     this.#checkLevel(options)
-    const isOfOneKey = operation.op === 'put' || operation.end === undefined
-    if (replaces !== undefined && (isRead || !isOfOneKey || settings.conflicts !== 'keep-siblings'))
+    const isSingleKey = operation.op === 'put' || operation.end === undefined
+    if (replaces !== undefined && (isRead || !isSingleKey || settings.conflicts !== 'keep-siblings'))
       throw invalidArgument(
         'replaces',
         replaces,
         "omitted, except when writing one key in a store with conflicts 'keep-siblings'",
       )
     if (link.isClosed) throw closedError(isRead ? undefined : 'none')
+    // A read uses the session unless it is weak or relies on its quorum. A write to one key always uses it.
     const isWeak = consistency === 'eventual' || consistency === 'serializable'
     const isByQuorum = settings.replication === 'quorum' && consistency === undefined && session === undefined
     return {
@@ -198,21 +201,21 @@ export class ConvergentStore implements Store {
       wantsSiblings: false,
       call: new TimedCall(this.#world, options, link.timeoutMs),
       session: new SessionStamps(session ?? this.#session, this.#shards),
-      followsSession: (!isRead && isOfOneKey) || !(isWeak || isByQuorum),
+      followsSession: (!isRead && isSingleKey) || !(isWeak || isByQuorum),
     }
   }
 
   #checkLevel({ consistency }: ReadOptions): void {
     if (consistency === 'linearizable' || consistency === 'sequential')
-      throw this.#missing(`${consistency} reads`)
+      throw this.#unsupported(`${consistency} reads`)
     if (consistency === 'causal' && !this.#isCausal)
-      throw this.#missing(
+      throw this.#unsupported(
         'causal reads',
         `multi-primary with at most ${maxCausalShards} shards, raft, primary-backup or chain`,
       )
   }
 
-  /** Returns a call's quorum. A read that names a consistency level needs only one replica. */
+  /** Returns a call's quorum, and warns once if R + W <= N. A read that names a consistency level needs one replica. */
   #quorum({ quorum: given, consistency }: ReadOptions, isRead: boolean): Quorum {
     const { settings } = this.#router
     if (settings.replication !== 'quorum') {
@@ -222,14 +225,15 @@ export class ConvergentStore implements Store {
     const quorum = quorumOf(settings, given)
     if (isRead && consistency !== undefined && given?.r === undefined) return { ...quorum, r: 1 }
     const { n, r, w } = quorum
-    if (r + w <= n && !this.#explained.has(`${n} ${r} ${w}`)) {
-      this.#explained.add(`${n} ${r} ${w}`)
+    if (r + w <= n && !this.#warnedQuorums.has(`${n} ${r} ${w}`)) {
+      this.#warnedQuorums.add(`${n} ${r} ${w}`)
       const { text } = explainQuorum({ ...quorum, onPartition: settings.onPartition })
       this.#world.logger.log('warn', text, { store: settings.name, ...quorum })
     }
     return quorum
   }
 
+  /** Sends one request. `floor` names the shard's writes that the replica must have, and `after` a write's causes. */
   async #ask(shard: number, operation: Operation, plan: Plan): Promise<ConvergentAnswer> {
     const { session, call, followsSession } = plan
     const isRead = operation.op === 'range'
@@ -250,7 +254,7 @@ export class ConvergentStore implements Store {
   }
 
   /** Deletes a range in batches. After a failure, any of its keys may be deleted. */
-  async #clear(operation: Delete, plan: Plan): Promise<ConvergentAnswer[]> {
+  async #deleteRange(operation: Delete, plan: Plan): Promise<ConvergentAnswer[]> {
     const answers: ConvergentAnswer[] = []
     const clearShard = async (shard: number): Promise<void> => {
       for (let key: ByteString | undefined = operation.key; key !== undefined; ) {
@@ -270,7 +274,7 @@ export class ConvergentStore implements Store {
     throw withOutcome(first, isUntouched ? 'none' : 'unknown')
   }
 
-  #missing(what: string, styles = 'raft, primary-backup or chain'): AlthingError {
+  #unsupported(what: string, styles = 'raft, primary-backup or chain'): AlthingError {
     const { name, replication } = this.#router.settings
     const problem = `the store ${name} uses ${replication} replication, which does not support ${what}: use a store with replication ${styles}`
     return refusal('missing-guarantee', problem, { replication })
@@ -310,6 +314,6 @@ function replyOf(
   const previous = answers.flatMap(keyValuesOf).sort((a, b) => (a.key < b.key ? -1 : 1))
   if (operation.op === 'put')
     return previous[0] === undefined ? { op: 'put' } : { op: 'put', previous: previous[0] }
-  const deleted = answers.reduce((sum, { count }) => sum + count, 0)
+  const deleted = sum(answers.map(({ count }) => count))
   return operation.previous === true ? { op: 'delete', deleted, previous } : { op: 'delete', deleted }
 }

@@ -3,6 +3,9 @@ import type { ConvergentAnswer } from '../../server/convergent-calls.ts'
 import { type Cause, type Causes, maxWriters } from '../../../../protocols/convergent/causes.ts'
 import type { Stamps } from '../../../../protocols/convergent/stamps.ts'
 
+/**
+ * A session's counter is named `vSHARD.WRITER`, such as `v7.2`. It holds the stamp of that replica's last seen write.
+ */
 const counterName = /^v([1-9]\d{0,9})\.([1-9]\d{0,9})$/
 
 /**
@@ -35,7 +38,7 @@ export class SessionStamps {
     return causes
   }
 
-  /** Updates the session from a shard's answer. `sent` is the floor that the request carried. */
+  /** Updates the session from a shard's answer. `sent` is the version vector that the request carried. */
   saw(shard: number, sent: Stamps, { forget, floor, after }: ConvergentAnswer): void {
     const session = this.#session
     // Keep a counter that another call has raised meanwhile, at a more up-to-date replica.
@@ -47,6 +50,7 @@ export class SessionStamps {
   }
 }
 
+/** Returns one shard's version vector: the writes that its replica must have before it answers. */
 export function floorOf(causes: Causes, shard: number): Stamps {
   return new Map(
     causes.filter(([causeShard]) => causeShard === shard).map(([, writer, stamp]) => [writer, stamp]),

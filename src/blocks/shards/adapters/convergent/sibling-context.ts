@@ -2,6 +2,7 @@ import { invalidArgument } from '../../../../core/contracts/errors.ts'
 import { maxReplaced } from '../../server/convergent-calls.ts'
 import type { WriteId } from '../../../../protocols/convergent/entry.ts'
 
+/** A context is the format number 1, then `~WRITER-STAMP` in base 36 for each version, such as `1~2-kf3a~3-kf3b`. */
 const contextPattern = /^1(?:~[0-9a-z]{1,7}-[0-9a-z]{1,11})*$/
 
 /** Encodes the versions that were read. A forged context can replace only what its writer may replace anyway. */
