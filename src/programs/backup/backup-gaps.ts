@@ -10,7 +10,7 @@ export interface Expected {
   readonly elsewhere: readonly string[]
 }
 
-/** Lists what a backup lacks, and why: it was unreadable, left out on request, or is stored elsewhere. */
+/** Lists what a backup lacks, and why: it was unreadable, left out on request (`asked`), or is stored elsewhere. */
 export function gapsOf(saved: Omit<TakenBackup, 'bytes'>, expected: Expected): BackupGap[] {
   const { manifest, groups } = saved
   const gaps: BackupGap[] = []

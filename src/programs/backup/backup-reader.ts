@@ -52,6 +52,7 @@ class BackupScan {
   #offset = 0
   #blockNumber = 0
   #checksum = 0
+  /** The kind of the previous block, or 0 before the first. */
   #lastKind: number = 0
   #groups = 0
   #hasFrames = false
@@ -90,6 +91,7 @@ class BackupScan {
     return length
   }
 
+  /** Checks and decodes one block. Its head holds the data's length at byte 0, the kind at 4 and the checksum at 5. */
   block(head: Buffer, data: Buffer): BackupPart {
     if (data.length < head.readUInt32LE(0))
       throw this.corrupt('the backup is truncated in the middle of a block')

@@ -25,26 +25,27 @@ import { declaredBackups } from './declared-backups.ts'
 import type { RestoredGroup, RestorePlanOptions, VerifiedBackup } from '../../server/backup/backup-types.ts'
 
 export interface RestorePlan {
+  /** The groups that hold a store, group 1 first. */
   readonly groups: readonly RestoredGroup[]
-  /** The group of the backup that becomes group 1. */
-  readonly from: GroupId
-  /** The part of each block, with the groups that it restores. */
-  readonly parts: readonly (readonly [BlockRestore, ReadonlyMap<GroupId, GroupBeginning>])[]
+  /** The id, in the backup, of the group that becomes group 1. */
+  readonly mainGroupId: GroupId
+  /** Each block's restore logic, with the groups that it writes itself, such as partitions and shards. */
+  readonly blocks: readonly { readonly block: BlockRestore; readonly groups: Map<GroupId, GroupBeginning> }[]
 }
 
-// Throws `invalid-argument` for bad members, `not-found` if no saved group can become group 1, and `conflict` if the
-// backup has files without their bytes.
+// Plans a restore, and lets each block adjust the stores' states. Throws `invalid-argument` for bad members,
+// `not-found` if no saved group can become group 1, and `conflict` if the backup has files without their bytes.
 export function planRestore(backup: VerifiedBackup, options: RestorePlanOptions): RestorePlan {
   const plan = planStores(backup, options)
   const groups = plan.groups.map((group) => {
     let { state } = group
-    for (const [part] of plan.parts) state = part.adjust?.({ ...group, state }) ?? state
+    for (const { block } of plan.blocks) state = block.adjust?.({ ...group, state }) ?? state
     return { ...group, state: group.id === 1 ? withOrigin(state, originOf(backup, group, options)) : state }
   })
   return { ...plan, groups }
 }
 
-/** A fingerprint of all that decides the new cluster's first state. */
+/** Describes the restore, with a fingerprint of the backup and the options that decide the cluster's first state. */
 function originOf(
   { manifest, end, groups }: VerifiedBackup,
   mainGroup: RestoredGroup,
@@ -58,46 +59,50 @@ function originOf(
   return `the backup of ${formatTime(manifest.takenAtMs)} (restore ${digest.slice(0, 16)})`
 }
 
+/** Chooses the groups to restore, and places their replicas on the new members. */
 function planStores(backup: VerifiedBackup, options: RestorePlanOptions): RestorePlan {
+  // Each store's revision is raised by `bumpRevision`, so that fencing tokens issued after the backup are not reused.
   const { members, bumpRevision = bumpRevisionDefault, protocol = 'raft' } = options
-  const ids = checkedIds(members)
-  checkMemberCount('the number of members', protocol, ids.length)
+  const memberIds = checkedIds(members)
+  checkMemberCount('the number of members', protocol, memberIds.length)
   checkBump(bumpRevision)
-  const mainGroup =
-    backup.groups.find(({ group }) => group === (options.group ?? 1)) ?? onlyGroup(backup, options)
-  const others = mainGroup.group === 1 ? backup.groups.filter((each) => each !== mainGroup) : []
-  const bumped = restoredState(mainGroup.state, bumpRevision)
-  const restores = declaredBackups().map((each) =>
-    each.plan({ backup, own: mainGroup, bumpRevision, options }),
+  const main = backup.groups.find(({ group }) => group === (options.group ?? 1)) ?? onlyGroup(backup, options)
+  // Only the old group 1 lists the other groups, so they are restored only along with it.
+  const otherStores = main.group === 1 ? backup.groups.filter((each) => each !== main) : []
+  const bumpedState = restoredState(main.state, bumpRevision)
+  const blockRestores = declaredBackups().map((each) =>
+    each.plan({ backup, own: main, bumpRevision, options }),
   )
-  const descriptors = descriptorsIn(mainGroup.state).filter(
-    (each) => restores.some((part) => part.restores?.(each)) || others.some(({ group }) => group === each.id),
+  const descriptors = descriptorsIn(main.state).filter(
+    (each) =>
+      blockRestores.some((block) => block.restores?.(each)) ||
+      otherStores.some(({ group }) => group === each.id),
   )
-  const placement = placeRestored(descriptors, ids)
-  const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]))
-  const mainState = restoredOwnState(bumped, ids, placement)
+  const placement = placeRestored(descriptors, memberIds)
   const votersOf = (id: GroupId): NodeId[] => (placement.get(id) ?? []).toSorted((a, b) => a - b)
+
+  const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]))
   const groups: RestoredGroup[] = [
     {
       id: 1,
       name: ownGroupName,
-      state: mainState,
-      configuration: { voters: ids, addresses, ...namedProtocol(protocol) },
+      state: restoredOwnState(bumpedState, memberIds, placement),
+      configuration: { voters: memberIds, addresses, ...namedProtocol(protocol) },
     },
   ]
-  for (const { group, name, state } of others) {
+  for (const { group, name, state } of otherStores) {
     if (!placement.has(group)) continue
-    const protocol = descriptors.find(({ id }) => id === group)?.protocol
-    const configuration = { voters: votersOf(group), ...(protocol && { protocol }) }
+    const groupProtocol = descriptors.find(({ id }) => id === group)?.protocol
+    const configuration = { voters: votersOf(group), ...(groupProtocol && { protocol: groupProtocol }) }
     groups.push({ id: group, name, state: restoredState(state, bumpRevision), configuration })
   }
-  const parts = restores.map((part) => {
+  const blocks = blockRestores.map((block) => {
     const beginnings = descriptors
-      .filter((each) => part.restores?.(each))
+      .filter((each) => block.restores?.(each))
       .map(({ id, model, protocol }) => [id, { voters: votersOf(id), model, protocol }] as const)
-    return [part, new Map(beginnings)] as const
+    return { block, groups: new Map(beginnings) }
   })
-  return { groups, from: mainGroup.group, parts }
+  return { groups, mainGroupId: main.group, blocks }
 }
 
 /** Durably writes the files that blocks keep beside the groups of member `node`. */
@@ -108,7 +113,7 @@ export async function restoreFiles(
   plan: RestorePlan,
   readAgain: ReadAgain,
 ): Promise<void> {
-  for (const [part] of plan.parts) await part.writeFiles?.(world, directory, node, readAgain)
+  for (const { block } of plan.blocks) await block.writeFiles?.(world, directory, node, readAgain)
 }
 
 /**
@@ -126,9 +131,9 @@ export async function restoreNode(
       'conflict',
       'the folder already contains data: restore the backup into an empty folder',
     )
-  for (const [part, groups] of plan.parts) {
+  for (const { block, groups } of plan.blocks) {
     const here = [...groups].filter(([, { voters }]) => voters.includes(node))
-    await part.writeGroups?.(storage, new Map(here), readAgain)
+    await block.writeGroups?.(storage, new Map(here), readAgain)
   }
   for (const { id, state, configuration } of plan.groups)
     if (configuration.voters.includes(node))

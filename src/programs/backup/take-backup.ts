@@ -1,3 +1,4 @@
+import { answerFields } from '../../cluster/operating/call-fields.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import {
@@ -9,7 +10,6 @@ import {
 import { gapsOf, withGaps } from './backup-gaps.ts'
 import type { ListedGroup } from '../../cluster/backup/backup-source.ts'
 import { BackupWriter } from '../../server/backup/backup-writer.ts'
-import { answerFields } from '../../cluster/backup/answer-fields.ts'
 import type { BegunStore, BlockSaving } from '../../server/backup/block-backup.ts'
 import { chunksOf, endBackup, section, unreadable, wholeIn } from '../../server/backup/backup-sections.ts'
 import { declaredBackups } from './declared-backups.ts'
@@ -43,6 +43,7 @@ export async function* takeBackup(
   }
 }
 
+/** Writes the requested stores, with `all` also those that they list, then the blocks' data, and last the gaps. */
 async function* takeParts(
   options: TakeBackupOptions,
   open: Set<BegunStore>,
@@ -51,8 +52,8 @@ async function* takeParts(
   const { all: wantsAll = false } = options
   const stores: OpenStore[] = []
   const frozen = new Map<number | string, OpenStore>()
-  const gaps = await options.prepare?.(async (group) => {
-    const node = options.groups.find((each) => each.group === group)?.node
+  const prepareGaps = await options.prepare?.(async (group) => {
+    const node = options.groups.find((saving) => saving.group === group)?.node
     if (node === undefined || frozen.has(group))
       throw new AlthingError('conflict', `group ${group} cannot be saved in step with two main stores`)
     const begun = await begin(node, group, options, { joint: true })
@@ -67,34 +68,37 @@ async function* takeParts(
   if (first === undefined) throw new AlthingError('invalid-argument', 'there is no group to back up')
   const listedGroups = stores.flatMap(({ groups = [] }) => groups)
   for (const { group, isStore } of wantsAll ? listedGroups : []) {
-    if (!isStore || stores.some((each) => each.group.group === group)) continue
+    if (!isStore || stores.some((saving) => saving.group.group === group)) continue
     const node = options.nodeOf === undefined ? options.groups[0]?.node : await options.nodeOf(group)
     if (node !== undefined) stores.push(yield* takeStore({ writer, open, first }, node, group, options))
   }
   const manifest = manifestOf(first, options)
   const groups = stores.map(({ group }) => group)
   const saved = { manifest, groups }
-  for (const each of stores.flatMap(({ savings }) => savings))
-    if (each.write !== undefined) Object.assign(saved, yield* each.write(writer))
+  for (const saving of stores.flatMap(({ savings }) => savings))
+    if (saving.write !== undefined) Object.assign(saved, yield* saving.write(writer))
   const lacks = gapsOf(saved, {
     groups: listedGroups,
     wantsAll,
-    elsewhere: stores.flatMap((each) => each.elsewhere),
+    elsewhere: stores.flatMap((saving) => saving.elsewhere),
   })
-  lacks.push(...(gaps ?? []))
+  lacks.push(...(prepareGaps ?? []))
   yield writer.end(options.padding, lacks)
   return { ...saved, manifest: withGaps(manifest, lacks), bytes: writer.bytes }
 }
 
-interface Progress {
+interface StoreWriting {
   readonly writer: BackupWriter
+  /** The backups that stay open on their nodes, because blocks still read from them. */
   readonly open: Set<BegunStore>
+  /** The first store of this backup, unless this one is the first. */
   readonly first: OpenStore | undefined
+  /** This store's backup, if `prepare` has begun it already. */
   readonly frozen?: OpenStore | undefined
 }
 
 async function* takeStore(
-  { writer, open, first, frozen }: Progress,
+  { writer, open, first, frozen }: StoreWriting,
   node: CalledNode,
   wanted: number | string,
   options: TakeBackupOptions,
@@ -126,6 +130,7 @@ function formatOf({ savings }: OpenStore): number {
   return Math.max(oldestFormat, ...savings.flatMap(({ format }) => format ?? []))
 }
 
+/** A store whose backup a node has begun. `savings` are the blocks' additions, and `groups` those that it lists. */
 interface OpenStore extends BegunStore {
   readonly origin: Pick<BackupManifest, 'clusterId' | 'node' | 'version'>
   readonly group: BackupGroup

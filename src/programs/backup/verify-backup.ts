@@ -27,15 +27,16 @@ export async function verifyBackup(
   let section: SectionCheck | undefined
   const checks = declaredBackups().map((each) => each.check(name))
   const groups: VerifiedGroup[] = []
+  const checkSection = (step: () => void): void => readOf(name, section?.name ?? '', step)
+  // A section holds one group or one block's data: a head, then its `data` parts, then a `groupEnd`.
   for await (const part of readBackup(source, name)) {
     if (part.type === 'manifest') manifest = part.manifest
     else if (part.type === 'end') end = part.end
+    else if (part.type === 'groupEnd') checkSection(() => section?.finish?.(part.end.bytes))
     else if ('data' in part) {
-      readOf(name, section?.name ?? '', () => section?.add(part.data, part.type))
+      checkSection(() => section?.add(part.data, part.type))
       await section?.makeRoom?.()
-    } else if (part.type === 'groupEnd')
-      readOf(name, section?.name ?? '', () => section?.finish?.(part.end.bytes))
-    else {
+    } else {
       section =
         part.type === 'group'
           ? checkStore(part.group, groups, scratch)
@@ -68,23 +69,20 @@ function gapsIn(backup: VerifiedBackup, defaultStore: StoreState | undefined): r
     defaultStore === undefined
       ? []
       : groups.flatMap(({ state }) => partsElsewhere(state, defaultStore, listings))
-  const expected = {
-    groups: defaultStore === undefined ? [] : groupsIn(defaultStore, listings),
-    wantsAll: groups.length > 1,
-    elsewhere,
-  }
+  const listed = defaultStore === undefined ? [] : groupsIn(defaultStore, listings)
+  const expected = { groups: listed, wantsAll: groups.length > 1, elsewhere }
   return gapsOf({ ...partsOf((each) => each.savedIn(backup)), manifest, groups }, expected)
 }
 
 function checkStore(
   head: BackupGroup,
-  found: VerifiedGroup[],
+  verified: VerifiedGroup[],
   scratch: ScratchKeys | undefined,
 ): SectionCheck {
   const reader = new SnapshotReader()
-  const spill = new KeySpill(reader, cacheBytesDefault, async () =>
-    scratch?.((head.keys * reader.versionBytes) / reader.versions.size),
-  )
+  // Estimates the whole store's size from the keys that were read so far.
+  const expectedBytes = (): number => (head.keys * reader.versionBytes) / reader.versions.size
+  const spill = new KeySpill(reader, cacheBytesDefault, async () => scratch?.(expectedBytes()))
   return {
     name: `group ${head.group}`,
     add: (data) => runToEnd(reader.add(data)),
@@ -96,7 +94,7 @@ function checkStore(
         throw new Error(
           `the restored store has revision ${revision} and ${current.size} keys, not ${head.revision} and ${head.keys}`,
         )
-      found.push({ ...head, bytes, state })
+      verified.push({ ...head, bytes, state })
     },
   }
 }

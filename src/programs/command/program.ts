@@ -107,7 +107,7 @@ async function registersFor(called: string): Promise<readonly Register[]> {
   if (handwritten !== undefined) return [await handwritten()]
   const { operationCommands } = await import('./operation-commands.ts')
   const generated = await operationCommands(called)
-  return generated.length === 1
-    ? generated
-    : [...(await Promise.all(Object.values(commandLoaders).map((load) => load()))), ...generated]
+  const isCalledBlock = generated.length === 1
+  if (isCalledBlock) return generated
+  return [...(await Promise.all(Object.values(commandLoaders).map((load) => load()))), ...generated]
 }

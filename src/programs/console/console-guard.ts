@@ -92,19 +92,19 @@ export class ConsoleGuard implements RouteGuard {
 
   /** Revokes a streaming response once the console closes or its caller loses access. Returns a function to stop. */
   #hold({ isStillAllowed }: Visitor, revoked: AbortController): () => void {
-    const held = new LinkedSignal([this.#closing.signal])
+    const holding = new LinkedSignal([this.#closing.signal])
     const watch = async (): Promise<void> => {
-      do await pause(this.#parts.world, recheckMs, held.signal)
-      while (!held.signal.aborted && (await isStillAllowed?.().catch(() => false)) !== false)
-      held.abort(refusal('permission-denied', 'you are no longer authorized to use this console'))
+      do await pause(this.#parts.world, recheckMs, holding.signal)
+      while (!holding.signal.aborted && (await isStillAllowed?.().catch(() => false)) !== false)
+      holding.abort(refusal('permission-denied', 'you are no longer authorized to use this console'))
     }
     void watch()
-    const revoke = (): void => revoked.abort(held.signal.reason)
-    if (held.signal.aborted) revoke()
-    held.signal.addEventListener('abort', revoke)
+    const revoke = (): void => revoked.abort(holding.signal.reason)
+    if (holding.signal.aborted) revoke()
+    holding.signal.addEventListener('abort', revoke)
     return () => {
-      held.signal.removeEventListener('abort', revoke)
-      held.abort()
+      holding.signal.removeEventListener('abort', revoke)
+      holding.abort()
     }
   }
 

@@ -38,6 +38,7 @@ export class EngineMonitor {
   readonly #plugins: readonly HttpPlugin[]
   readonly #readers: readonly ((part: ReadPart) => Promise<Partial<LiveParts>>)[]
   readonly #examination: () => Promise<Finding[]>
+  /** Each outage invalidates the cached examination. */
   #outages = 0
 
   constructor(
@@ -61,15 +62,14 @@ export class EngineMonitor {
       ...(await orUnchecked('hosts and workers', processFindings(store))),
       ...logStuck(await workFindings(opened.parts)),
     ]
-    const examine = async (): Promise<Finding[]> =>
-      bySeverity(
-        await (url === undefined
-          ? examineOpened()
-          : examineServer(url, world, examineOpened).catch(async (error: unknown) => [
-              unchecked("the server's settings", error),
-              ...(await examineOpened()),
-            ])),
-      )
+    const examine = async (): Promise<Finding[]> => {
+      if (url === undefined) return bySeverity(await examineOpened())
+      const findings = await examineServer(url, world, examineOpened).catch(async (error: unknown) => [
+        unchecked("the server's settings", error),
+        ...(await examineOpened()),
+      ])
+      return bySeverity(findings)
+    }
     this.#examination = cached(world.clock, examinationAgeMs, examine, () => this.#outages)
   }
 

@@ -223,6 +223,7 @@ function answerOnNode<Native>(
   return getRequestListener(answer, { overrideGlobalObjects: false })(incoming, mountedRequest.outgoing)
 }
 
+/** The request's body. If a body parser has consumed the stream, it returns the original bytes where they survive. */
 function bodyOf(incoming: ParsedMessage): Awaited<ReturnType<MountedRequest['body']>> {
   if (!incoming.readableDidRead) return incoming.readableEnded ? null : streamedBody(incoming)
   const { body, rawBody } = incoming

@@ -48,7 +48,7 @@ export class MountedConsole<Native> {
     return mounted
   }
 
-  /** Throws `invalid-argument`. */
+  /** Checks the options, and starts the console. Throws `invalid-argument`. */
   constructor(options: MountConsoleOptions<Native>) {
     this.#opened = checkedStoreOf(options)
     this.#options = options
@@ -71,11 +71,13 @@ export class MountedConsole<Native> {
     return { name: user?.(native) ?? '', isReadOnly, isAmbient: true, isStillAllowed }
   }
 
+  /** Answers a request that the application has passed on. `visitor` is absent if `authorize` has refused it. */
   async answer(visitor: Visitor | undefined, incoming: MountedRequest): Promise<Response> {
     if (visitor === undefined)
       return errorReply(refusal('permission-denied', 'you are not authorized to use this console'))
     if (this.#closing !== undefined) return errorReply(refusal('closed', 'the console is closed'))
     if (incoming.request.method === 'GET') annotate({ [pollingAttribute]: true })
+    // The target may be a whole URL. `rest` is the part of its path below the mount point.
     const [, path = '', query = ''] = /^(?:\w+:\/\/[^/]*)?([^?]*)(.*)$/s.exec(incoming.target) ?? []
     const segments = path.split('/').slice(1)
     const rest = segments.slice(incoming.base.split('/').filter(Boolean).length)
@@ -100,11 +102,12 @@ export class MountedConsole<Native> {
     return (this.#closing ??= close().finally(() => this.#opened.attached.delete(this)))
   }
 
+  /** Whether the framework may be Next.js, which is what shared `fetch` handlers are mainly for. */
   get #mayBeNext(): boolean {
     return this.#sharedAs !== undefined || process.env['NEXT_RUNTIME'] !== undefined
   }
 
-  /** False if the framework would redirect back to the path without a slash, as Next.js does. */
+  /** Whether to redirect to the path with a slash. Not if the framework would redirect back, as Next.js does. */
   #mayRedirect(): boolean {
     const { count, lastMs } = this.#bareRequests
     const nowMs = this.#opened.parts.world.clock.monotonicMs()

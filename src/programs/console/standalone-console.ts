@@ -38,7 +38,8 @@ export async function listenAlone(
   const { world } = opened.parts
   const { host: hostname, port } = parseAddress(listen, 'listen')
   // Cookies ignore ports, so consoles on one host need different cookie names.
-  const logins = new LoginSessions(world, port || world.random.integer(1e5, 1e9), tls !== undefined)
+  const cookieId = port === 0 ? world.random.integer(100_000, 1_000_000_000) : port
+  const logins = new LoginSessions(world, cookieId, tls !== undefined)
   const generated = newConsoleToken(world)
   const access = tokenAccess(token ?? generated, token === undefined, logins, readOnly)
   const moreRoutes = loginRoutes(

@@ -1,3 +1,5 @@
+import { counted } from '../../core/base/counted.ts'
+import { grouped } from '../../core/base/grouped.ts'
 import { hostOf } from '../../core/contracts/address.ts'
 import { quorumOf } from '../../cluster/node/cluster-protocol.ts'
 import type { MemberStatus, NodeStatus } from '../../cluster/node/node-status.ts'
@@ -36,15 +38,20 @@ export function clusterFindings(members: readonly MemberAnswer[]): Finding[] {
   ]
 }
 
+/** Reports each member that is silent or not ready, and a missing leader or quorum. */
 function serviceFindings(members: readonly MemberAnswer[], leader: NodeStatus | undefined): Finding[] {
   // A full disk has its own finding, and does not clear by itself.
   const isFull = (node?: number): boolean =>
     members.some(({ id, status }) => id === node && status?.operations?.disk.isLow === true)
   const problems = statusProblems(members).filter(({ kind, node }) => kind !== 'not-ready' || !isFull(node))
   if (problems.length === 0 && leader !== undefined) {
-    const all = members.length
+    const memberCount = members.length
     const forMs = leader.operations?.leadership.forMs
-    return [ok('cluster', `${all} of ${all} nodes answer; node ${leader.id} is the leader`, { forMs })]
+    return [
+      ok('cluster', `${memberCount} of ${memberCount} nodes answer; node ${leader.id} is the leader`, {
+        forMs,
+      }),
+    ]
   }
   const isReplaceable = !problems.some(({ kind }) => kind === 'no-quorum')
   return problems.map(({ message, kind, node }) => {
@@ -73,6 +80,7 @@ const adviceFor = {
   drill: 'heal it in the console, under Faults',
 } as const
 
+/** Reports how many more voters may fail before writes stop. */
 function quorumFinding(members: readonly MemberAnswer[]): Finding {
   const voters = votersAmong(members)
   const total = voters.length
@@ -102,10 +110,7 @@ function quorumFinding(members: readonly MemberAnswer[]): Finding {
     const advice = 'run an odd number of voting nodes: add one, or remove one'
     return warning('quorum', message, advice, { command: 'althing member add' })
   }
-  return ok(
-    'quorum',
-    `${spareVoters} more ${spareVoters === 1 ? 'node' : 'nodes'} may fail without losing the quorum`,
-  )
+  return ok('quorum', `${counted(spareVoters, 'more node')} may fail without losing the quorum`)
 }
 
 /** Warns if so many voters share one machine that its failure ends the quorum. */
@@ -117,11 +122,10 @@ function machineFinding(members: readonly MemberAnswer[]): Finding[] {
     const message = 'all nodes run on this machine: good for development, but they do not survive its failure'
     return [ok('quorum', message, about)]
   }
-  const byHost = new Map<string, number>()
-  for (const { address } of voters) byHost.set(hostOf(address), (byHost.get(hostOf(address)) ?? 0) + 1)
-  const [host, count] = [...byHost].sort((a, b) => b[1] - a[1])[0] ?? ['', 0]
-  if (count <= faultsTolerated(protocolAmong(members), voters.length)) return []
-  const message = `${count} of ${voters.length} voting nodes run on ${host}: if it fails, all writes stop`
+  const byHost = grouped(voters, ({ address }) => hostOf(address))
+  const [host, sharing] = [...byHost].sort((a, b) => b[1].length - a[1].length)[0] ?? ['', []]
+  if (sharing.length <= faultsTolerated(protocolAmong(members), voters.length)) return []
+  const message = `${sharing.length} of ${voters.length} voting nodes run on ${host}: if it fails, all writes stop`
   const advice = 'run each node on its own machine, and the machines in places that fail independently'
   return [warning('quorum', message, advice, about)]
 }
@@ -142,11 +146,11 @@ function rivalFindings(members: readonly MemberAnswer[]): Finding[] {
   })
 }
 
-function electionFinding(known: NodeStatus | undefined): Finding[] {
-  const leadership = known?.operations?.leadership
-  if (known === undefined || leadership === undefined || leadership.changesLastHour <= maxLeaderChanges)
+function electionFinding(status: NodeStatus | undefined): Finding[] {
+  const leadership = status?.operations?.leadership
+  if (status === undefined || leadership === undefined || leadership.changesLastHour <= maxLeaderChanges)
     return []
-  const message = `the leader changed ${leadership.changesLastHour} times in the last hour, according to node ${known.id}`
+  const message = `the leader changed ${leadership.changesLastHour} times in the last hour, according to node ${status.id}`
   const advice =
     'each change stops writes for a moment. Look for slow disks, blocked event loops and lost connections'
   return [warning('elections', message, advice)]

@@ -18,13 +18,17 @@ const storeChecks: ByScheme = {
   redis: () => import('../../engines/redis/redis-checks.ts'),
 }
 
-/** Checks a server's settings for `althing doctor`, and then its store. Kafka and S3 have no store. */
+/**
+ * Checks a server's settings for `althing doctor`, and then its store, unless it is a block's server such as Kafka or
+ * S3. With `isOpen: false`, a store that does not exist yet is not opened, since that would create it.
+ */
 export async function examineServer(
   url: string,
   world: World,
   examineStore: () => Promise<Finding[]>,
   { isThorough = false, isOpen = true } = {},
 ): Promise<Finding[]> {
+  // A store on the application's own client has only a placeholder URL.
   if (Object.values(ownClientUrls).includes(url)) {
     const settings = unchecked("the server's settings", "the store uses the application's own pool or client")
     return [{ ...settings, advice: "run `althing doctor` with the server's URL" }, ...(await examineStore())]
@@ -35,6 +39,7 @@ export async function examineServer(
   const check = (await load?.())?.plugin as CheckServer | undefined
   const checks = ((await check?.(url, world, isThorough)) ?? []).map((each) => ({ isCause: false, ...each }))
   const findings = checks.map(({ isCause: _isCause, ...each }): Finding => ({ check: 'store', ...each }))
+  // If a setting is the cause of lost writes, its finding replaces the store's general warning.
   const isExplained = checks.some(({ isCause }) => isCause)
   if (blockCheck !== undefined || (!isOpen && lacksStore(findings))) return findings
   try {

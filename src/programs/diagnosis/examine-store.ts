@@ -23,23 +23,15 @@ export const inMemoryOnly = warning(
  */
 export async function examineStore(store: Store, world: World, isReadOnly = false): Promise<Finding[]> {
   const { capabilities } = store
-  const findings = [...capabilityFindings(capabilities)]
+  const findings = capabilityFindings(capabilities)
   try {
-    findings.push(
-      latencyFinding(
-        'reads',
-        await medianMs(world, () => store.range({ key: probeKey(world), countOnly: true })),
-      ),
-    )
+    const read = () => store.range({ key: probeKey(world), countOnly: true })
+    findings.push(await latencyFinding(world, 'reads', read))
     if (!isReadOnly) {
       const key = probeKey(world)
       const value = new Uint8Array(0)
-      findings.push(
-        latencyFinding(
-          'writes',
-          await medianMs(world, () => store.txn({ then: [{ op: 'put', key, value }] })),
-        ),
-      )
+      const write = () => store.txn({ then: [{ op: 'put', key, value }] })
+      findings.push(await latencyFinding(world, 'writes', write))
       await store.txn({ then: [{ op: 'delete', key }] })
     }
     findings.push(
@@ -73,13 +65,9 @@ function capabilityFindings(capabilities: StoreCapabilities): Finding[] {
           'keep the clock skew far below your shortest TTL',
         )
   const minTtlMs = Math.max(limits.leaseTtlMsMin, capabilities.leaseTtlStepMs ?? 0)
+  const disks = capabilities.durability === 'disk' ? 'the disk of one server' : 'the disks of a majority'
   return [
-    capabilities.durability === 'memory'
-      ? inMemoryOnly
-      : ok(
-          'store',
-          `acknowledged writes are on ${capabilities.durability === 'disk' ? 'the disk of one server' : 'the disks of a majority'}`,
-        ),
+    capabilities.durability === 'memory' ? inMemoryOnly : ok('store', `acknowledged writes are on ${disks}`),
     ok(
       'store',
       `size limits: a key has at most ${limits.keyBytesMax} bytes, a value ${shownBytes(limits.valueBytesMax)}, a transaction ${shownBytes(limits.txnBytesMax)} and ${limits.txnOperationsMax} operations`,
@@ -92,7 +80,8 @@ function capabilityFindings(capabilities: StoreCapabilities): Finding[] {
   ]
 }
 
-function latencyFinding(kind: 'reads' | 'writes', ms: number): Finding {
+async function latencyFinding(world: World, kind: string, call: () => Promise<unknown>): Promise<Finding> {
+  const ms = await medianMs(world, call)
   const message = `${kind} are answered in ${shownMs(ms)} (median of ${rounds} calls)`
   if (ms < slowMs) return ok('store', message)
   const advice = 'look for load, slow disks or a distant server. Slow renewals can lose leases'

@@ -13,11 +13,7 @@ export class FindingAges {
     const present = new Set(unhealthy.map(keyOf))
     for (const key of this.#sinceMs.keys()) if (!present.has(key)) this.#sinceMs.delete(key)
     for (const key of present) if (!this.#sinceMs.has(key)) this.#sinceMs.set(key, nowMs)
-    return findings.map((finding) => {
-      const sinceMs = this.#sinceMs.get(keyOf(finding))
-      if (finding.severity === 'ok' || finding.forMs !== undefined || sinceMs === undefined) return finding
-      return { ...finding, forMs: Math.round(nowMs - sinceMs) }
-    })
+    return withAges(findings, new Map([...this.#sinceMs].map(([key, ms]) => [key, Math.round(nowMs - ms)])))
   }
 }
 
@@ -28,11 +24,14 @@ export function withKnownAges(findings: readonly Finding[], others: readonly Fin
     const { forMs = 0, severity } = other
     if (severity !== 'ok') ages.set(keyOf(other), Math.max(forMs, ages.get(keyOf(other)) ?? 0))
   }
+  return withAges(findings, ages)
+}
+
+function withAges(findings: readonly Finding[], ages: ReadonlyMap<string, number>): Finding[] {
   return findings.map((finding) => {
     const forMs = ages.get(keyOf(finding))
-    return finding.severity === 'ok' || finding.forMs !== undefined || forMs === undefined
-      ? finding
-      : { ...finding, forMs }
+    const needsAge = finding.severity !== 'ok' && finding.forMs === undefined
+    return needsAge && forMs !== undefined ? { ...finding, forMs } : finding
   })
 }
 

@@ -38,12 +38,12 @@ function troubledFinding(group: TroubledGroup): Finding {
 function noMajority({ name, forMs, voters, silent, inSync }: TroubledGroup): Finding {
   const silentVoters = (inSync ?? voters).filter((id) => silent.includes(id))
   const answering = voters.length - silentVoters.length
-  const missing = Math.floor(voters.length / 2) + 1 - answering
+  const votersToStart = Math.floor(voters.length / 2) + 1 - answering
   const message =
     inSync === undefined
       ? `group ${name} has no majority: ${answering} of its ${voters.length} voters answer`
       : `group ${name} has too few reachable in-sync replicas`
-  const someOf = inSync === undefined && missing < silentVoters.length ? `${missing} of ` : ''
+  const someOf = inSync === undefined && votersToStart < silentVoters.length ? `${votersToStart} of ` : ''
   const hint = familyOf(name)?.hint
   const advice =
     `start ${someOf}${nodes(silentVoters)}, with the data it had. ` +

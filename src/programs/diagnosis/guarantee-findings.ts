@@ -2,11 +2,18 @@ import { counted } from '../../core/base/counted.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import type { Store, StoreCapabilities } from '../../core/contracts/store.ts'
 import type { AcceptedWeakness } from '../../core/block/accepted-weaknesses.ts'
-import { howToAccept, isBestEffort, missingGuarantees } from '../../core/block/guarantees.ts'
+import {
+  howToAccept,
+  isBestEffort,
+  missingGuarantees,
+  type Requirements,
+} from '../../core/block/guarantees.ts'
 import { blocks } from '../../blocks/services.ts'
 import { type Finding, ok, warning } from '../../server/diagnosis/finding.ts'
 
-const recipes = Object.values(blocks).map(({ needs }) => needs())
+/** What each block needs: `recipe` is its name, and `uses` an optional method of the store that it cannot do without. */
+const requirements = Object.values(blocks).map(({ needs }) => needs())
+/** Where a block can run, if the store lacks the method that it uses. */
 
 const providers = {
   openLog: 'with a separate engine for topics (the `log` option)',
@@ -14,45 +21,50 @@ const providers = {
   openShards: 'on an Althing cluster',
 }
 
-/** Reports which blocks are safe on this engine, which are not, and which of those run anyway. */
+/** Reports which blocks are safe on this engine. `accepted` lists the applications that run unsafe ones anyway. */
 export function guaranteeFindings(
   capabilities: StoreCapabilities,
   accepted: readonly AcceptedWeakness[],
   nowMs: number,
   store?: Store,
 ): Finding[] {
-  const all = recipes.map((each) => ({ ...each, missing: missingGuarantees(capabilities, each) }))
-  const names = (members: typeof all): string => members.map(({ recipe }) => recipe).join(', ')
-  const safe = all.filter(({ missing }) => missing.length === 0)
-  const needingProvider = safe.filter(
-    ({ uses }) => store !== undefined && uses !== undefined && store[uses] === undefined,
-  )
-  const unsafe = all.filter(({ missing }) => missing.length > 0)
-  const effects = grouped(unsafe, ({ recipe }) =>
+  const unsafe = requirements.filter((each) => missingGuarantees(capabilities, each).length > 0)
+  const safe = requirements.filter((each) => !unsafe.includes(each))
+  const lacksMethod = ({ uses }: Requirements): boolean =>
+    store !== undefined && uses !== undefined && store[uses] === undefined
+  const findings = [
+    ok(
+      'guarantees',
+      `blocks that are safe on this engine: ${namesOf(safe.filter((each) => !lacksMethod(each)))}`,
+    ),
+  ]
+  for (const [where, members] of grouped(safe.filter(lacksMethod), ({ uses }) => uses && providers[uses]))
+    findings.push(ok('guarantees', `blocks that are available only ${where}: ${namesOf(members)}`))
+  if (unsafe.length === 0) return [...findings, ...acceptedFindings(accepted, nowMs)]
+  return [...findings, unsafeFinding(capabilities, unsafe, accepted)]
+}
+
+function unsafeFinding(
+  capabilities: StoreCapabilities,
+  unsafe: readonly Requirements[],
+  accepted: readonly AcceptedWeakness[],
+): Finding {
+  const missing = unsafe.flatMap((each) => missingGuarantees(capabilities, each))
+  const byBehavior = grouped(unsafe, ({ recipe }) =>
     isBestEffort(capabilities, recipe)
       ? 'run, but a crash or failover can lose their acknowledged writes'
       : 'refuse to start unless you accept that',
   )
-  const weakness = warning(
-    'guarantees',
-    [
-      `the store does not guarantee ${quoted(unsafe.flatMap(({ missing }) => missing))}`,
-      ...[...effects].map(([effect, members]) => `These blocks ${effect}: ${names(members)}`),
-      ...(accepted.length > 0 ? [`Running now: ${usersOf(accepted)}`] : []),
-    ].join('. '),
-    `change the set-up (docs/engines/README.md), or ${howToAccept(capabilities)}`,
-  )
-  return [
-    ok(
-      'guarantees',
-      `blocks that are safe on this engine: ${names(safe.filter((each) => !needingProvider.includes(each)))}`,
-    ),
-    ...[...grouped(needingProvider, ({ uses = 'openShards' }) => providers[uses])].map(
-      ([provider, members]) =>
-        ok('guarantees', `blocks that are available only ${provider}: ${names(members)}`),
-    ),
-    ...(unsafe.length > 0 ? [weakness] : acceptedFindings(accepted, nowMs)),
-  ]
+  const sentences = [`the store does not guarantee ${quoted(missing)}`]
+  for (const [behavior, members] of byBehavior)
+    sentences.push(`These blocks ${behavior}: ${namesOf(members)}`)
+  if (accepted.length > 0) sentences.push(`Running now: ${usersOf(accepted)}`)
+  const advice = `change the set-up (docs/engines/README.md), or ${howToAccept(capabilities)}`
+  return warning('guarantees', sentences.join('. '), advice)
+}
+
+function namesOf(members: readonly Requirements[]): string {
+  return members.map(({ recipe }) => recipe).join(', ')
 }
 
 /** Reports the applications that found the store unsafe when they opened it. */

@@ -55,7 +55,7 @@ export class HealthWatch {
     return this.judge(await ask(), isAsked)
   }
 
-  /** Like {@link examine}, with answers that the caller already has. */
+  /** Like {@link examine}, but on members' answers that the caller has already fetched. */
   judge(members: readonly MemberAnswer[], isAsked = true): readonly Finding[] {
     const { clock } = this.#options.world
     const findings = diagnose({ members, nowMs: clock.wallMs(), accepted: this.#accepted })

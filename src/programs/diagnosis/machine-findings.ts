@@ -73,6 +73,7 @@ function diskFindings({ id, vitals }: NodeStatus): Finding[] {
   if (vitals?.diskSyncP99Ms === undefined) return []
   const { diskSyncP99Ms, diskSyncP50Ms, diskWaitP99Ms } = vitals
   const name = `disk of node ${id}`
+  // The wait excludes time in which the process could not run, so it is preferred. It is 0 without enough samples.
   if (diskWaitP99Ms === undefined) return [latencyFinding(name, diskSyncP99Ms, diskSyncP50Ms, id)]
   if (diskWaitP99Ms === 0)
     return [ok('disk', `${name}: too few recent writes, or too busy a machine, to measure`, { node: id })]

@@ -49,7 +49,7 @@ export async function workerVersions(store: Store, call: CallOptions = {}): Prom
   return [...processes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, each]) => each)
 }
 
-/** Replaces each `*` with the names that the store has there. */
+/** Replaces each `*` in a key pattern by the names that the store has at that place. Returns one prefix for each. */
 async function expand(
   store: Store,
   { kind, prefix }: WorkerKeys,
@@ -57,13 +57,13 @@ async function expand(
   call: CallOptions,
 ): Promise<(WorkerKeys & { readonly name: string })[]> {
   const [first = '', ...rest] = prefix.split('*')
-  const known = first + segments.map((segment, i) => `${segment}${rest[i]}`).join('')
+  const resolved = first + segments.map((segment, i) => `${segment}${rest[i]}`).join('')
   if (segments.length === rest.length)
-    return [{ kind, prefix: known, name: segments.map(nameOfSegment).join('/') }]
-  const found = []
-  for (const segment of await storedSegments(store, known, call))
-    found.push(...(await expand(store, { kind, prefix }, [...segments, segment], call)))
-  return found
+    return [{ kind, prefix: resolved, name: segments.map(nameOfSegment).join('/') }]
+  const expanded = []
+  for (const segment of await storedSegments(store, resolved, call))
+    expanded.push(...(await expand(store, { kind, prefix }, [...segments, segment], call)))
+  return expanded
 }
 
 function processIn(value: Uint8Array): Omit<ProcessVersion, 'roles'> {

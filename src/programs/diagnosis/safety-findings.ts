@@ -29,16 +29,16 @@ export function safetyFindings({ members, nowMs }: Examination): Finding[] {
 }
 
 function accessFindings(members: readonly MemberAnswer[]): Finding[] {
-  const known = members.flatMap(({ status }) => (status?.operations === undefined ? [] : [status]))
-  if (known.length === 0) return []
-  const audits = known.flatMap(({ id, operations }) => {
+  const statuses = members.flatMap(({ status }) => (status?.operations === undefined ? [] : [status]))
+  if (statuses.length === 0) return []
+  const audits = statuses.flatMap(({ id, operations }) => {
     const why = operations?.access.auditProblem
     if (why === undefined) return []
     const message = `node ${id} cannot write its audit log: ${why}`
     const advice = 'the node rejects admin operations until the log is writable. Check its disk'
     return [problem('audit', message, advice, { node: id })]
   })
-  const isEnabled = known.some(({ operations }) => operations?.access.isEnabled === true)
+  const isEnabled = statuses.some(({ operations }) => operations?.access.isEnabled === true)
   if (isEnabled) return [ok('access', 'access control is on'), ...audits]
   if (isLocal(members))
     return [ok('access', 'access control is off; only this machine reaches the nodes'), ...audits]
@@ -75,6 +75,7 @@ function unreadableFindings({ id, status }: MemberAnswer): Finding[] {
   })
 }
 
+/** Warns if the last backup is incomplete or missing, or if it or the last full one is more than a week old. */
 function backupFinding(members: readonly MemberAnswer[], nowMs: number): Finding[] {
   const known = bestInformed(members)
   if (known?.operations === undefined) return []

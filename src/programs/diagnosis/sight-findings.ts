@@ -2,7 +2,7 @@ import { type Finding, ok, warning } from '../../server/diagnosis/finding.ts'
 import type { MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 import { type SharedSight, sightAmong } from './member-sight.ts'
 
-/** Checks how the members see each other. It finds slow ones, and those that only some can reach. */
+/** Checks the members' failure detectors, whose view of a member is its "sight". Finds slow and half-reachable ones. */
 export function sightFindings(members: readonly MemberAnswer[]): Finding[] {
   const seen = members.flatMap((member) => {
     const shared = sightAmong(members, member.id)
@@ -25,7 +25,8 @@ function findingOf({ id, status }: MemberAnswer, { sight, by, among }: SharedSig
   if (sight.state === 'degraded' && sight.degraded === 'disk-full' && status?.operations?.disk.isLow === true)
     return []
   if (sight.state === 'degraded') {
-    const message = `node ${id} is degraded: ${meaningOf(sight.degraded)}`
+    const meaning = meanings[sight.degraded ?? ''] ?? sight.degraded ?? 'it is slow'
+    const message = `node ${id} is degraded: ${meaning}`
     return [warning('members', message, adviceFor(sight.degraded), about)]
   }
   // A member that does not answer us either is already reported as silent.
@@ -43,10 +44,6 @@ const meanings: Readonly<Record<string, string>> = {
   'response-time': 'it answers the other nodes late',
   'local-health': 'it is missing replies from the other nodes',
   'disk-full': 'its disk is almost full',
-}
-
-function meaningOf(degraded: string | undefined): string {
-  return meanings[degraded ?? ''] ?? degraded ?? 'it is slow'
 }
 
 function adviceFor(degraded: string | undefined): string {

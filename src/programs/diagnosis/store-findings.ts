@@ -16,13 +16,13 @@ export function storeFindings(members: readonly MemberAnswer[]): Finding[] {
 function quotaFinding({ operations }: NodeStatus): Finding[] {
   if (operations === undefined) return []
   const { historyBytes, ...store } = operations.store
-  const freed = `; compaction frees up to ${shownBytes(historyBytes)}`
+  const compactionNote = `; compaction frees up to ${shownBytes(historyBytes)}`
   // On a full disk every store reports itself full. That has its own finding, and no quota fixes it.
-  const byQuota = ({ bytes, quotaBytes }: typeof store) =>
+  const stateByQuota = ({ bytes, quotaBytes }: typeof store) =>
     operations.disk.isLow ? { state: spaceOf(bytes, quotaBytes, undefined).state } : {}
   return [
-    roomFinding({ name: undefined, ...store, ...byQuota(store) }, freed),
-    ...operations.crowded.map((each) => roomFinding({ ...each, ...byQuota(each) }, '')),
+    roomFinding({ name: undefined, ...store, ...stateByQuota(store) }, compactionNote),
+    ...operations.crowded.map((each) => roomFinding({ ...each, ...stateByQuota(each) }, '')),
   ]
 }
 
@@ -31,7 +31,7 @@ type StoreSpace = Omit<CrowdedStore, 'name' | 'state'> & {
   readonly state: 'ok' | CrowdedStore['state']
 }
 
-function roomFinding({ name, bytes, quotaBytes, state }: StoreSpace, freed: string): Finding {
+function roomFinding({ name, bytes, quotaBytes, state }: StoreSpace, compactionNote: string): Finding {
   const store = name === undefined ? 'the store' : `group ${name}`
   const message = `${store} uses ${shownBytes(bytes)} of its quota of ${shownBytes(quotaBytes)}`
   const group = name === undefined ? '' : ` --group ${name}`
@@ -41,11 +41,11 @@ function roomFinding({ name, bytes, quotaBytes, state }: StoreSpace, freed: stri
   }
   if (state === 'ok') return ok('quota', message, name === undefined ? {} : { subject: name })
   if (state === 'nearly-full') {
-    const advice = `delete keys that you do not need, or raise the quota${freed}`
+    const advice = `delete keys that you do not need, or raise the quota${compactionNote}`
     return warning('quota', `${message}: nearly full`, advice, about)
   }
   const full = `${message}: it is full, and refuses writes that need space (no-space)`
-  return problem('quota', full, `delete keys or raise the quota${freed}`, about)
+  return problem('quota', full, `delete keys or raise the quota${compactionNote}`, about)
 }
 
 function leaseFinding({ leases }: NodeStatus): Finding[] {

@@ -1,3 +1,4 @@
+import { grouped } from '../../core/base/grouped.ts'
 import { knownVersion, shownVersion } from '../../core/base/version.ts'
 import { isTooOld, upgradeStep } from '../../core/block/older-processes.ts'
 import { type Finding, ok, problem, warning } from '../../server/diagnosis/finding.ts'
@@ -9,15 +10,13 @@ const maxNamed = 10
 
 /** Checks that the members run the same version. */
 export function versionFindings(members: readonly MemberAnswer[]): Finding[] {
-  const versions = new Map<string, number[]>()
-  for (const { id, status } of members) {
-    if (status !== undefined) versions.set(status.version, [...(versions.get(status.version) ?? []), id])
-  }
+  const statuses = members.flatMap(({ id, status }) => (status === undefined ? [] : { ...status, id }))
+  const versions = grouped(statuses, ({ version }) => version)
   const [first] = versions.keys()
   if (first === undefined) return []
   if (versions.size === 1) return [ok('version', `all answering nodes run ${versionPhrase(first)}`)]
   const list = [...versions]
-    .map(([version, ids]) => `${shownVersion(version)} on ${ids.join(', ')}`)
+    .map(([version, nodes]) => `${shownVersion(version)} on ${nodes.map(({ id }) => id).join(', ')}`)
     .join('; ')
   const message = `the nodes run different versions: ${list}`
   if ([...versions.keys()].some((each) => isTooOld(each))) return [problem('version', message, upgradeStep)]

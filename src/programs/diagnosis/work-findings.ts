@@ -76,25 +76,26 @@ function reportedFailures(reports: readonly Report[]): Finding[] {
     const fields = Object.entries(subject).map(([name, value]) => ` [${name}: ${JSON.stringify(value)}]`)
     const text = `${message}${fields.join('')}${error && `: ${error}`}`
     const advice = `read the log of ${programs.join('; ')}`
+    // `subject` has the fields of the failure's log line. A failing home (a further store for actors) is a problem.
     if ('isDeadLetter' in subject)
       return warning('dead-letters', message, advice, { subject: message, forMs })
     return ('home' in subject ? problem : warning)('processes', text, advice, { subject: message, forMs })
   })
 }
 
-/** Asks each block for its findings. This costs as much as reading the blocks' metrics. */
+/** Asks each block for stuck work: by probing its own server, from its metrics, and by its `examine` function. */
 export async function workFindings(parts: Omit<Scrape, 'timeoutMs'>): Promise<Finding[]> {
-  const all = await loadBlockMetrics()
-  const probes = untraced(() => all.map((block) => pairedFindings(block, parts)))
+  const blockMetrics = await loadBlockMetrics()
+  const probes = untraced(() => blockMetrics.map((block) => pairedFindings(block, parts)))
   const scrape = { ...parts, timeoutMs: 5_000 }
   const failures: unknown[] = []
   const onError = (error: unknown) => void failures.push(error)
   const examined = untraced(() =>
-    all.map(async ({ examine }) => (await examine?.(scrape).catch(onError)) ?? []),
+    blockMetrics.map(async ({ examine }) => (await examine?.(scrape).catch(onError)) ?? []),
   )
-  const blocks = all.filter(({ findings }) => findings !== undefined)
-  const gauges = await untraced(() => readGauges(blocks, scrape, onError))
-  const fromMetrics = blocks.map(({ table, findings }) => {
+  const withFindings = blockMetrics.filter(({ findings }) => findings !== undefined)
+  const gauges = await untraced(() => readGauges(withFindings, scrape, onError))
+  const fromMetrics = withFindings.map(({ table, findings }) => {
     const source = gauges.get(table)
     return source === undefined ? [] : (findings?.(source, parts.world.clock.wallMs()) ?? [])
   })
@@ -103,6 +104,7 @@ export async function workFindings(parts: Omit<Scrape, 'timeoutMs'>): Promise<Fi
   return found.flatMap((findings) => findings.slice(0, maxFindings))
 }
 
+/** Probes a server that is paired with the store for topics or blobs, such as Kafka or S3. */
 async function pairedFindings(
   { paired }: BlockMetrics,
   parts: Omit<Scrape, 'timeoutMs'>,

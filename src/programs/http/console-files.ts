@@ -34,7 +34,7 @@ export class ConsoleFiles {
     this.#folder = folder.endsWith(sep) ? folder : folder + sep
   }
 
-  /** `bareMount` is the last segment of a mount point that was requested without its trailing slash. */
+  /** Serves a file or the page. `bareMount` is the last segment of a mount point requested without its final slash. */
   async serve(path: string, request: Request, bareMount?: string): Promise<Response> {
     const name = fileName(path)
     const file = name === undefined || name === 'index.html' ? undefined : await this.#read(name)
@@ -56,12 +56,8 @@ export class ConsoleFiles {
     return Buffer.from(page.toString().replaceAll('="./', `="${root}`).replace('<html', `<html${mode}`))
   }
 
-  async #read(name: string): Promise<Buffer | undefined> {
-    try {
-      return await readFile(this.#folder + name)
-    } catch {
-      return undefined
-    }
+  #read(name: string): Promise<Buffer | undefined> {
+    return readFile(this.#folder + name).catch(() => undefined)
   }
 }
 
@@ -80,7 +76,7 @@ function fileName(path: string): string | undefined {
   return name === '' || name.endsWith('/') ? `${name}index.html` : name
 }
 
-/** Files under `assets` have a content hash in their name, so they can be cached forever. */
+/** Sends a file, compressed if possible. Names under `assets` contain a hash, so those files are cached forever. */
 async function fileReply(name: string, file: Buffer, request: Request): Promise<Response> {
   const isGzipped =
     /\.(js|css)$/.test(name) &&

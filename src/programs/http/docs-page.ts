@@ -1,3 +1,4 @@
+import { grouped } from '../../core/base/grouped.ts'
 import type { Json, OpenApiDocument } from './openapi.ts'
 
 /** Renders the OpenAPI document as a plain HTML page, without scripts or outside resources. */
@@ -5,9 +6,8 @@ export function docsPage(document: OpenApiDocument): string {
   const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, operation]) => ({ path, method, operation })),
   )
-  const tags = [...new Set(operations.map(({ operation }) => String((operation['tags'] as string[])[0])))]
-  const sections = tags.map((tag) => {
-    const tagged = operations.filter(({ operation }) => (operation['tags'] as string[])[0] === tag)
+  const byTag = grouped(operations, ({ operation }) => String((operation['tags'] as string[])[0]))
+  const sections = [...byTag].map(([tag, tagged]) => {
     const body = tagged
       .map(({ path, method, operation }) => operationHtml(path, method, operation))
       .join('\n')

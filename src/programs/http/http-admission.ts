@@ -13,6 +13,7 @@ export const apiListenerLimits = {
   connectionsMax: 10_000,
 }
 
+/** The gate's name in metrics, and its limits on requests in flight. */
 const settings = { place: 'http-api', concurrency: 2_048, maxBurst: 2_048, restingLimit: 32 }
 
 type Fetch = (request: Request, bindings: object) => Response | Promise<Response>
@@ -31,7 +32,7 @@ export function admittedListener(
     .map(({ method, path }) => `${method} ${path.replaceAll(/\{\w+\}/g, '[^/?]+')}`)
   // Matches "METHOD /url" for the vital routes, and for all that is outside the API, such as the console's files.
   const exempt = new RegExp(`^(?:\\w+ /(?!api/|v1/)|(?:${patterns.join('|')})(?:\\?|$))`, 'i')
-  // The admission of each response. Node.js owns the responses, so they cannot carry it as a field.
+  // The slot that each admitted request holds. Node.js owns the responses, so they cannot carry it as a field.
   const passes = new WeakMap<object, Pass>()
   const leave = (outgoing: { readonly closed: boolean }): void => {
     const pass = passes.get(outgoing)

@@ -219,15 +219,11 @@ function honoPath(path: string): string {
 
 function errorReply(context: Context, error: AlthingError): Response {
   const status = error.details?.['httpStatus'] === 412 ? 412 : httpStatusOf[error.code]
-  if (status === 429 || status === 503) context.header('Retry-After', retryAfterOf(error))
+  const retryAfterSeconds = Math.max(1, Math.ceil(retryAfterMsOf(error) / 1_000))
+  if (status === 429 || status === 503) context.header('Retry-After', String(retryAfterSeconds))
   if (status === 401) context.header('WWW-Authenticate', 'Bearer realm="althing"')
   context.header('Cache-Control', 'no-store')
   return context.json({ error }, status)
-}
-
-/** The value of `Retry-After`, in whole seconds. */
-function retryAfterOf(error: AlthingError): string {
-  return String(Math.max(1, Math.ceil(retryAfterMsOf(error) / 1_000)))
 }
 
 function noSuchRoute(method: string, path: string): AlthingError {

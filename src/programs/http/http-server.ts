@@ -130,14 +130,15 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
     consoleToken: options.consoleToken,
   })
   const members = () => node.members
-  const shared = {
+  const common = {
     world,
     access,
     services,
     members: new MemberClients({ world, clusterId, members, timeoutMs: memberTimeoutMs, credentials }),
     control: control === undefined ? undefined : new ControlClient(control),
   }
-  const nodeContext = { ...shared, node: servedNode(node), store: nodeStore }
+  // This context acts as the node itself. The one that is returned acts as each request's caller.
+  const nodeContext = { ...common, node: servedNode(node), store: nodeStore }
   const history = new MetricsHistory()
   const health = new HealthWatch({
     world,
@@ -158,7 +159,7 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
   const localSamples =
     samples && (async (names: readonly string[]) => await samples(names, await gauges(names)))
   return {
-    ...shared,
+    ...common,
     health,
     history,
     node: servedNode(node, access),

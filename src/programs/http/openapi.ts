@@ -107,7 +107,11 @@ function requestBody(body: NonNullable<Route['body']>, schemas: Record<string, J
 }
 
 function responsesOf(route: Route, schemas: Record<string, Json>): Json {
-  const good = { description: 'Done', ...headersOf(route.answer), content: contentOf(route.answer, schemas) }
+  const success = {
+    description: 'Done',
+    ...headersOf(route.answer),
+    content: contentOf(route.answer, schemas),
+  }
   const others = Object.entries(route.alsoAnswers ?? {}).map(([status, description]) => [
     status,
     status === '304' ? { description } : { description, content: contentOf(route.answer, schemas) },
@@ -116,7 +120,7 @@ function responsesOf(route: Route, schemas: Record<string, Json>): Json {
     description: 'The request failed or was rejected',
     content: { 'application/json': { schema: { $ref: '#/components/schemas/Error' } } },
   }
-  return { 200: good, ...Object.fromEntries(others), default: error }
+  return { 200: success, ...Object.fromEntries(others), default: error }
 }
 
 function headersOf(answer: AnswerSpec): Json {
@@ -132,17 +136,14 @@ function contentOf(answer: AnswerSpec, schemas: Record<string, Json>): Json {
 
 /** Converts to JSON Schema. A schema with an id goes into `schemas`, and a reference is returned. */
 function schemaOf(type: z.ZodType, schemas: Record<string, Json>): Json {
-  const {
-    $schema: _,
-    $defs,
-    ...schema
-  } = z.toJSONSchema(type, {
+  const converted: Json = z.toJSONSchema(type, {
     io: 'input',
     unrepresentable: 'any',
     override: ({ jsonSchema }) => {
       delete jsonSchema.id
     },
-  }) as Record<string, unknown>
+  })
+  const { $schema: _, $defs, ...schema } = converted
   for (const [name, each] of Object.entries(($defs ?? {}) as Record<string, Json>))
     schemas[name] = relocated(each)
   const id = z.globalRegistry.get(type)?.id

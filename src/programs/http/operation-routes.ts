@@ -18,6 +18,7 @@ export function operationRoutes(
     const isInPath = (field: string): boolean => path.includes(`{${field}}`)
     const params = fieldsOf(input, isInPath)
     const others = fieldsOf(input, (field) => !isInPath(field))
+    // Fields that are not in the path go into a write's body, unless it allows none, and otherwise into the query.
     const hasBody =
       (method === 'post' || method === 'put') && others !== undefined && operation.bytesMax !== 0
     return {

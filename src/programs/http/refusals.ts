@@ -29,7 +29,8 @@ export class Refusals {
   add(outgoing: ServerResponse, error: AlthingError): void {
     const reply = this.#replies.get(error) ?? replyOf(error)
     this.#replies.set(error, reply)
-    if (this.#batch.push([outgoing, reply]) === 1) this.#timers.after(batchMs, () => this.#flush())
+    if (this.#batch.length === 0) this.#timers.after(batchMs, () => this.#flush())
+    this.#batch.push([outgoing, reply])
   }
 
   #flush(): void {

@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
-import type { z } from 'zod'
 import { errorText } from '../../core/base/error-text.ts'
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { checkedDocument } from '../../core/block/checked-document.ts'
@@ -32,7 +31,8 @@ export async function readInput(
 /** Refuses a write whose query has a filter or `dryRun` that the route would silently ignore. */
 function refuseIgnoredQuery(route: Route, search: URLSearchParams, body: unknown): void {
   const { query, body: spec } = route
-  const fields = (spec !== undefined && 'json' in spec && (spec.json as Partial<Fields>).shape) || {}
+  const bodySchema = spec !== undefined && 'json' in spec ? (spec.json as Partial<Fields>) : undefined
+  const fields = bodySchema?.shape ?? {}
   for (const [name, text] of search) {
     if (query?.shape[name] !== undefined) continue
     const schema = Object.hasOwn(fields, name) ? fields[name] : undefined
@@ -46,7 +46,7 @@ function refuseIgnoredQuery(route: Route, search: URLSearchParams, body: unknown
   }
 }
 
-/** A console that is mounted in an application has only the web request. */
+/** Streams the body from Node's request, or from the web request if the console is mounted in an application. */
 function bodyStream(context: Context): AsyncIterable<Uint8Array> {
   const { incoming } = context.env as Partial<HttpBindings>
   return incoming === undefined ? (context.req.raw.body ?? new Blob([]).stream()) : streamedBody(incoming)
@@ -73,7 +73,7 @@ function decode(raw: string): string {
   }
 }
 
-/** A list repeats its name, as in `tags=a&tags=b`. */
+/** Collects the query's fields. Only a list may repeat its name, as in `tags=a&tags=b`. */
 function queryFields(search: URLSearchParams, query: Fields | undefined): Record<string, string | string[]> {
   const fields: Record<string, string | string[]> = {}
   for (const [name, value] of search) {
@@ -94,7 +94,7 @@ async function readBody(spec: BodySpec, context: Context): Promise<unknown> {
   } catch (cause) {
     throw refused('body', `the body is not JSON: ${errorText(cause)}`)
   }
-  return parse('body', spec.json, value)
+  return checkedDocument('body', spec.json, value)
 }
 
 /** Reads the body, and stops as soon as it exceeds `maxBytes`. */
@@ -114,21 +114,18 @@ async function readBytes(context: Context, maxBytes: number): Promise<Uint8Array
   return Buffer.concat(chunks)
 }
 
-function parse(where: string, schema: z.ZodType | undefined, given: unknown): unknown {
-  return schema === undefined ? {} : checkedDocument(where, schema, given)
-}
-
 /** Converts and validates the fields of a path or a query. */
 function parseTexts(
   where: string,
   fields: Fields | undefined,
   texts: Readonly<Record<string, string | string[]>>,
 ): unknown {
+  if (fields === undefined) return {}
   const typed = Object.entries(texts).map(([name, text]) => {
-    const schema = fields?.shape[name]
+    const schema = fields.shape[name]
     return [name, schema === undefined || typeof text !== 'string' ? text : typedText(schema, text)]
   })
-  return parse(where, fields, Object.fromEntries(typed))
+  return checkedDocument(where, fields, Object.fromEntries(typed))
 }
 
 function refused(field: string, message: string): AlthingError {

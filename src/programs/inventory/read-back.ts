@@ -38,8 +38,8 @@ export async function readBack(
   for (const { owner, keys } of inventory.holdings) {
     const data = declaredData[owner]
     if (keys === 0 || request.without?.some((part) => part in data) === true) continue
-    const found = await data.check?.({ store, world }).catch((error: unknown) => [error])
-    for (const problem of found ?? []) report(owner)(problem)
+    const blockProblems = await data.check?.({ store, world }).catch((error: unknown) => [error])
+    for (const problem of blockProblems ?? []) report(owner)(problem)
   }
   return { ...inventory, problems: [...inventory.unknown, ...problems] }
 }

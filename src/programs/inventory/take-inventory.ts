@@ -6,7 +6,7 @@ import type { Log, TopicSettings } from '../../core/contracts/log.ts'
 import type { CallOptions, KeyRange, KeyValue, Store } from '../../core/contracts/store.ts'
 import { keysIn } from '../../core/block/range-pages.ts'
 import type { DataOwner } from './declared-data.ts'
-import { familyOf, lifetimeOf, ownerOf } from './owners.ts'
+import { clientKeys, familyOf, lifetimeOf, ownerOf } from './owners.ts'
 
 /** The data that one block has in a store. */
 export interface Holding {
@@ -87,7 +87,7 @@ class InventoryCounter {
   }
 
   async keys(store: Store): Promise<void> {
-    const { range = { key: '\u0001', end: null }, visit } = this.#request
+    const { range = clientKeys, visit } = this.#request
     for await (const kv of keysIn(store, range, this.call)) {
       const family = familyOf(kv.key)
       const holding = this.#holdingOf(family.owner)
@@ -130,6 +130,7 @@ class InventoryCounter {
     )
   }
 
+  /** Awaits one part's result. If that fails, the part is noted as `unknown`, and the inventory goes on. */
   async ask<T>(subject: string, answer: Promise<T> | undefined): Promise<T | undefined> {
     try {
       return await answer

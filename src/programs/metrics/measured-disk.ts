@@ -1,3 +1,4 @@
+import { decorated } from '../../core/base/decorated.ts'
 import type { Disk, DiskFile, World } from '../../core/contracts/world.ts'
 import { diskWaitMs } from './disk-wait.ts'
 
@@ -16,18 +17,9 @@ const sampleMs = 20
 /** Wraps a node's disk to time each sync, since the latency of durable writes decides a store's speed. */
 export function measureDisk(world: World, meter: DiskMeter): Disk {
   const { disk } = world
-  return {
+  return decorated(disk, {
     open: async (path, options) => measureFile(await disk.open(path, options), world, meter),
-    read: (path) => disk.read(path),
-    list: (directory) => disk.list(directory),
-    makeDirectory: (path) => disk.makeDirectory(path),
-    rename: (from, to) => disk.rename(from, to),
-    remove: (path) => disk.remove(path),
-    freeBytes: (directory) => disk.freeBytes(directory),
-    syncDirectory: (path) => disk.syncDirectory(path),
-    lock: (directory) => disk.lock(directory),
-    openEngine: disk.openEngine?.bind(disk),
-  }
+  })
 }
 
 function measureFile(file: DiskFile, world: World, meter: DiskMeter): DiskFile {
@@ -47,10 +39,8 @@ function measureFile(file: DiskFile, world: World, meter: DiskMeter): DiskFile {
       sampledMs = startedMs
       waitMs = await diskWaitMs(world, sync)
     }
-    meter.synced(
-      (world.clock.monotonicMs() - startedMs) / 1_000,
-      unsyncedBytes < bulkBytes ? waitMs : undefined,
-    )
+    const seconds = (world.clock.monotonicMs() - startedMs) / 1_000
+    meter.synced(seconds, unsyncedBytes < bulkBytes ? waitMs : undefined)
     unsyncedBytes = 0
   }
   return {

@@ -6,17 +6,8 @@ import type { GroupObserver } from '../../cluster/replication/group-shell-option
 /** The most batches in flight that are timed. Further ones are not measured. */
 const maxBatches = 4_096
 
-/** Creates the observer that counts and times a consensus group's proposals, commits and elections. */
-export function metricsObserver(clock: Clock, metrics: NodeMetrics): GroupObserver {
-  const meter = new RaftMeter(clock, metrics)
-  // Observers are merged by spreading, which would skip the methods of a class.
-  return {
-    stepped: (event, effects) => meter.stepped(event, effects),
-    applied: (index) => meter.applied(index),
-  }
-}
-
-class RaftMeter {
+/** Counts and times a consensus group's proposals, commits and elections. */
+export class MetricsObserver implements GroupObserver {
   readonly #clock: Clock
   readonly #metrics: NodeMetrics
   #leader = 0
@@ -29,12 +20,13 @@ class RaftMeter {
     this.#metrics = metrics
   }
 
-  stepped(event: MachineEvent, effects: readonly MachineEffect[]): void {
+  // These two are fields, because observers are merged by spreading, which would skip methods.
+  readonly stepped = (event: MachineEvent, effects: readonly MachineEffect[]): void => {
     if (event.type === 'read') this.#metrics.reads.inc()
     for (const effect of effects) this.#onEffect(effect)
   }
 
-  applied(index: number): void {
+  readonly applied = (index: number): void => {
     const nowMs = this.#clock.monotonicMs()
     if (this.#applyingSinceMs !== undefined)
       this.#metrics.applySeconds.observe((nowMs - this.#applyingSinceMs) / 1_000)
@@ -49,23 +41,13 @@ class RaftMeter {
   }
 
   #onEffect(effect: MachineEffect): void {
-    switch (effect.type) {
-      case 'proposalsAppended':
-        this.#metrics.proposals.inc(effect.count)
-        if (this.#batches.length >= maxBatches) return
-        this.#batches.push({
-          lastIndex: effect.firstIndex + effect.count - 1,
-          startedMs: this.#clock.monotonicMs(),
-        })
-        return
-      case 'apply':
-        this.#applyingSinceMs = this.#clock.monotonicMs()
-        return
-      case 'stateChanged':
-        this.#stateChanged(effect)
-        return
-      default:
-        return
+    if (effect.type === 'apply') this.#applyingSinceMs = this.#clock.monotonicMs()
+    else if (effect.type === 'stateChanged') this.#stateChanged(effect)
+    else if (effect.type === 'proposalsAppended') {
+      this.#metrics.proposals.inc(effect.count)
+      const lastIndex = effect.firstIndex + effect.count - 1
+      if (this.#batches.length < maxBatches)
+        this.#batches.push({ lastIndex, startedMs: this.#clock.monotonicMs() })
     }
   }
 

@@ -29,6 +29,7 @@ class OperationMetrics extends Histogram {
 /** Counts and times the operations of all blocks in this process, as they are published for tracing. */
 export class OperationMeter {
   readonly #metrics = new Map<string, OperationMetrics>()
+  /** A side table, because an operation is a message of a diagnostics channel, which other subscribers read too. */
   readonly #startedMs = new WeakMap<TracedOperation, number>()
   #clock: Clock | undefined
 

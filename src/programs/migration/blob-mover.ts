@@ -44,7 +44,7 @@ const copiesAtOnce = 4
 const md5Form = /^[0-9a-f]{32}$/
 const withoutBlobs = 'leave the blobs out (--without-blobs)'
 
-/** Migrates the blobs that an engine stores itself to another engine. There, it deletes only its own copies. */
+/** Migrates the blobs that an engine stores itself. In the new engine, it deletes only copies that it has made. */
 export class BlobMover {
   /** True once a pass has met another store's files, which stay and must remain writable. */
   isShared = false
@@ -65,7 +65,7 @@ export class BlobMover {
       const to = await this.#target()
       if (to === undefined || !mustBeNew) return
       for (const { key } of page)
-        if ((await this.#patiently(() => to.head(key))) !== undefined)
+        if ((await this.#retrying(() => to.head(key))) !== undefined)
           throw refusal(
             'conflict',
             `the new store already has a different blob ${key}: overwrite it (--replace), or ${withoutBlobs}`,
@@ -96,14 +96,16 @@ export class BlobMover {
     for await (const page of this.#pages(signal)) {
       const to = await this.#target()
       if (to === undefined) return tally
-      const kvs = await this.#patiently(() => readKeys(this.#options.to, page.map(receiptKey), { signal }))
+      const kvs = await this.#retrying(() => readKeys(this.#options.to, page.map(receiptKey), { signal }))
       const pending = page.map((blob, i) => ({ blob, receipt: kvs[i] && recordIn<Receipt>(kvs[i]) }))
       while (pending.length > 0) {
         const steps = pending.splice(0, copiesAtOnce).map(async ({ blob, receipt }) => {
-          const isThere = async () => !isThorough || (await to.head(blob.key))?.etag === receipt?.to
-          const isSame = receipt?.from === blob.etag && (await this.#patiently(isThere))
-          if (!isSame) tally.differences++
-          if (!isSame && !(await this.#patiently(() => this.#copy(blob, to, signal), signal))) return
+          const hasCopy = async () => !isThorough || (await to.head(blob.key))?.etag === receipt?.to
+          const isCurrent = receipt?.from === blob.etag && (await this.#retrying(hasCopy))
+          if (!isCurrent) {
+            tally.differences++
+            if (!(await this.#retrying(() => this.#copy(blob, to, signal), signal))) return
+          }
           tally.blobs++
           tally.bytes += blob.size
         })
@@ -117,9 +119,13 @@ export class BlobMover {
   async finish(): Promise<void> {
     const { to } = this.#options
     const { identity, hasBytes } = await this.#files()
-    const idle = identity !== undefined && !hasBytes ? [deleteKey(fileIdentityKey)] : []
-    if (idle.length === 0 && this.#isSamePlace === undefined && (await this.#receipts()) === 0) return
-    await this.#patiently(() => to.txn({ then: [{ op: 'delete', ...prefixRange(receiptsPrefix) }, ...idle] }))
+    const dropsIdentity = identity !== undefined && !hasBytes
+    const hasMetBlobs = this.#isSamePlace !== undefined
+    if (!dropsIdentity && !hasMetBlobs && (await this.#receipts()) === 0) return
+    const identityDelete = dropsIdentity ? [deleteKey(fileIdentityKey)] : []
+    await this.#retrying(() =>
+      to.txn({ then: [{ op: 'delete', ...prefixRange(receiptsPrefix) }, ...identityDelete] }),
+    )
   }
 
   /** Closes the connections. The next call opens new ones. */
@@ -152,11 +158,11 @@ export class BlobMover {
     const to = await this.#open('to')
     let deleted = 0
     for (let key = receiptsPrefix, more = true; more; ) {
-      const page = await this.#patiently(() =>
+      const page = await this.#retrying(() =>
         store.range({ ...prefixRange(receiptsPrefix), key }, { signal }),
       )
       for (const kv of page.kvs)
-        await this.#patiently(async () => {
+        await this.#retrying(async () => {
           const { key: name } = recordIn<Receipt>(kv)
           if ((await from?.head(name, { signal })) !== undefined) return
           await to?.delete(name)
@@ -171,7 +177,7 @@ export class BlobMover {
 
   async #receipts(): Promise<number> {
     const range = { ...prefixRange(receiptsPrefix), countOnly: true }
-    return (await this.#patiently(() => this.#options.to.range(range))).count
+    return (await this.#retrying(() => this.#options.to.range(range))).count
   }
 
   /** Lists the blobs to move, in non-empty pages. It skips the files of other stores. */
@@ -181,29 +187,31 @@ export class BlobMover {
     const prefix = covers(this.#options.range, blobsPrefix) ? '' : filesPrefix
     const from = prefix === undefined ? undefined : await this.#open('from')
     if (from === undefined) return
-    const moves = ({ key }: BlobInfo) =>
+    const shouldMove = ({ key }: BlobInfo) =>
       !key.startsWith(fileBlobsPrefix()) || (filesPrefix !== undefined && key.startsWith(filesPrefix))
     let after: string | undefined
     do {
-      const list = await this.#patiently(() => from.list({ prefix, after, limit: pageBlobs, signal })).catch(
+      const list = await this.#retrying(() => from.list({ prefix, after, limit: pageBlobs, signal })).catch(
         (error: unknown) => {
           // A store without files can be migrated without the permission to list blobs.
           if (filesPrefix === undefined && isAlthingError(error, 'permission-denied')) return undefined
           throw error
         },
       )
-      const page = list?.blobs.filter(moves) ?? []
+      const page = list?.blobs.filter(shouldMove) ?? []
       this.isShared ||= page.length !== list?.blobs.length
       if (page.length > 0) yield page
       after = list?.next
     } while (after !== undefined)
   }
 
-  /** Reads the identity of the old store's files and whether any has bytes, if the files are in the range. */
+  /**
+   * Reads the id under which the files block names its blobs, and whether any file has bytes. No id if out of range.
+   */
   async #files(): Promise<{ readonly identity: string | undefined; readonly hasBytes: boolean }> {
     const { from, range } = this.#options
     if (!covers(range, fileIdentityKey)) return { identity: undefined, hasBytes: false }
-    return await this.#patiently(async () => {
+    return await this.#retrying(async () => {
       const [kv] = await readKeys(from, [fileIdentityKey], {})
       const uploads =
         kv &&
@@ -216,11 +224,11 @@ export class BlobMover {
     const { identity, hasBytes } = await this.#files()
     if (!hasBytes) return
     const from = await this.#open('from')
-    const found = await this.#patiently(
+    const listing = await this.#retrying(
       async () => await from?.list({ prefix: fileBlobsPrefix(identity), limit: 1 }),
     )
     // Checks again, since the garbage collector may just have deleted the last bytes.
-    if (found?.blobs[0] === undefined && (await this.#files()).hasBytes)
+    if (listing?.blobs[0] === undefined && (await this.#files()).hasBytes)
       throw sharedFilesError('the old store keeps its file contents elsewhere, such as on S3')
   }
 
@@ -241,21 +249,21 @@ export class BlobMover {
   /** Writes a test blob, and checks whether the old store sees it. This also proves that the new one is writable. */
   async #probe(to: Blobs): Promise<boolean> {
     const key = `${fileBlobsPrefix()}probe-${Buffer.from(this.#options.world.random.bytes(8)).toString('hex')}`
-    await this.#patiently(() => to.put(key, new Uint8Array(1)))
+    await this.#retrying(() => to.put(key, new Uint8Array(1)))
     try {
-      return (await this.#patiently(() => (this.#blobs.from as Blobs).head(key))) !== undefined
+      return (await this.#retrying(() => (this.#blobs.from as Blobs).head(key))) !== undefined
     } finally {
-      await this.#patiently(() => to.delete(key))
+      await this.#retrying(() => to.delete(key))
     }
   }
 
   async #open(side: 'from' | 'to'): Promise<Blobs | undefined> {
-    return (this.#blobs[side] ??= await this.#patiently(
+    return (this.#blobs[side] ??= await this.#retrying(
       async () => await this.#options[side].openBlobs?.(),
     ).catch(ifError('missing-guarantee')))
   }
 
-  #patiently<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  #retrying<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     return patiently(this.#options.world, signal, work)
   }
 }

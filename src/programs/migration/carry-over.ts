@@ -31,6 +31,7 @@ interface Entry {
   readonly lease?: LeaseId | undefined
 }
 
+/** A key whose place in an order is its old revision (`rank`). With `mayTie`, it may share the revision before. */
 interface Ranked {
   readonly key: ByteString
   readonly rank: number
@@ -60,6 +61,7 @@ export class CarryOver {
     return await this.#writeAll(this.#keys(this.#parts.range), leased)
   }
 
+  /** Restores the order of keys whose revisions give their sequence, such as the jobs of a queue. */
   async order(): Promise<void> {
     for (const [prefix, { order }] of this.#parts.survey.scopes)
       if (order !== undefined) await this.#reorder(prefix, order)
@@ -108,11 +110,13 @@ export class CarryOver {
     let written = 0
     for await (const item of items) {
       const entry = entryOf(item)
-      if (entry !== undefined && page.push(entry) === maxChanges) written += await this.#write(page.splice(0))
+      if (entry !== undefined) page.push(entry)
+      if (page.length === maxChanges) written += await this.#write(page.splice(0))
     }
     return written + (await this.#write(page))
   }
 
+  /** Writes the entries on their leases' successors. If a lease expires meanwhile, it retries without its keys. */
   async #write(entries: readonly Entry[]): Promise<number> {
     const { writer, range } = this.#parts
     const changesOf = async ({ key, value, lease: old = 0 }: Entry): Promise<Change[]> => {
@@ -158,14 +162,12 @@ export class CarryOver {
 // them only if the block derives the same order from the keys themselves.
 function transactionsOf(ranked: readonly Ranked[]): Ranked[][] {
   const txns: Ranked[][] = []
-  for (const group of grouped(
-    ranked.toSorted((a, b) => a.rank - b.rank),
-    ({ rank }) => rank,
-  ).values()) {
-    const open = txns.at(-1) ?? []
-    const last = open.at(-1)
+  const inRankOrder = ranked.toSorted((a, b) => a.rank - b.rank)
+  for (const group of grouped(inRankOrder, ({ rank }) => rank).values()) {
+    const lastTxn = txns.at(-1) ?? []
+    const last = lastTxn.at(-1)
     const follows = ({ key, mayTie }: Ranked) => mayTie && last !== undefined && key > last.key
-    if (open.length + group.length <= maxChanges && group.every(follows)) open.push(...group)
+    if (lastTxn.length + group.length <= maxChanges && group.every(follows)) lastTxn.push(...group)
     else txns.push(group)
   }
   return txns

@@ -22,6 +22,7 @@ export class KeySurvey {
   /** The prefixes whose keys need more than a copy, such as the jobs of one queue. */
   readonly scopes = new Map<ByteString, OwnedFamily>()
 
+  /** Counts one key. A `local` key is skipped, since each store keeps its own version of it. */
   see(kv: KeyValue): void {
     const family = familyOf(kv.key)
     const lifetime = lifetimeOf(kv, family)
@@ -41,8 +42,9 @@ export class KeySurvey {
     add(lease.amounts, family.owner, amount)
   }
 
-  /** Sums up the leased keys by owner: those that processes hold if `isHeld`, or else those with a TTL. */
-  leased(isHeld: boolean): ReadonlyMap<DataOwner, Amount> {
+  /** Sums up leased keys by owner: the keys that end with a running process, or those that merely have a TTL. */
+  leased(kind: 'process' | 'ttl'): ReadonlyMap<DataOwner, Amount> {
+    const isHeld = kind === 'process'
     const sums = new Map<DataOwner, Amount>()
     for (const lease of this.leases.values())
       if (lease.isHeld === isHeld) for (const [owner, amount] of lease.amounts) add(sums, owner, amount)

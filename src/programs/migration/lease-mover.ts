@@ -27,7 +27,7 @@ export class LeaseMover {
   /** Reads the remaining time of the leases. Resolves with descriptions of what must stay behind. */
   async load(survey: KeySurvey): Promise<string[]> {
     const { from, world } = this.#stores
-    if (survey.leased(false).size === 0) return []
+    if (survey.leased('ttl').size === 0) return []
     try {
       const statuses = await patiently(world, undefined, () => from.leases())
       // An engine that counts in steps rounds the remaining time down.

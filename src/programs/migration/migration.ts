@@ -15,7 +15,7 @@ import type { KeyRange, Operation, Store } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { keysIn } from '../../core/block/range-pages.ts'
-import { familyOf } from '../inventory/owners.ts'
+import { clientKeys, familyOf } from '../inventory/owners.ts'
 import { BlobMover } from './blob-mover.ts'
 import { CarryOver } from './carry-over.ts'
 import type { JobMover } from '../../server/migration/job-mover.ts'
@@ -106,7 +106,8 @@ export interface MigrationPlan {
   readonly stays: readonly string[]
 }
 
-const everyKey: KeyRange = { key: '\u0001', end: null }
+// Each of the two stores has a marker under `markerKey`: a record of its role in the migration, and of the progress.
+
 /** The number of concurrent writes that raise the new store's revision. */
 const raisingAtOnce = 64
 /** A smaller gap between the revisions is closed by writes, which keep the target's history. */
@@ -190,7 +191,7 @@ export class Migration {
       ? await endingWith(blobMover.count(), () => blobMover.disconnect())
       : { count: 0, bytes: 0 }
     const unlisted = await new LeaseMover(options).load(survey)
-    const expiring = unlisted.length === 0 ? survey.leased(false) : undefined
+    const expiring = unlisted.length === 0 ? survey.leased('ttl') : undefined
     const none = { keys: 0, bytes: 0 }
     const blocks = [...new Set([...survey.durable.keys(), ...(expiring?.keys() ?? [])])]
       .sort()
@@ -220,22 +221,21 @@ export class Migration {
   async follow(signal: AbortSignal): Promise<void> {
     const failed = new AbortController()
     const fail = (error: unknown): void => failed.abort(error)
-    await withAnySignal([signal, failed.signal], (either) =>
-      Promise.all(
-        [this.#followKeys(either), this.#followTopics(either), this.#followBlobs(either)].map((each) =>
-          each.catch(fail),
-        ),
-      ),
-    )
+    await withAnySignal([signal, failed.signal], (either) => {
+      const loops = [this.#followKeys(either), this.#followTopics(either), this.#followBlobs(either)]
+      return Promise.all(loops.map((loop) => loop.catch(fail)))
+    })
     failed.signal.throwIfAborted()
   }
 
   async #followTopics(signal: AbortSignal): Promise<void> {
     const { world } = this.#options
     try {
-      for (; this.#topics !== undefined && !signal.aborted; await pause(world, topicsEveryMs, signal))
+      while (this.#topics !== undefined && !signal.aborted) {
         // A topic may be removed during the pass.
         await this.#topics.pass(signal).catch(ifError('not-found'))
+        await pause(world, topicsEveryMs, signal)
+      }
     } finally {
       await this.#topics?.disconnect()
     }
@@ -298,6 +298,7 @@ export class Migration {
   /** Repeats the comparison and the final copies until the old store has stayed unchanged through one whole pass. */
   async #cutOver(copiedTopics: TopicsPass | undefined): Promise<MigrationReport> {
     const { from, range } = this.#options
+    // Each mover's `state` is a fingerprint of its data, so an equal one means that nothing has changed.
     const queues = jobMoverOf(this.#options)
     const workflows = runMoverOf(this.#options)
     let topics = copiedTopics
@@ -321,8 +322,8 @@ export class Migration {
       if (!areRunsEqual || (await workflows.survey()).state !== tables.state) continue
       if ((await queues.survey()).state !== state) continue
       if (await this.#wasWrittenSince(revision, tally.keys)) continue
-      const taken = { range, survey, topics: topics?.topics ?? [], blobs: blobs?.blobs ?? 0 }
-      const stayed = [...left, ...(await leftBehind(from, taken)), ...(await plainKeysLeft(this.#options))]
+      const copied = { range, survey, topics: topics?.topics ?? [], blobs: blobs?.blobs ?? 0 }
+      const stayed = [...left, ...(await leftBehind(from, copied)), ...(await plainKeysLeft(this.#options))]
       stayed.push(...tables.left)
       const sessions = await movePlainKeys(this.#options, this.#range)
       await this.#blobs?.finish()
@@ -330,9 +331,7 @@ export class Migration {
       await this.#writer.end()
       const { keys, bytes, leased } = tally
       const newRevision = await this.#newestRevision(this.#options.to)
-      const moved = topics?.topics.length ?? 0
-      const copied = blobs !== undefined &&
-        blobs.blobs > 0 && { blobs: { count: blobs.blobs, bytes: blobs.bytes } }
+      const { blobs: blobCount = 0, bytes: blobBytes = 0 } = blobs ?? {}
       return {
         keys,
         bytes,
@@ -344,8 +343,8 @@ export class Migration {
         passes,
         ...(jobs > 0 && { jobs }),
         ...(runs > 0 && { runs }),
-        ...(moved > 0 && { topics: moved }),
-        ...copied,
+        ...(copied.topics.length > 0 && { topics: copied.topics.length }),
+        ...(blobCount > 0 && { blobs: { count: blobCount, bytes: blobBytes } }),
       }
     }
     throw stillWritten()
@@ -435,7 +434,7 @@ export class Migration {
 
   async #newestRevision(store: Store = this.#options.from): Promise<number> {
     // Each shard has its own clock. Reading all keys finds the latest, and advances the others to it.
-    const range = store.capabilities.sharded === true ? everyKey : { key: markerKey }
+    const range = store.capabilities.sharded === true ? clientKeys : { key: markerKey }
     const read = store.range.bind(store, { ...range, countOnly: true })
     return patiently(this.#options.world, undefined, async () => (await read()).revision)
   }
@@ -472,22 +471,18 @@ export class Migration {
 /** Checks that the migration can run, and leaves no change. Resolves with the new store's marker. */
 async function checkMigration(options: MigrationOptions): Promise<Marker | undefined> {
   for (const store of [options.from, options.to]) assertOrdered(store)
-  const found = await markerIn(options, options.to)
-  if (found !== undefined && found.role === 'source' && options.replace !== true) throw occupied()
-  const target = found?.role === 'target' ? found : undefined
-  if (target === undefined && options.replace !== true) await assertEmpty(options)
-  for (const mover of [topicMoverOf(options), blobMoverOf(options)]) {
-    try {
-      await mover?.check(target === undefined && options.replace !== true)
-    } finally {
-      await mover?.disconnect()
-    }
-  }
+  const targetMarker = await markerIn(options, options.to)
+  if (targetMarker?.role === 'source' && options.replace !== true) throw occupied()
+  const target = targetMarker?.role === 'target' ? targetMarker : undefined
+  const mustBeEmpty = target === undefined && options.replace !== true
+  if (mustBeEmpty) await assertEmpty(options)
+  for (const mover of [topicMoverOf(options), blobMoverOf(options)])
+    if (mover !== undefined) await endingWith(mover.check(mustBeEmpty), () => mover.disconnect())
   const source = await markerIn(options, options.from)
   if (source?.role === 'target') throw stillBeingFilled()
   if (target !== undefined && source?.id !== target.id) throw filledFromElsewhere()
   if (options.to.control?.skipTo === undefined) await assertReachable(options)
-  return found
+  return targetMarker
 }
 
 async function assertReachable({ from, to, world }: MigrationOptions): Promise<void> {
@@ -511,7 +506,7 @@ function checkSeal({ seal, range, from }: MigrationOptions): void {
 }
 
 function rangeOf({ range }: MigrationOptions): KeyRange {
-  return range ?? everyKey
+  return range ?? clientKeys
 }
 
 function moverOptions(options: MigrationOptions): TopicMoverOptions {

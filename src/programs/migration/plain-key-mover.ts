@@ -30,6 +30,7 @@ export async function movePlainKeys(
   const leases = new EntryLeases(to, world)
   let moved = 0
   for (const data of plainData) {
+    // Data with `left`, such as a cache, is not copied. Its entries in store keys may be stale, and are then deleted.
     if ('left' in data) {
       if (data.isStaleInStore === true && covers(range, data.storePrefix))
         for await (const { key } of keysIn(to, { ...prefixRange(data.storePrefix), keysOnly: true }))

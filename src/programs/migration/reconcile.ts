@@ -59,6 +59,7 @@ function after(key: ByteString): ByteString {
   return `${key}\u0000`
 }
 
+/** Compares one page of both stores, adds to the tally, and returns the writes that make the new store equal. */
 function differences(sourceKvs: readonly KeyValue[], targetKvs: readonly KeyValue[], tally: Tally): Change[] {
   const unmatched = new Map(targetKvs.map((kv) => [kv.key, kv]))
   const changes: Change[] = []

@@ -97,17 +97,17 @@ export async function upgradeStore(options: UpgradeOptions): Promise<UpgradeRepo
   return report
 }
 
-/** Reads the store's format level, and lists the unfinished steps in order. */
+/** Reads the store's format level, and lists the steps still due. `isMoving` means that its own step is unfinished. */
 export async function dueSteps(parts: Pick<UpgradeOptions, 'store' | 'world'>) {
-  const found = formatLevelIn((await readKeys(parts.store, [formatLevelKey]))[0])
+  const current = formatLevelIn((await readKeys(parts.store, [formatLevelKey]))[0])
   const loading = Object.values<() => Promise<FormatStep>>(declared('formatSteps')).map((load) => load())
   const due: DueStep[] = []
   for (const step of (await Promise.all(loading)).sort((a, b) => a.level - b.level)) {
-    const isDone = found.isMoving ? step.level < found.level : step.level <= found.level
+    const isDone = current.isMoving ? step.level < current.level : step.level <= current.level
     const change = isDone ? undefined : await step.open(parts)
     if (change !== undefined) due.push({ step, change })
   }
-  return { ...found, due }
+  return { ...current, due }
 }
 
 async function obstaclesOf(store: Store, raises: readonly DueStep[]): Promise<string[]> {

@@ -1,9 +1,11 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { withNode } from '../../cli/open-node.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { checkLocation, type NodeLocation } from '../../core/contracts/location.ts'
 import { pause, pollUntil } from '../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { newClusterId } from '../backup/restore-backup.ts'
 import {
@@ -12,7 +14,6 @@ import {
   minMembers,
   namedProtocol,
 } from '../../cluster/node/cluster-protocol.ts'
-import { NodeClient } from '../../cluster/client/node-client.ts'
 import type { NodeStatus } from '../../cluster/node/node-status.ts'
 import { LinkDelays } from '../../cluster/serving/link-delays.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
@@ -21,7 +22,6 @@ import { lockDirectory } from '../../world/folder-lock.ts'
 import { heapFlags } from '../../world/heap-limit.ts'
 import { makeFolder } from '../../world/make-folder.ts'
 import { fileReason } from '../../world/system-errors.ts'
-import { credentialsOf } from '../../engines/open/client-security.ts'
 import {
   alreadyRuns,
   type NodePlace,
@@ -106,7 +106,7 @@ export class LocalCluster {
 
   /** Starts the nodes; {@link ready} waits for them. Rejects with `disk-failed`, or `conflict` if already running. */
   static async start(given: LocalClusterOptions): Promise<LocalCluster> {
-    const options = withDefaults(given)
+    const options = withClusterDefaults(given)
     const { dataFolder } = options
     checkRegions(options)
     await makeDataFolder(dataFolder)
@@ -246,13 +246,12 @@ export class LocalCluster {
   }
 }
 
-function withDefaults(options: LocalClusterOptions): FullOptions {
+function withClusterDefaults(options: LocalClusterOptions): FullOptions {
   const noted = readNote(options.dataFolder)
   const protocol = noted === undefined ? (options.protocol ?? 'raft') : (noted[0]?.protocol ?? 'raft')
   assertSameProtocol(options.dataFolder, protocol, options.protocol)
   const { nodes = noted?.length ?? Math.max(3, minMembers(protocol)) } = options
-  if (!(Number.isSafeInteger(nodes) && nodes >= 1 && nodes <= 9))
-    throw invalidArgument('nodes', nodes, 'a whole number from 1 to 9')
+  wholeNumber('nodes', nodes, 1, 9)
   checkMemberCount('nodes', protocol, nodes)
   return { ...options, nodes, protocol }
 }
@@ -312,22 +311,12 @@ export async function statusOf(
   address: string,
   clusterId = '',
 ): Promise<NodeStatus | undefined> {
-  let client: NodeClient | undefined
-  try {
-    client = await NodeClient.open(world, address, {
-      clusterId,
-      timeoutMs: 1_000,
-      credentials: credentialsOf({}),
-    })
-    return await client.status()
-  } catch {
-    return undefined
-  } finally {
-    client?.close()
-  }
+  return await withNode(world, address, (node) => node.status(), { clusterId, timeoutMs: 1_000 }).catch(
+    () => undefined,
+  )
 }
 
-/** Assigns the endpoints' ports. The note also keeps the ports of endpoints that are off in this run. */
+/** Assigns the ports of the etcd and ZooKeeper APIs. The folder also remembers ports that are off in this run. */
 async function withEndpoints(
   { dataFolder, endpoints }: FullOptions,
   places: readonly LocalPlace[],
@@ -338,7 +327,7 @@ async function withEndpoints(
   return places.map(({ etcd: _etcd, zookeeper: _zookeeper, ...place }, i) => ({ ...place, ...opened[i] }))
 }
 
-/** Reads the nodes' addresses from the folder's note, or picks and notes new ones. They must survive a restart. */
+/** Reads the nodes' addresses from the data folder, or picks new ones and notes them there for the next start. */
 async function placesOf(options: FullOptions): Promise<readonly LocalPlace[]> {
   const { world, dataFolder, nodes, protocol } = options
   const noted = readNote(dataFolder)

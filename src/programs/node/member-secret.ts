@@ -1,5 +1,5 @@
 // The file with the secret key by which a member of a pbft cluster signs its messages.
-import { closeSync, existsSync, fsyncSync, openSync, readFileSync, writeSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Random } from '../../core/contracts/world.ts'
 import { secretBytes } from '../../protocols/member-keys.ts'
@@ -8,7 +8,7 @@ import { fileReason } from '../../world/system-errors.ts'
 /** Distinguishes the file from a public key, and from the cluster secret. */
 export const secretPrefix = 'althing-member-secret-1.'
 
-/** Throws `invalid-argument`, and never shows the file's contents. */
+/** Reads the secret. Throws `invalid-argument`, and never shows the file's contents. */
 export function readMemberSecret(file: string): Uint8Array {
   let text: string
   try {
@@ -32,13 +32,7 @@ export function ensureMemberSecret(
   if (existsSync(file)) return { secret: readMemberSecret(file), isNew: false }
   const secret = random.bytes(secretBytes)
   try {
-    const descriptor = openSync(file, 'wx', 0o600)
-    try {
-      writeSync(descriptor, `${encode(secret)}\n`)
-      fsyncSync(descriptor)
-    } finally {
-      closeSync(descriptor)
-    }
+    writeFileSync(file, `${encode(secret)}\n`, { flag: 'wx', mode: 0o600, flush: true })
   } catch (cause) {
     throw unusable(file, 'written', cause)
   }

@@ -25,7 +25,7 @@ import type { EndpointTls } from '../../interop/endpoints/endpoint-listener.ts'
 import type { NodeEndpoints } from '../../interop/endpoints/node-endpoints.ts'
 import type { HttpTls } from '../../server/http-listener.ts'
 import type { HttpServer } from '../http/http-server.ts'
-import { metricsObserver } from '../metrics/metrics-observer.ts'
+import { MetricsObserver } from '../metrics/metrics-observer.ts'
 import { answerProbes } from './recovery-probes.ts'
 import { Recovery, recoveringMessage } from './recovery.ts'
 import { Vitals } from './vitals.ts'
@@ -102,7 +102,7 @@ export interface NodeServer {
   close(): Promise<void>
 }
 
-/** Starts a node. If an option, the folder or an address is unusable, it rejects before it takes any part. */
+/** Starts a node. It rejects if an option, the folder or an address is unusable, and then leaves nothing open. */
 export async function startNodeServer(options: NodeServerOptions): Promise<NodeServer> {
   refuseOlderSetting()
   assertNotExposed(options)
@@ -120,8 +120,8 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
     findings,
     loopDelay: () => vitals.loopDelay(),
   })
-  const prepared = plugins.map((prepare) => prepare(options, baseWorld, metrics))
-  const { world, recovery } = observe(options, baseWorld, vitals, metrics, prepared)
+  const preparedServices = plugins.map((prepare) => prepare(options, baseWorld, metrics))
+  const { world, recovery } = observe(options, baseWorld, vitals, metrics, preparedServices)
   const endProbes = answerProbes(world.timers, recovery, options.http, httpTlsOf(options))
   const readVitals = (): NodeVitals => ({ ...vitals.read(), heap: heapUse(), recovery: recovery.progress })
   // Preloads the HTTP server's code while the node reads its data.
@@ -143,7 +143,7 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   const services: BackgroundService[] = []
   try {
     const stores = new NodeStores({ world, node, clusterId }, declaredAdapters())
-    for (const each of prepared) services.push(await each.start(node, world, stores))
+    for (const each of preparedServices) services.push(await each.start(node, world, stores))
     endpoints = await openEndpoints(options, node, world, metrics)
     http = await serveHttp(options, node, world, metrics, services)
   } catch (error) {
@@ -242,7 +242,7 @@ function openNode(
     ...storage,
     world,
     version,
-    observer: metricsObserver(world.clock, metrics),
+    observer: new MetricsObserver(world.clock, metrics),
     vitals,
     replicaCheckMs,
     access: { derivation: new NodeKeyDerivation(), auditLog: 'audit.log', rateLimits: options.rateLimits },
@@ -293,15 +293,8 @@ interface RunningParts {
   readonly metrics: NodeMetrics
 }
 
-function runningServer({
-  node,
-  world,
-  vitals,
-  http,
-  endpoints,
-  services,
-  metrics,
-}: RunningParts): NodeServer {
+function runningServer(parts: RunningParts): NodeServer {
+  const { node, world, vitals, http, endpoints, services, metrics } = parts
   const close = async (): Promise<void> => {
     metrics.operations.stop()
     await endpoints?.close()

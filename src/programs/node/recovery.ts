@@ -13,14 +13,9 @@ const mebibyte = 1024 ** 2
 type RecoveryStatus = Pick<NodeStatus, 'isReady' | 'leader' | 'appliedIndex' | 'commitIndex' | 'operations'>
 
 /** A node with a full disk is never ready, but counts as recovered: it serves the deletes that make room. */
-export function hasRecovered({
-  isReady,
-  leader,
-  appliedIndex,
-  commitIndex,
-  operations,
-}: RecoveryStatus): boolean {
-  return isReady || (operations?.disk.isLow === true && leader !== 0 && appliedIndex >= commitIndex)
+export function hasRecovered(status: RecoveryStatus): boolean {
+  const hasCaughtUp = status.leader !== 0 && status.appliedIndex >= status.commitIndex
+  return status.isReady || (status.operations?.disk.isLow === true && hasCaughtUp)
 }
 
 /** Tracks a node from its start until it has recovered, and reports each advance. */
@@ -30,7 +25,8 @@ export class Recovery {
   #status: (() => RecoveryStatus) | undefined
   #bytes = 0
   #steps = 0
-  #reported = 0
+  /** The amount of work at the last report. Only a change in it matters. */
+  #reportedWork = 0
   #progress: string | undefined
   #advancedMs: number
   #timer: Timer
@@ -74,6 +70,10 @@ export class Recovery {
     return this.#world.clock.monotonicMs() - this.#advancedMs
   }
 
+  /**
+   * Ends the tracking if the node has recovered. Otherwise reports the progress, if there was any since the last
+   * check.
+   */
   #check(): void {
     const status = this.#status?.()
     if (status !== undefined && hasRecovered(status)) return this.close()
@@ -81,8 +81,8 @@ export class Recovery {
     // Counts whole MiB only, because the small writes of failing elections are not progress.
     const mebibytes = Math.floor(this.#bytes / mebibyte)
     const work = mebibytes + this.#steps + (status?.appliedIndex ?? 0)
-    if (work === this.#reported) return
-    this.#reported = work
+    if (work === this.#reportedWork) return
+    this.#reportedWork = work
     this.#advancedMs = this.#world.clock.monotonicMs()
     const left = status === undefined ? 0 : status.commitIndex - status.appliedIndex
     this.#progress = left > 0 ? `${left} log entries left to apply` : `${mebibytes} MiB loaded`

@@ -9,6 +9,7 @@ import type { World } from '../../core/contracts/world.ts'
 export interface ProcessSpec {
   /** A unique name, which is also that of its log file. */
   readonly name: string
+  /** Decides the order of shutdown. `load` generates traffic, and `wall` is a dashboard, such as the console. */
   readonly kind: 'node' | 'gateway' | 'worker' | 'load' | 'wall'
   /** The path of a script of this package. */
   readonly script: string
@@ -145,11 +146,9 @@ export class Supervisor {
 
   resume(name: string): void {
     const supervised = this.#find(name)
-    if (supervised.state !== 'paused')
-      throw new AlthingError(
-        'conflict',
-        `cannot resume process ${name}: it is ${supervised.state}, not paused`,
-      )
+    const { state } = supervised
+    if (state !== 'paused')
+      throw new AlthingError('conflict', `cannot resume process ${name}: it is ${state}, not paused`)
     this.#signal(supervised, 'SIGCONT')
     supervised.state = 'running'
   }
@@ -205,13 +204,9 @@ export class Supervisor {
 
   #find(name: string): Supervised {
     const supervised = this.#processes.get(name)
-    if (supervised === undefined) {
-      throw new AlthingError(
-        'not-found',
-        `there is no process ${name}; there are: ${[...this.#processes.keys()].join(', ')}`,
-      )
-    }
-    return supervised
+    if (supervised !== undefined) return supervised
+    const names = [...this.#processes.keys()].join(', ')
+    throw new AlthingError('not-found', `there is no process ${name}; there are: ${names}`)
   }
 
   #signal(supervised: Supervised, signal: NodeJS.Signals): void {

@@ -7,7 +7,7 @@ import { RecentQuantile } from '../metrics/recent-quantile.ts'
 import type { CertificateVitals } from './certificate-ends.ts'
 
 /** An event-loop stall stays visible for one to two of these periods. */
-const periodMs = 10_000
+const loopPeriodMs = 10_000
 /** The period for disk syncs is longer, since they are rarer. */
 const syncPeriodMs = 60_000
 /** Above this processor load, the writing thread waits for a core, which looks like a slow disk. */
@@ -39,12 +39,15 @@ export class Vitals {
     this.#meter = meter
     this.#certificates = certificates
     this.#timers = [
-      every(timers, periodMs, () => this.#endPeriod()),
+      every(timers, loopPeriodMs, () => this.#endLoopPeriod()),
       every(timers, syncPeriodMs, () => this.#endSyncPeriod()),
       every(timers, 1_000, () => this.#endSecond(busyShare)),
     ]
   }
 
+  /**
+   * Records a disk sync: how long it took as a whole, and how long the writing thread waited for the disk, if known.
+   */
   synced(seconds: number, waitMs: number | undefined): void {
     if (waitMs !== undefined) this.#newWaitsMs.push(waitMs)
     this.#syncSeconds.add(seconds)
@@ -89,6 +92,10 @@ export class Vitals {
     return last === undefined || now === undefined ? (now ?? last) : Math.max(last, now)
   }
 
+  /**
+   * Counts this second's disk waits. On a saturated machine, short ones count as 0, since the processor explains
+   * them.
+   */
   #endSecond(busyShare: () => number): void {
     if (this.#newWaitsMs.length === 0) return
     const isSaturated = busyShare() > saturatedShare
@@ -103,7 +110,7 @@ export class Vitals {
     this.#waitsMs = new RecentQuantile()
   }
 
-  #endPeriod(): void {
+  #endLoopPeriod(): void {
     this.#lastPeriod = this.#meter.read()
     this.#loopP99sMs = [this.#lastPeriod.p99Ms, ...this.#loopP99sMs.slice(0, -1)]
     this.#meter.reset()

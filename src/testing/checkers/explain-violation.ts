@@ -3,7 +3,7 @@ import type { Operation } from '../history/operation.ts'
 import { checkLinearizability, type LinearizabilityViolation } from './linearizability.ts'
 import type { SequentialModel } from './sequential-model.ts'
 import { shrinkViolation } from './shrink.ts'
-import { describeOperation, drawTimeline } from './timeline.ts'
+import { describeOperation, drawTimeline, printable } from './timeline.ts'
 import { drawTimelineSvg } from './timeline-svg.ts'
 
 /** Options for {@link explainViolation}. */
@@ -52,7 +52,7 @@ export function explainViolation<State, Op>(
   ]
   if (longest.length > 0)
     lines.push(
-      `The longest order found (${longest.length} placed) ends in the state ${cut(stateAfterLongest)}.`,
+      `The longest order found (${longest.length} placed) ends in the state ${printable(stateAfterLongest, 200)}.`,
     )
   if (blocked !== undefined) {
     lines.push(
@@ -60,9 +60,4 @@ export function explainViolation<State, Op>(
     )
   }
   return { operations, longest, blocked, text: `${lines.join('\n')}\n`, svg: drawTimelineSvg(subject) }
-}
-
-function cut(state: string): string {
-  const text = state.replace(/\p{Cc}/gu, '·')
-  return text.length > 200 ? `${text.slice(0, 199)}…` : text
 }

@@ -31,16 +31,16 @@ export function checkLeaseLives(
   options: LeaseLifeOptions = {},
 ): FindingsResult {
   const findings = new FindingsCollector()
-  const pace = 1 / (1 + (options.driftRatioMax ?? 0))
+  const minShareOfTtl = 1 / (1 + (options.driftRatioMax ?? 0))
   const byLease = grouped(records, ({ lease }) => lease)
-  for (const [lease, ofLease] of byLease) checkOneLease(lease, ofLease, pace, findings)
+  for (const [lease, ofLease] of byLease) checkOneLease(lease, ofLease, minShareOfTtl, findings)
   return findings.result()
 }
 
 function checkOneLease(
   lease: number,
   records: readonly LeaseRecord[],
-  pace: number,
+  minShareOfTtl: number,
   findings: FindingsCollector,
 ): void {
   const expiries = records.filter((record) => record.type === 'expired').sort((a, b) => a.at - b.at)
@@ -58,7 +58,7 @@ function checkOneLease(
       )
       continue
     }
-    const aliveUntil = sentAt + ttlMs * pace
+    const aliveUntil = sentAt + ttlMs * minShareOfTtl
     if (expired.at < aliveUntil) {
       const kept = `${type} at ${sentAt} (acknowledged at ${acknowledgedAt}) for ${ttlMs} ms`
       findings.add('not-early', `lease ${lease} expired at ${expired.at}, although it was ${kept}`)

@@ -2,7 +2,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 import type { Operation } from '../history/operation.ts'
 import { LinearizationSearch, type SearchVerdict } from './linearization-search.ts'
-import type { DecodedOperation, SequentialModel } from './sequential-model.ts'
+import type { DecodedOperation, SequentialModel, WholeHistoryFault } from './sequential-model.ts'
 import type { Verdict } from './verdict.ts'
 
 /** Options for {@link checkLinearizability}. */
@@ -117,9 +117,10 @@ export function checkLinearizability<State, Op>(
   })
   const fault = model.checkWhole?.(parts.flatMap((part) => part.operations))
   if (fault !== undefined) return finish('violation', { violation: wholeViolation(fault) })
-  const found = takeTurns(parts, startedAt, options)
-  if (found.verdict === 'violation') return finish('violation', { violation: describe(model, found.part) })
-  return finish(found.verdict, found.verdict === 'unknown' ? { reason: found.reason } : {})
+  const outcome = takeTurns(parts, startedAt, options)
+  if (outcome.verdict === 'violation')
+    return finish('violation', { violation: describe(model, outcome.part) })
+  return finish(outcome.verdict, outcome.verdict === 'unknown' ? { reason: outcome.reason } : {})
 }
 
 /** Splits the history into partitions, and creates a search for each. */
@@ -157,6 +158,7 @@ type Found<State, Op> =
   | { readonly verdict: 'violation'; readonly part: Part<State, Op> }
   | { readonly verdict: 'unknown'; readonly reason: string }
 
+/** Searches the partitions in turns, with growing budgets, until all pass, one fails or a limit is reached. */
 function takeTurns<State, Op>(
   parts: readonly Part<State, Op>[],
   startedAt: number,
@@ -171,8 +173,8 @@ function takeTurns<State, Op>(
       if (verdict === 'violation') return { verdict, part }
       if (verdict === 'running') unfinished.push(part)
       const reason = limits.reached()
-      const isLeft = unfinished.length > 0 || part !== running.at(-1)
-      if (reason !== undefined && isLeft) return { verdict: 'unknown', reason }
+      const isWorkLeft = unfinished.length > 0 || part !== running.at(-1)
+      if (reason !== undefined && isWorkLeft) return { verdict: 'unknown', reason }
     }
     running = unfinished
   }
@@ -261,10 +263,7 @@ function describe<State, Op>(
   }
 }
 
-function wholeViolation(fault: {
-  message: string
-  operations: readonly Operation[]
-}): LinearizabilityViolation {
+function wholeViolation(fault: WholeHistoryFault): LinearizabilityViolation {
   return {
     part: '',
     operations: fault.operations,

@@ -13,6 +13,7 @@ export interface LongestLinearization<Op> {
   readonly blocked: DecodedOperation<Op> | undefined
 }
 
+/** One placement on the search's stack, with what is needed to undo it. */
 interface Frame<State> {
   readonly call: ListNode
   readonly stateBefore: State
@@ -33,11 +34,14 @@ export class LinearizationSearch<State, Op> {
   readonly #isObservation: readonly boolean[]
   readonly #head: ListNode
   readonly #memo: ConfigurationMemo<State>
+  /** A bit set of the placed operations, by number. Operation `n` is bit `n & 31` of word `n >>> 5`. */
   readonly #placed: Uint32Array
   readonly #stack: Frame<State>[] = []
   #cursor: ListNode | undefined
   #state: State
+  /** A hash of `#placed`, updated at each flip of a bit. */
   #placedHash = 0
+  /** No bit of `#placed` is set in this word or a later one. */
   #endWord = 0
   /** The number of operations that returned `ok` and are not placed yet. */
   #missing: number
@@ -93,6 +97,7 @@ export class LinearizationSearch<State, Op> {
     else if (!this.#tryPlace(node)) this.#cursor = node.next
   }
 
+  /** Places the call next in the order, unless the model refuses it or the resulting configuration is in the memo. */
   #tryPlace(call: ListNode): boolean {
     const decoded = this.#operations[call.number] as DecodedOperation<Op>
     const after = this.#model.step(this.#state, decoded.op)
@@ -135,6 +140,7 @@ export class LinearizationSearch<State, Op> {
     return node === undefined ? this.#operations.length : node.number
   }
 
+  /** Backtracks to the last placement that has an alternative. If there is none, no valid order exists. */
   #takeBack(reached: ListNode | undefined): void {
     this.#rememberLongest(reached)
     for (let frame = this.#stack.pop(); frame !== undefined; frame = this.#stack.pop()) {

@@ -29,6 +29,7 @@ interface Element {
   readonly value: CanonicalValue
   /** When it was certainly in the set: at the return of its addition, or of the first read that showed it. */
   knownAt: number
+  /** The call times of the last read that showed it, and of the last that missed it after `knownAt`. */
   lastShownAt: number
   lastMissedAt: number
   isShown: boolean

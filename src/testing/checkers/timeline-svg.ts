@@ -1,5 +1,6 @@
 import { describeOperation, layOutTimeline, type TimelineRow, type TimelineSubject } from './timeline.ts'
 
+// All sizes are in pixels. A row has three columns: the process's name, the bar, and the operation's label.
 const rowHeight = 26
 const nameWidth = 110
 const plotWidth = 520

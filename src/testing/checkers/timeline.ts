@@ -92,7 +92,11 @@ export function describeOperation(
   if (input !== undefined) parts.push(JSON.stringify(input))
   if (outcome !== 'ok') parts.push(outcome === 'fail' ? '-> failed' : '-> ?')
   else if (output !== undefined) parts.push('->', JSON.stringify(output))
-  // A key or value must not be able to send control codes to the terminal.
-  const text = parts.join(' ').replace(/\p{Cc}/gu, '·')
+  return printable(parts.join(' '), width)
+}
+
+/** Cuts a text to `width`, and masks its control codes, which a key or value could otherwise send to the terminal. */
+export function printable(original: string, width: number): string {
+  const text = original.replace(/\p{Cc}/gu, '·')
   return text.length > width ? `${text.slice(0, width - 1)}…` : text
 }

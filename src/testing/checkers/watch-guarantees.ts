@@ -98,6 +98,7 @@ class WatchReplay {
     )
   }
 
+  /** Checks one event against the request, the events before it and the log. */
   #checkEvent(event: WatchEvent, newestInBatch: number): void {
     const key = eventKey(event)
     const revision = eventRevision(event)
@@ -181,6 +182,7 @@ class WatchReplay {
     return (this.#position ?? 0) >= (this.#observation.request.fromRevision ?? 0)
   }
 
+  /** The guarantee that a missing event breaks at the current position. */
   #gapName(): string {
     return this.#hasBegun() ? 'complete' : 'resumable'
   }

@@ -83,7 +83,7 @@ export async function concurrentRun(options: ConcurrentRunOptions): Promise<Conc
   const operations = [...run.keys.operations(), ...run.txns.operations()]
   const verdicts = [keys.result.verdict, txns.result.verdict]
   return {
-    verdict: verdicts.includes('violation') ? 'violation' : verdicts.includes('unknown') ? 'unknown' : 'ok',
+    verdict: (['violation', 'unknown'] as const).find((bad) => verdicts.includes(bad)) ?? 'ok',
     failed: operations.filter(({ outcome }) => outcome === 'fail').length,
     unknown: operations.filter(({ outcome }) => outcome === 'unknown').length,
     keys,
@@ -111,23 +111,24 @@ class Run {
   readonly txns: HistoryRecorder
   readonly #options: ConcurrentRunOptions
   readonly #prefix: ByteString
-  #isSettled = false
-  #written = 0
+  #isDisturbanceOver = false
+  #eventCount = 0
   #values = 0
 
   constructor(options: ConcurrentRunOptions) {
     this.#options = options
     this.#prefix = `h${Buffer.from(options.world.random.bytes(6)).toString('hex')}/`
     // One process records all calls, so a counter orders them, more finely than any clock.
-    const order = { monotonicMs: () => ++this.#written }
+    const order = { monotonicMs: () => ++this.#eventCount }
     this.keys = new HistoryRecorder(order)
     this.txns = new HistoryRecorder(order)
   }
 
   settle(): void {
-    this.#isSettled = true
+    this.#isDisturbanceOver = true
   }
 
+  /** Makes random calls. They count towards `callsPerClient` only after `during` has ended. */
   async client(name: string, store: Store): Promise<void> {
     const random = new SeededRandom(this.#options.seed).fork(name)
     const calls = new RecordedCalls({
@@ -146,7 +147,7 @@ class Run {
         // The history already has the failure, with its outcome.
         if (!isAlthingError(error)) throw error
       }
-      if (this.#isSettled) left--
+      if (this.#isDisturbanceOver) left--
     }
   }
 

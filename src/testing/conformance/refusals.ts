@@ -24,6 +24,16 @@ export async function refusedChange(
   return error
 }
 
+function changeRefusedWith(code: ErrorCode) {
+  return (call: Promise<unknown>, what: string) => refusedChange(call, code, what)
+}
+
+/** Each of these checks that a write is refused with its code, and has no effect. */
+export const invalidChange = changeRefusedWith('invalid-argument')
+export const oversizedChange = changeRefusedWith('too-large')
+export const staleChange = changeRefusedWith('stale-token')
+export const conflictingChange = changeRefusedWith('conflict')
+
 /** Resolves with the call's error, or `undefined` if it succeeds. The error must be an `AlthingError`. */
 export async function failureOf(call: Promise<unknown>): Promise<AlthingError | undefined> {
   try {

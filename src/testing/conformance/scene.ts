@@ -33,14 +33,14 @@ export class Scene extends Stage<Store> {
   constructor(
     bed: ConformanceBed,
     { capabilities, abilities = [] }: ConformanceOptions,
-    isOfLeases: boolean,
+    usesLeases: boolean,
   ) {
     super(bed)
     this.capabilities = capabilities
     this.limits = limitsOf(capabilities)
     this.#abilities = abilities
     // A lease's keys are deleted shard by shard. A `{tag}` puts them on one shard, so they go at one revision.
-    this.prefix = isOfLeases && capabilities.sharded === true ? `{${this.name}}/` : `${this.name}/`
+    this.prefix = usesLeases && capabilities.sharded === true ? `{${this.name}}/` : `${this.name}/`
   }
 
   override play(body: (scene: this) => Promise<void>): Promise<void> {

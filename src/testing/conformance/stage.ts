@@ -1,4 +1,5 @@
 import { strict as check } from 'node:assert'
+import { pollUntil } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { type BedOf, lacksAbility } from './bed.ts'
 import { waitTimeoutMs } from './watched-batches.ts'
@@ -13,7 +14,7 @@ export abstract class Stage<Client extends { close(): Promise<void> }> {
   /** Unique to this run of the case. */
   protected readonly name: string
   readonly #clients: Client[] = []
-  readonly #endings: (() => void)[] = []
+  readonly #cleanUps: (() => void)[] = []
 
   protected constructor(bed: BedOf<Client>) {
     this.bed = bed
@@ -21,6 +22,7 @@ export abstract class Stage<Client extends { close(): Promise<void> }> {
     this.name = `c${Buffer.from(bed.world.random.bytes(6)).toString('hex')}`
   }
 
+  /** Runs one case within the time limit. After a success, a fresh client removes what the case has created. */
   async play(body: (scene: this) => Promise<void>): Promise<void> {
     try {
       await this.#inTime(async () => {
@@ -67,23 +69,18 @@ export abstract class Stage<Client extends { close(): Promise<void> }> {
   }
 
   sleep(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.world.timers.after(delayMs, resolve)
-    })
+    return new Promise((resolve) => this.world.timers.after(delayMs, resolve))
   }
 
   /** Polls until the condition holds. */
   async eventually(what: string, condition: () => Promise<boolean>, withinMs = waitTimeoutMs): Promise<void> {
-    const endMs = this.nowMs() + withinMs
-    while (!(await condition())) {
-      check.ok(this.nowMs() < endMs, `within ${withinMs} ms: ${what}`)
-      await this.sleep(10)
-    }
+    const isMet = await pollUntil(this.world, condition, { everyMs: 10, timeoutMs: withinMs })
+    check.ok(isMet, `within ${withinMs} ms: ${what}`)
   }
 
   /** Calls `end` when the case is over, however it ends. Use it to stop background work. */
   atEnd(end: () => void): void {
-    this.#endings.push(end)
+    this.#cleanUps.push(end)
   }
 
   /** Removes everything that the case has created. */
@@ -104,7 +101,7 @@ export abstract class Stage<Client extends { close(): Promise<void> }> {
         .finally(() => timer.cancel())
         .then(resolve, reject)
     }).finally(() => {
-      for (const end of this.#endings) end()
+      for (const end of this.#cleanUps) end()
     })
   }
 }

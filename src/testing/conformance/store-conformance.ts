@@ -15,6 +15,7 @@ import { resumeCases, watchCases, watchEndCases } from './cases/watches.ts'
 import { type Cases, type ConformanceCase, holds, lacking, toCases } from './conformance-case.ts'
 import { Scene } from './scene.ts'
 
+/** The cases of the store suite, by the heading under which a report lists them. */
 const areas: Readonly<Record<string, Cases>> = {
   reads: readCases,
   'older reads': olderReadCases,

@@ -35,6 +35,10 @@ export class WatchedBatches {
     return this.#error
   }
 
+  get errorCode(): unknown {
+    return (this.#error as { code?: unknown } | undefined)?.code
+  }
+
   get events(): readonly WatchEvent[] {
     return this.batches.flatMap((batch) => (batch.kind === 'events' ? batch.events : []))
   }
@@ -68,6 +72,7 @@ export class WatchedBatches {
     return this.until('the iteration ends', () => this.#state !== 'open', true)
   }
 
+  /** Waits until `isSo` holds. Fails the case after a timeout, or if the watch ends first, unless `mayEnd` is set. */
   async until(what: string, isSo: () => boolean, mayEnd = false): Promise<void> {
     let isLate = false
     const timer = this.#world.timers.after(waitTimeoutMs, () => {
@@ -93,7 +98,7 @@ export class WatchedBatches {
   }
 
   #changed(): void {
-    for (const look of this.#waiting.splice(0)) look()
+    for (const wake of this.#waiting.splice(0)) wake()
   }
 
   async #read(): Promise<void> {

@@ -76,10 +76,10 @@ export class ConsensusFaults {
     const random = this.#random
     const { reconfiguration } = protocolCapabilities[this.#group.shape.protocol]
     return {
-      loss: () => this.#worsen('lossShare', random.pick([0.02, 0.1, 0.4])),
-      duplicate: () => this.#worsen('doubleShare', random.pick([0.05, 0.5])),
-      reorder: () => this.#worsen('strayShare', random.pick([0.02, 0.1, 0.5])),
-      delay: () => this.#worsen('delayMsMax', random.pick([30, 100, 400])),
+      loss: () => this.#degradeLinks('lossShare', random.pick([0.02, 0.1, 0.4])),
+      duplicate: () => this.#degradeLinks('doubleShare', random.pick([0.05, 0.5])),
+      reorder: () => this.#degradeLinks('strayShare', random.pick([0.02, 0.1, 0.5])),
+      delay: () => this.#degradeLinks('delayMsMax', random.pick([30, 100, 400])),
       partition: () => this.#partition(false),
       'one-way': () => this.#partition(true),
       reset: () => this.#reset(),
@@ -114,7 +114,7 @@ export class ConsensusFaults {
     return this.#random.pick([...members.values()].filter(({ isRetired }) => !isRetired))
   }
 
-  #worsen(condition: keyof NetworkConditions, value: number): () => void {
+  #degradeLinks(condition: keyof NetworkConditions, value: number): () => void {
     const { network, shape } = this.#group
     network.change({ [condition]: value })
     return () => network.change({ [condition]: shape.links[condition] })
@@ -192,21 +192,21 @@ export class ConsensusFaults {
     const group = this.#group
     const random = this.#random
     const { voters, learners = [] } = machine.configuration
-    const room = Math.min(random.pick([0, 1, 1, 2, 4]), maxMembers - group.members.size)
-    const fresh = Array.from({ length: room }, () => group.add())
+    const newCount = Math.min(random.pick([0, 1, 1, 2, 4]), maxMembers - group.members.size)
+    const fresh = Array.from({ length: newCount }, () => group.add())
     for (const each of fresh) group.start(each)
-    const staying = random.pick([0.4, 0.8, 1])
-    const stays = (): boolean => random.chance(staying)
+    const stayChance = random.pick([0.4, 0.8, 1])
+    const stays = (): boolean => random.chance(stayChance)
     const kept = voters.filter(stays)
     const others = [
       ...voters.filter((id) => !kept.includes(id) && random.chance(0.3)),
       ...learners.filter(stays),
     ]
-    const coming = [...others, ...fresh.map(({ id }) => id)]
-    const next: NodeId[] = [...kept, ...coming.filter(() => random.chance(0.6))].slice(0, maxVoters)
+    const candidates = [...others, ...fresh.map(({ id }) => id)]
+    const next: NodeId[] = [...kept, ...candidates.filter(() => random.chance(0.6))].slice(0, maxVoters)
     if (next.length === 0) next.push(member.id)
     const hasLearners = protocolCapabilities[group.shape.protocol].learners
-    return { voters: next, ...(hasLearners && { learners: coming.filter((id) => !next.includes(id)) }) }
+    return { voters: next, ...(hasLearners && { learners: candidates.filter((id) => !next.includes(id)) }) }
   }
 
   /** Most recovery bugs show only in the moments when the leadership changes. */

@@ -68,9 +68,7 @@ export class MemberDisk implements DiskView {
     this.#compactedIndex = Math.max(this.#compactedIndex, index)
   }
 
-  /**
-   * Reads the disk at a start. The real log removes whole segments, so `random` draws how much of that has happened.
-   */
+  /** Reads the disk at a start. The real log drops whole segments, so `random` draws how far compaction has got. */
   recover(initialConfiguration: Configuration, random?: SeededRandom): RestoredState {
     const { snapshot, hardState } = this
     const joined = this.#log.join(snapshot?.meta)

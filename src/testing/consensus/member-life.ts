@@ -110,6 +110,7 @@ export class MemberLife {
     return this.#group.network.nowMs * this.member.clockRate
   }
 
+  /** Handles an event. One that an effect raises meanwhile is queued, so that steps never nest. */
   #step(first: MachineEvent): void {
     this.#events.push(first)
     if (this.#isStepping) return
@@ -147,7 +148,8 @@ export class MemberLife {
     if (this.#writing.length > 0 || this.#unwritten.length === 0) return
     // Resetting the log to a snapshot is a write of its own.
     const reset = this.#unwritten.findIndex(({ snapshot }) => snapshot !== undefined)
-    const writing = this.#unwritten.splice(0, reset < 0 ? this.#unwritten.length : Math.max(1, reset))
+    const batchLength = reset < 0 ? this.#unwritten.length : Math.max(1, reset)
+    const writing = this.#unwritten.splice(0, batchLength)
     this.#writing = writing
     this.after(this.#group.diskMs(this.member), () => {
       for (const effect of writing) this.member.disk.write(effect)
@@ -162,11 +164,9 @@ export class MemberLife {
   #apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const { index, term } = entry
-      assert(index === this.#applied.index + 1, 'entries are applied in order', {
-        index,
-        applied: this.#applied,
-      })
-      this.#applied = { index, term, state: nextState(this.#applied.state, entry) }
+      const applied = this.#applied
+      assert(index === applied.index + 1, 'entries are applied in order', { index, applied })
+      this.#applied = { index, term, state: nextState(applied.state, entry) }
       if (entry.kind === 'configuration') this.#configurationApplied(entry)
     }
     const { index } = this.#applied
@@ -201,6 +201,7 @@ export class MemberLife {
     })
   }
 
+  /** Schedules a tick for the machine's next deadline, unless an earlier one is scheduled. */
   #armTick(): void {
     const dueMs = this.machine.nextDeadlineMs
     if (dueMs >= this.#tickAtMs) return

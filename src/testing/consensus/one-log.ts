@@ -40,7 +40,7 @@ export class OneLog {
   readonly #commands: Command[] = []
   readonly #batches = new Map<number, readonly number[]>()
   /** For each open read: the index of the last command that some member had applied when it began. */
-  readonly #floors = new Map<number, number>()
+  readonly #minReadIndexes = new Map<number, number>()
   readonly #waiting = new Map<NodeId, Waiting>()
   readonly #leaders = new Map<number, NodeId>()
   #lastCommandIndex = 0
@@ -73,7 +73,7 @@ export class OneLog {
 
   stepped({ id, life, event, effects }: MachineStep): void {
     if (event.type === 'propose') this.#batches.set(event.id, event.data.map(numberOf))
-    if (event.type === 'read') this.#floors.set(event.id, this.#lastCommandIndex)
+    if (event.type === 'read') this.#minReadIndexes.set(event.id, this.#lastCommandIndex)
     let waiting = this.#waiting.get(id)
     if (waiting?.life !== life) {
       waiting = { life, inLog: new Map() }
@@ -111,7 +111,7 @@ export class OneLog {
 
   #applied(id: NodeId, { inLog }: Waiting, entry: Entry): void {
     const { index, term } = entry
-    if (index === this.#states.length) this.#decided(id, entry)
+    if (index === this.#states.length) this.#firstApplied(id, entry)
     this.expectState(id, index, nextState(this.#states[index - 1] ?? 0, entry))
     const proposal = inLog.get(index)
     if (proposal === undefined) return
@@ -123,7 +123,7 @@ export class OneLog {
     throw new InvariantViolation('true-answers', problem)
   }
 
-  #decided(id: NodeId, entry: Entry): void {
+  #firstApplied(id: NodeId, entry: Entry): void {
     const { index, term } = entry
     const termBefore = this.#terms[index - 1] as number
     if (term < termBefore) {
@@ -161,27 +161,25 @@ export class OneLog {
   }
 
   #readReady(id: NodeId, read: number, index: number): void {
-    const floor = this.#floors.get(read)
-    this.#floors.delete(read)
-    if (floor === undefined)
+    const minIndex = this.#minReadIndexes.get(read)
+    this.#minReadIndexes.delete(read)
+    if (minIndex === undefined)
       throw new InvariantViolation(
         'true-answers',
         `node ${id} answers read ${read}, which was never requested or was already answered`,
       )
     this.answered.add(read)
-    if (index >= floor) return
-    const problem = `node ${id} served a stale read at log index ${index}, but ${floor} was applied before the read began`
+    if (index >= minIndex) return
+    const problem = `node ${id} served a stale read at log index ${index}, but ${minIndex} was applied before the read began`
     throw new InvariantViolation('reads-are-current', problem)
   }
 
   #leads(id: NodeId, term: number): void {
     const other = this.#leaders.get(term) ?? id
     this.#leaders.set(term, id)
-    if (other !== id)
-      throw new InvariantViolation(
-        'one-leader-a-term',
-        `nodes ${other} and ${id} are both leader in term ${term}`,
-      )
+    if (other === id) return
+    const problem = `nodes ${other} and ${id} are both leader in term ${term}`
+    throw new InvariantViolation('one-leader-a-term', problem)
   }
 }
 

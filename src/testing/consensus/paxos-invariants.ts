@@ -74,7 +74,10 @@ export class PaxosInvariants {
     if (entry.kind === 'configuration') this.#reconfigured(entry, ballot)
   }
 
-  /** Once the joint configuration ends, the old voters may be switched off, so the new ones must know of it. */
+  /**
+   * Checks a chosen configuration. Once a joint one ends, the old voters may be switched off, so the new must know
+   * it.
+   */
   #reconfigured({ index, term, data }: Entry, ballot: number): void {
     const stopIndex = this.#configurationIndex
     const knows = (disk: DiskView): boolean => Math.max(disk.hardState.vote, disk.snapshotIndex) >= stopIndex
@@ -87,7 +90,7 @@ export class PaxosInvariants {
     if (isJoint(this.#configuration) && term < ballot) this.#setting.reached('stopSignsRecovered')
   }
 
-  /** A value must have no effect once a later ballot than the one that proposed it has served. */
+  /** Checks for a "ghost": a value that takes effect after a later ballot than its own (`origin`) has served. */
   #checkOrigin({ index, kind }: Entry, origin: number, ballot: number): void {
     const isGhost = origin < this.#termAt(index - 1)
     if (isGhost && kind !== 'empty') {

@@ -3,6 +3,7 @@ import { MultiPaxos } from '../../protocols/paxos/multi-paxos.ts'
 import { PaxosInvariants } from './paxos-invariants.ts'
 import type { Subject } from './subject.ts'
 
+/** Multi-Paxos in the consensus simulator, with its own invariants. */
 export const paxosSubject: Subject = {
   sizes: [1, 2, 3, 3, 3, 4, 5, 5],
   setUp(setting) {

@@ -6,7 +6,7 @@ import { InvariantViolation } from '../invariants/violation.ts'
 import type { DiskView, MachineStep, RunSetting } from './subject.ts'
 
 /** The kinds of message whose content must be on the sender's disk first. */
-const promises = new Set(
+const bindingKinds = new Set(
   (['prepare', 'commit', 'view-change', 'new-view'] as const).map((kind) => kinds.indexOf(kind)),
 )
 
@@ -39,7 +39,7 @@ export class PbftInvariants {
           )
       } else if (effect.type === 'send' && effect.after === 0 && effect.message.type === 'protocol') {
         const { data } = effect.message
-        if (promises.has(data[0] as number)) expectDurable(id, peek(data), this.#setting.diskOf(id))
+        if (bindingKinds.has(data[0] as number)) expectDurable(id, peek(data), this.#setting.diskOf(id))
       }
     }
   }
@@ -59,7 +59,7 @@ export class PbftInvariants {
   }
 }
 
-/** A replica that forgot what it had sent would act like one more Byzantine member. */
+/** Checks that a message's content is on disk. A replica that forgot what it had sent would act as a Byzantine one. */
 function expectDurable(id: NodeId, message: PbftMessage, disk: DiskView): void {
   if (isDurable(message, disk)) return
   throw new InvariantViolation(
@@ -71,18 +71,15 @@ function expectDurable(id: NodeId, message: PbftMessage, disk: DiskView): void {
 function isDurable(message: PbftMessage, { hardState, entries, snapshotIndex }: DiskView): boolean {
   switch (message.kind) {
     case 'prepare':
-      // The last entry is the trailer. A snapshot may have overtaken the log on the disk, and the view with it.
+      // The last entry on disk is a trailer, not a slot, hence `>`. A snapshot may have overtaken the log and its view.
       return (
         snapshotIndex >= message.claim.index ||
         (hardState.term >= message.claim.view && (entries.at(-1)?.index ?? 0) > message.claim.index)
       )
-    case 'commit':
-      return (
-        compareClaims(
-          trailerOf(entries)?.prepared?.claim ?? { view: hardState.vote, index: Infinity },
-          message,
-        ) >= 0
-      )
+    case 'commit': {
+      const stored = trailerOf(entries)?.prepared?.claim ?? { view: hardState.vote, index: Infinity }
+      return compareClaims(stored, message) >= 0
+    }
     case 'view-change':
     case 'new-view':
       // A group begins in view 1.

@@ -39,6 +39,7 @@ export class Liar implements GroupMachine, Stage {
     return this.machine.configuration
   }
 
+  /** Lets the lies act and filter the event, and then steps the honest replica and its twin. */
   step(event: MachineEvent, nowMs: number): readonly MachineEffect[] {
     this.nowMs = nowMs
     this.#effects = []
@@ -46,7 +47,7 @@ export class Liar implements GroupMachine, Stage {
     if (event.type === 'tick')
       for (const lie of this.#lies) lie.act?.(this.plot.random.pick(this.plot.honest))
     if (event.type === 'propose' && this.#lies.some((lie) => lie.ignoresProposals)) return []
-    if (event.type === 'receive' && !this.#passes(event.message)) return this.#effects
+    if (event.type === 'receive' && !this.#liesLetThrough(event.message)) return this.#effects
     if (this.#isFor(0, event)) {
       for (const effect of this.machine.step(event, nowMs)) {
         if (effect.type === 'send') this.#sendAs(0, effect.message)
@@ -97,13 +98,14 @@ export class Liar implements GroupMachine, Stage {
     return this.machine.vouchesFor(snapshot, digest)
   }
 
-  #passes(sealed: Message): boolean {
+  #liesLetThrough(sealed: Message): boolean {
     const message = sealed.type === 'protocol' ? this.keys.open(sealed.from, sealed.data) : undefined
     // Byzantine members do not deceive each other.
     if (message === undefined || this.plot.liars.includes(sealed.from)) return true
     return this.#lies.every((lie) => lie.hear?.(sealed.from, message, sealed) ?? true)
   }
 
+  /** Whether the event goes to this replica: 0 is the honest one inside, and 1 its twin. */
   #isFor(twin: number, event: MachineEvent): boolean {
     const { plot } = this
     if (event.type !== 'receive') return twin === 0 || event.type === 'tick' || event.type === 'propose'
@@ -114,9 +116,9 @@ export class Liar implements GroupMachine, Stage {
   }
 
   #stepTwin(twin: Pbft, event: MachineEvent): void {
-    const own =
+    const twinEvent =
       event.type === 'propose' ? { ...event, data: event.data.map(() => Buffer.from('a twin')) } : event
-    for (const effect of twin.step(own, this.nowMs)) {
+    for (const effect of twin.step(twinEvent, this.nowMs)) {
       if (effect.type === 'send') this.#sendAs(1, effect.message)
       else if (effect.type === 'persist')
         this.#stepTwin(twin, { type: 'persisted', sequence: effect.sequence })
@@ -139,12 +141,7 @@ export class Liar implements GroupMachine, Stage {
   }
 
   #seal(to: NodeId, message: PbftMessage): Message {
-    return {
-      type: 'protocol',
-      from: this.id,
-      to,
-      term: 0,
-      data: this.keys.seal(to, encode(messageFormat, message)),
-    }
+    const data = this.keys.seal(to, encode(messageFormat, message))
+    return { type: 'protocol', from: this.id, to, term: 0, data }
   }
 }

@@ -49,6 +49,7 @@ export interface Lie {
   snapshotData?(data: Uint8Array): Uint8Array
 }
 
+const maxReplayable = 200
 const huge = Number.MAX_SAFE_INTEGER
 const falseState = Uint8Array.of(6, 6, 6, 6)
 
@@ -126,6 +127,7 @@ function forging(stage: Stage): Lie {
       ]
       for (const message of forged) {
         const data = Buffer.from(keys.seal(to, encode(messageFormat, message)))
+        // Overwrites the sender's id near the end of the sealed bytes, which invalidates their MAC.
         data.writeDoubleLE(other, data.byteLength - 24)
         stage.post({ type: 'protocol', from: other, to, term: huge, data })
         if (plot.roster.primaryOf(view) !== stage.id) stage.say(to, message)
@@ -144,8 +146,9 @@ function replaying(stage: Stage): Lie {
   const { random } = stage.plot
   const kept: { readonly message: PbftMessage; readonly sealed?: Message }[] = []
   const keep = (item: (typeof kept)[number]): void => {
-    if (item.message.kind !== 'status' || random.chance(0.1))
-      kept[kept.length < 200 ? kept.length : random.integer(0, 199)] = item
+    if (item.message.kind === 'status' && !random.chance(0.1)) return
+    if (kept.length < maxReplayable) kept.push(item)
+    else kept[random.integer(0, maxReplayable - 1)] = item
   }
   return {
     hear(_, message, sealed) {
@@ -226,11 +229,8 @@ function lyingInViewChanges(stage: Stage): Lie {
       if (message.kind === 'new-view' && plot.random.chance(0.7)) return falseNewView(message)
       if (message.kind !== 'view-change') return message
       const prepared = anyCertificate(Math.max(1, message.view))
-      return {
-        ...message,
-        prepared,
-        signature: keys.sign(statements.viewChange(message.view, prepared.claim)),
-      }
+      const signature = keys.sign(statements.viewChange(message.view, prepared.claim))
+      return { ...message, prepared, signature }
     },
   }
 }
@@ -241,11 +241,8 @@ function lyingInCheckpoints(stage: Stage): Lie {
   const falseLog = (victim: NodeId, index: number): MessageOf<'data'> => {
     const start = positionAt(stage, executed.get(victim) ?? 0)
     const length = Math.max(0, Math.min(100, index - start.index))
-    return {
-      kind: 'data',
-      start,
-      operations: Array.from({ length }, () => invented(stage.machine.term(start.index) ?? 1)),
-    }
+    const operations = Array.from({ length }, () => invented(stage.machine.term(start.index) ?? 1))
+    return { kind: 'data', start, operations }
   }
   const lead = stage.plot.random.pick([1, 20, 2 ** 40])
   return {
@@ -292,18 +289,8 @@ function lyingInSnapshots(stage: Stage): Lie {
       const { snapshot } = stage
       if (snapshot === undefined) return
       const from = plot.random.pick(plot.roster.members)
-      const chunk = {
-        from,
-        to,
-        term,
-        snapshot,
-        transferId: 1,
-        offset: 0,
-        data: falseState,
-        done: true,
-        round: 0,
-      }
-      stage.post(keys.stamp({ type: 'installSnapshot', ...chunk }))
+      const chunk = { snapshot, transferId: 1, offset: 0, data: falseState, done: true, round: 0 }
+      stage.post(keys.stamp({ type: 'installSnapshot', from, to, term, ...chunk }))
     },
   }
 }

@@ -18,7 +18,7 @@ export class Plot {
   readonly hasTwins: boolean
   /** True if a twin receives only from its own side. */
   readonly areTwinsDeaf: boolean
-  /** Which twin of a liar sent a message to another liar. */
+  /** Which twin of a liar sent a message to another liar. The protocol's messages have no field for that. */
   readonly twinOf = new WeakMap<Message, number>()
   readonly #keys = new Map<NodeId, Authenticator>()
   readonly #eraMs: number
@@ -59,9 +59,11 @@ export class Plot {
   /** Returns 0 or 1. The sides are redrawn in each era, a fixed period of time. */
   sideOf(honest: NodeId, nowMs: number): number {
     const era = Math.floor(nowMs / this.#eraMs)
-    this.#sides[era] ??= new Set(
-      this.random.shuffle(this.honest).slice(0, (this.honest.length + this.random.integer(0, 1)) >> 1),
-    )
+    if (this.#sides[era] === undefined) {
+      const shuffled = this.random.shuffle(this.honest)
+      const half = Math.floor((shuffled.length + this.random.integer(0, 1)) / 2)
+      this.#sides[era] = new Set(shuffled.slice(0, half))
+    }
     return Number(this.#sides[era].has(honest))
   }
 }

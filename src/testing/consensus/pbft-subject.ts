@@ -13,6 +13,7 @@ import type { RunSetting, Subject } from './subject.ts'
 /** The share of runs that pay for real signatures. */
 const realKeysShare = 0.01
 
+/** PBFT in the consensus simulator. Each run draws the lies that its Byzantine members tell. */
 export const pbftSubject: Subject = {
   sizes: [4, 4, 4, 4, 4, 5, 7],
   setUp(setting) {

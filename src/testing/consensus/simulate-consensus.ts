@@ -1,11 +1,10 @@
 import { errorText } from '../../core/base/error-text.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type ConsensusProtocol, faultsTolerated, protocolCapabilities } from '../../protocols/consensus.ts'
-import type { GroupMachine } from '../../protocols/machine.ts'
 import { membersOf } from '../../protocols/raft/configuration.ts'
 import type { RaftStatus } from '../../protocols/raft/types.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
-import { countsOf, type RunReport } from '../store-simulation/run-report.ts'
+import { countsOf, type RunReport, verdictOf } from '../store-simulation/run-report.ts'
 import type { TracedStep } from '../store-simulation/trace.ts'
 import { faultClasses } from '../world/fault-classes.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
@@ -45,21 +44,20 @@ export function simulateConsensus(
   checkConsensusOptions(options)
   const { protocol, seed } = options
   const random = new SeededRandom(`${protocol} ${seed}`)
-  const share = random.pick([0.3, 0.6, 1])
+  const faultChance = random.pick([0.3, 0.6, 1])
+  // `drawShape` decides whether there are liars, so that fault is always kept here.
   const faults = (options.faults ?? consensusFaults).filter(
-    (name) => name === 'liars' || random.chance(share),
+    (name) => name === 'liars' || random.chance(faultChance),
   )
-  const group = new ConsensusGroup(
-    drawShape(options, faults, random),
-    subjectOf(protocol),
-    random.fork('group'),
-  )
+  const shape = drawShape(options, faults, random)
+  const group = new ConsensusGroup(shape, subjectOf(protocol), random.fork('group'))
   const injector = new ConsensusFaults(group, random.fork('faults'))
-  const course = { steps: 0, calls: 0, hash: 0 }
+  const totals = { steps: 0, calls: 0, hash: 0 }
   group.watchers.push(({ timeMs, id, event, effects }) => {
-    course.steps++
-    if (event.type === 'propose' || event.type === 'read') course.calls++
-    course.hash = Math.imul(course.hash ^ (timeMs * 1_000 + id + 64 * effects.length), 0x01000193) >>> 0
+    totals.steps++
+    if (event.type === 'propose' || event.type === 'read') totals.calls++
+    // An FNV-style hash of the run. Two runs of one seed must give the same.
+    totals.hash = Math.imul(totals.hash ^ (timeMs * 1_000 + id + 64 * effects.length), 0x01000193) >>> 0
   })
   if (stepped !== undefined) group.watchers.push(tracing(group, stepped))
   const violation = violationOf(() => {
@@ -74,28 +72,20 @@ export function simulateConsensus(
   const { nowMs } = group.network
   return {
     seed,
-    verdict: violation === undefined ? 'ok' : 'violation',
-    violation: violation && {
-      invariant: violation.invariant,
-      message: `${violation.message} (at ${nowMs} ms)`,
-      explanation: violation.explanation,
-    },
-    logHash: course.hash.toString(16),
-    configuration: {
-      nodes: group.shape.nodes,
-      faults: faultClasses.filter((name) => injector.counts.has(name)),
-    },
+    ...verdictOf({ violation }, nowMs),
+    logHash: totals.hash.toString(16),
+    configuration: { nodes: shape.nodes, faults: faultClasses.filter((name) => injector.counts.has(name)) },
     virtualMs: nowMs,
-    events: course.steps,
-    steps: course.steps,
+    events: totals.steps,
+    steps: totals.steps,
     entries: group.log.lastIndex,
-    calls: course.calls,
+    calls: totals.calls,
     faults: countsOf(injector.counts),
     reached: { leaders: group.log.reigns, readsAnswered: group.log.answered.size, ...countsOf(group.counts) },
   }
 }
 
-/** Throws `invalid-argument`. */
+/** Checks the numbers of nodes and of Byzantine members. Throws `invalid-argument`. */
 export function checkConsensusOptions({
   protocol,
   nodes,
@@ -116,11 +106,11 @@ function tracing(
   { subject }: ConsensusGroup,
   stepped: (step: TracedStep) => void,
 ): (step: MachineStep) => void {
-  const last = new WeakMap<GroupMachine, RaftStatus>()
+  const lastStatus = new Map<string, RaftStatus>()
   return ({ id, life, machine, ...step }) => {
-    const before = last.get(machine)
+    const before = lastStatus.get(`${id}/${life}`)
     const after = machine.status()
-    last.set(machine, after)
+    lastStatus.set(`${id}/${life}`, after)
     stepped({ ...step, member: { id, life }, before, after, kindOf: (message) => subject.kindOf(message) })
   }
 }
@@ -136,17 +126,14 @@ function drawShape(
   const nodes = options.nodes ?? (options.liars === undefined ? random.pick(sizes) : Math.min(...sizes))
   const mayLie = protocolCapabilities[protocol].toleratesLiars && faults.includes('liars')
   const liars = options.liars ?? (mayLie && random.chance(0.75) ? faultsTolerated(protocol, nodes) : 0)
-  const [electionTimeoutMs, heartbeatMs] = random.pick([
-    [300, 100],
-    [500, 100],
-  ]) as [number, number]
+  const electionTimeoutMs = random.pick([300, 500])
   return {
     protocol,
     nodes,
     liars: random.shuffle(Array.from({ length: nodes }, (_, i) => i + 1)).slice(0, liars),
     machine: {
       electionTimeoutMs,
-      heartbeatMs,
+      heartbeatMs: 100,
       inflightMessagesMax: random.pick([2, 8, 64]),
       messageBytesMax: random.pick([64, 256, 1024 * 1024]),
       announceDelayMs: random.pick([0, 1]),
@@ -205,12 +192,12 @@ function expectServing(group: ConsensusGroup): void {
     }
   }
   const commands: Uint8Array[] = []
-  const target = (): number =>
+  const probeIndex = (): number =>
     commands.map((data) => log.indexOf(data)).find((index) => index > 0) ?? Infinity
   expectSoon(
     'apply a new command',
-    () => target() === Infinity && commands.push(...submit(group, honest())),
-    () => honest().filter(({ appliedIndex }) => appliedIndex < target()),
+    () => probeIndex() === Infinity && commands.push(...submit(group, honest())),
+    () => honest().filter(({ appliedIndex }) => appliedIndex < probeIndex()),
   )
   const reads: { readonly life: MemberLife; readonly id: number }[] = []
   const unread = (): MemberLife[] =>

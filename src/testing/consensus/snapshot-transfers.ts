@@ -24,7 +24,7 @@ export class SnapshotTransfers {
     this.#life = life
   }
 
-  /** Ignores effects that are not about transfers. */
+  /** Performs an effect that concerns a snapshot transfer, and ignores any other. */
   perform(effect: MachineEffect): void {
     if (effect.type === 'sendSnapshot') this.#start(effect.to)
     else if (effect.type === 'cancelSnapshot') this.#streams.delete(effect.to)

@@ -15,7 +15,10 @@ const checkedKinds = new Set<Frame['kind'] | undefined>([
   'ACK',
 ])
 
-/** Checks, on the members' disks, the steps of Zab's proof (Junqueira, Reed and Serafini, DSN 2011). */
+/**
+ * Checks the steps of Zab's proof (Junqueira, Reed and Serafini, DSN 2011) on the members' disks. There, the hard
+ * state's `term` is the accepted epoch, and its `vote` the current epoch.
+ */
 export class ZabInvariants {
   readonly #setting: RunSetting
   /** By epoch: the leader that made its initial history, and the index at which that ends. */
@@ -27,13 +30,14 @@ export class ZabInvariants {
 
   check(step: MachineStep): void {
     const { id, event, effects, machine } = step
-    if (event.type === 'persisted') this.#epochHasHistory(id)
+    if (event.type === 'persisted') this.#checkEpochHasHistory(id)
     if (event.type === 'receive') this.#checkSentMessage(event.message, true)
     for (const effect of effects) {
       if (effect.type === 'send' && effect.after === 0) this.#checkSentMessage(effect.message, false)
-      else if (effect.type === 'persist' && event.type !== 'propose') this.#oneHistory(step, effect.entries)
+      else if (effect.type === 'persist' && event.type !== 'propose')
+        this.#checkOneHistory(step, effect.entries)
       else if (effect.type === 'apply' && machine.status().role === 'leader')
-        this.#commitIsOnQuorum(step, effect.entries.at(-1) as Entry)
+        this.#checkCommitIsOnQuorum(step, effect.entries.at(-1) as Entry)
       else if (effect.type === 'peerLostData')
         throw new InvariantViolation(
           'acks-are-durable',
@@ -47,7 +51,7 @@ export class ZabInvariants {
     }
   }
 
-  #oneHistory({ id, machine }: MachineStep, [first]: readonly Entry[]): void {
+  #checkOneHistory({ id, machine }: MachineStep, [first]: readonly Entry[]): void {
     if (first?.kind !== 'empty' || machine.status().role === 'follower') return
     const other = this.#epochs.get(first.term)
     this.#epochs.set(first.term, { leader: id, index: first.index })
@@ -56,10 +60,8 @@ export class ZabInvariants {
     throw new InvariantViolation('one-history-an-epoch', problem)
   }
 
-  /**
-   * A member's current epoch needs its history on disk, unless it has accepted a later one, which may truncate that.
-   */
-  #epochHasHistory(id: NodeId): void {
+  /** A member's current epoch needs its history on disk, unless a later accepted epoch may have truncated it. */
+  #checkEpochHasHistory(id: NodeId): void {
     const disk = this.#setting.diskOf(id)
     const { term: acceptedEpoch, vote: currentEpoch } = disk.hardState
     if (currentEpoch === 0 || currentEpoch < acceptedEpoch) return
@@ -79,13 +81,13 @@ export class ZabInvariants {
     if (acceptedEpoch > epoch) return
     const lastIndex = Math.max(disk.snapshotIndex, disk.entries.at(-1)?.index ?? 0)
     const lacksHistory = (frame.kind === 'ACK' || frame.kind === 'ACK-LD') && lastIndex < frame.index
-    if (acceptedEpoch === epoch && !lacksHistory && (frame.kind !== 'ACK-LD' || currentEpoch === epoch))
-      return
+    const lacksCurrentEpoch = frame.kind === 'ACK-LD' && currentEpoch !== epoch
+    if (acceptedEpoch === epoch && !lacksHistory && !lacksCurrentEpoch) return
     const problem = `node ${from} sends ${frame.kind} in epoch ${epoch} before it has saved the corresponding state to disk`
     throw new InvariantViolation('acks-are-durable', problem)
   }
 
-  #commitIsOnQuorum({ id, machine }: MachineStep, { index, term }: Entry): void {
+  #checkCommitIsOnQuorum({ id, machine }: MachineStep, { index, term }: Entry): void {
     const hasAccepted = (voter: NodeId): number => {
       const disk = this.#setting.diskOf(voter)
       return Number(disk.hardState.vote >= term && holds(disk, index, term))

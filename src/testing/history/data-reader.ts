@@ -34,7 +34,7 @@ const decimal = /^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?M?$/
 export class DataReader {
   readonly #text: string
   readonly #options: DataReaderOptions
-  #at = 0
+  #position = 0
   #line: number
   /** The position of the first newline that `#line` does not count yet, or -1. */
   #lineEnd: number
@@ -49,7 +49,7 @@ export class DataReader {
   /** Yields the top-level values, and the members of top-level lists. Throws `invalid-argument` with the line. */
   *members(): Generator<PlacedValue> {
     for (let token = this.#next(0); token !== undefined; token = this.#next(0)) {
-      const line = this.#lineNow()
+      const line = this.#currentLine()
       if (token === '[' || token === '(') yield* this.#inside(token, 0)
       else yield { value: this.#value(token, 0), line }
     }
@@ -62,13 +62,13 @@ export class DataReader {
   }
 
   *#inside(opening: string, depth: number): Generator<PlacedValue> {
-    const openedAt = this.#lineNow()
+    const openedAt = this.#currentLine()
     const closing = closings[opening]
     for (let token = this.#next(depth); token !== closing; token = this.#next(depth)) {
       if (token === undefined || /^[\])}]/.test(token)) {
         throw this.#unexpected(token, `${closing} must first close the ${opening} of line ${openedAt}`)
       }
-      const line = this.#lineNow()
+      const line = this.#currentLine()
       yield { value: this.#value(token, depth), line }
     }
   }
@@ -110,7 +110,7 @@ export class DataReader {
   }
 
   #string(): string {
-    const start = this.#at
+    const start = this.#position
     let end = start
     while (end < this.#text.length && this.#text[end] !== '"') end += this.#text[end] === '\\' ? 2 : 1
     if (end >= this.#text.length) throw this.#unexpected('"', 'the string has no closing quote')
@@ -118,7 +118,7 @@ export class DataReader {
     const content = this.#text.slice(start, end).replace(/[\0-\x1f]/g, (c) => JSON.stringify(c).slice(1, -1))
     try {
       const text = JSON.parse(`"${content}"`) as string
-      this.#at = end + 1
+      this.#position = end + 1
       return text
     } catch {
       throw this.#unexpected(
@@ -134,24 +134,24 @@ export class DataReader {
     if (depth > depthMax) throw this.#error(`a value is nested deeper than ${depthMax} levels`)
     for (;;) {
       while (this.#take(patterns[notation].space) !== undefined);
-      if (this.#at === this.#text.length) return undefined
+      if (this.#position === this.#text.length) return undefined
       const token = this.#take(patterns[notation].token)
-      if (token === undefined) throw this.#unexpected(this.#text[this.#at], 'a value is expected')
+      if (token === undefined) throw this.#unexpected(this.#text[this.#position], 'a value is expected')
       if (token !== '#_' || notation === 'JSON') return token
       this.#value(this.#next(depth + 1), depth + 1)
     }
   }
 
   #take(pattern: RegExp): string | undefined {
-    const start = this.#at
+    const start = this.#position
     pattern.lastIndex = start
     if (!pattern.test(this.#text)) return undefined
-    this.#at = pattern.lastIndex
-    return this.#text.slice(start, this.#at)
+    this.#position = pattern.lastIndex
+    return this.#text.slice(start, this.#position)
   }
 
-  #lineNow(): number {
-    while (this.#lineEnd >= 0 && this.#lineEnd < this.#at) {
+  #currentLine(): number {
+    while (this.#lineEnd >= 0 && this.#lineEnd < this.#position) {
       this.#line += 1
       this.#lineEnd = this.#text.indexOf('\n', this.#lineEnd + 1)
     }
@@ -164,7 +164,7 @@ export class DataReader {
   }
 
   #error(problem: string): AlthingError {
-    const line = this.#lineNow()
+    const line = this.#currentLine()
     return new AlthingError('invalid-argument', `line ${line}: ${problem}`, { details: { line } })
   }
 }

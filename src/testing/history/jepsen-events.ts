@@ -43,10 +43,8 @@ export function jepsenEvents(
   for (const { value, line } of records) {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
       const allowed = 'a map with process, type, f and value'
-      throw new AlthingError(
-        'invalid-argument',
-        `line ${line}: the input has ${show(value)}, but an operation must be ${allowed}`,
-      )
+      const message = `line ${line}: the input has ${show(value)}, but an operation must be ${allowed}`
+      throw new AlthingError('invalid-argument', message)
     }
     const fields = value as Fields
     if (fields['process'] === 'nemesis') continue

@@ -51,6 +51,7 @@ class Pairing {
   readonly #locate: (position: number) => string
   readonly #open = new Map<string, OpenCall>()
   readonly #lastTime = new Map<string, number>()
+  /** For each process whose last outcome was unknown: the position of that event. The process may not act again. */
   readonly #ended = new Map<string, number>()
   readonly #pairs: { call: OpenCall; result: ReturnEvent | undefined }[] = []
 
@@ -94,11 +95,8 @@ class Pairing {
   #close(event: ReturnEvent, position: number): void {
     const call = this.#open.get(event.process)
     if (call === undefined) {
-      throw this.#error(
-        position,
-        'process',
-        `process ${show(event.process)} has a result without a preceding call`,
-      )
+      const message = `process ${show(event.process)} has a result without a preceding call`
+      throw this.#error(position, 'process', message)
     }
     for (const field of ['op', 'key', 'id'] as const) {
       const asked = call.event[field]

@@ -108,18 +108,12 @@ function parseObject(content: string, line: number): Fields {
   try {
     parsed = JSON.parse(content)
   } catch (cause) {
-    const reason = errorText(cause)
-    throw new AlthingError('invalid-argument', `line ${line}: the input is not JSON: ${shorten(reason)}`, {
-      cause,
-    })
+    const message = `line ${line}: the input is not JSON: ${shorten(errorText(cause))}`
+    throw new AlthingError('invalid-argument', message, { cause })
   }
-  if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) {
-    throw new AlthingError(
-      'invalid-argument',
-      `line ${line}: expected a JSON object, but found ${show(parsed)}`,
-    )
-  }
-  return { ...parsed }
+  if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)) return { ...parsed }
+  const message = `line ${line}: expected a JSON object, but found ${show(parsed)}`
+  throw new AlthingError('invalid-argument', message)
 }
 
 function time(fields: Fields, line: number): number {
@@ -128,7 +122,10 @@ function time(fields: Fields, line: number): number {
   throw wrong(line, 'time', mustBe(value, 'a finite number'))
 }
 
-/** It uses no recursion, since a hostile value could overflow the stack. */
+/**
+ * Whether a value is nested deeper than `maxDepth`. It uses no recursion, since a hostile value could overflow the
+ * stack.
+ */
 function depthOver(value: unknown, maxDepth: number): boolean {
   let level = [value]
   for (let depth = 0; level.length > 0; depth++) {

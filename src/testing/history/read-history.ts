@@ -48,6 +48,7 @@ export function readHistory(given: string, options: ReadHistoryOptions = {}): Hi
     : { format, operations, lineOf }
 }
 
+/** Guesses the format from the start: an array of JSON objects, EDN, one JSON object a line, or else a Jepsen log. */
 function formatOf(text: string): HistoryFormat {
   const start = Math.max(0, text.search(/\S/))
   const head = text.slice(start, start + 65_536)

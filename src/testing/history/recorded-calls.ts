@@ -41,7 +41,7 @@ export class RecordedCalls {
     const reply = await this.#keys.perform(
       'get',
       { key },
-      () => store.range({ key: this.#name(key) }, bound),
+      () => store.range({ key: this.#storeKey(key) }, bound),
       ({ kvs: [kv], revision }) => ({ value: valueOf(kv), modRevision: kv?.modRevision ?? 0, revision }),
     )
     return reply.kvs[0]
@@ -51,7 +51,7 @@ export class RecordedCalls {
     const value = this.#options.nextValue()
     return this.#keys.perform(
       'put',
-      { key, value: short(value) },
+      { key, value: unpadded(value) },
       () => this.#txn([this.#putting(key, value)]),
       ({ revision }) => ({ revision }),
     )
@@ -61,7 +61,7 @@ export class RecordedCalls {
     return this.#keys.perform(
       'delete',
       { key },
-      () => this.#txn([{ op: 'delete', key: this.#name(key) }]),
+      () => this.#txn([{ op: 'delete', key: this.#storeKey(key) }]),
       ({ revision, replies: [reply] }) => ({
         deleted: reply?.op === 'delete' && reply.deleted > 0,
         revision,
@@ -72,10 +72,10 @@ export class RecordedCalls {
   /** Puts if the key's last change has this revision. 0 requires that the key does not exist. */
   compareAndPut(key: string, expected: number): Promise<TxnReply> {
     const value = this.#options.nextValue()
-    const compare: Compare = { target: 'modRevision', key: this.#name(key), op: '=', value: expected }
+    const compare: Compare = { target: 'modRevision', key: this.#storeKey(key), op: '=', value: expected }
     return this.#keys.perform(
       'cas',
-      { key, value: { expected, value: short(value) } },
+      { key, value: { expected, value: unpadded(value) } },
       () => this.#txn([this.#putting(key, value)], [compare]),
       ({ succeeded, revision }) => ({ succeeded, revision }),
     )
@@ -86,10 +86,10 @@ export class RecordedCalls {
     const values = puts.map((key) => [key, this.#options.nextValue()] as const)
     const steps: JsonValue = [
       ...reads.map((key) => ['get', key]),
-      ...values.map(([key, value]) => ['put', key, short(value)]),
+      ...values.map(([key, value]) => ['put', key, unpadded(value)]),
     ]
     const then: Operation[] = [
-      ...reads.map((key) => ({ op: 'range', key: this.#name(key) }) as const),
+      ...reads.map((key) => ({ op: 'range', key: this.#storeKey(key) }) as const),
       ...values.map(([key, value]) => this.#putting(key, value)),
     ]
     return this.#txns.perform(
@@ -104,20 +104,20 @@ export class RecordedCalls {
     return this.#options.store.txn({ compare, then }, this.#options.bound)
   }
 
-  #name(key: string): ByteString {
+  #storeKey(key: string): ByteString {
     return (this.#options.prefix ?? '') + key
   }
 
   #putting(key: string, value: string): Operation {
-    return { op: 'put', key: this.#name(key), value: bytesFromText(value) }
+    return { op: 'put', key: this.#storeKey(key), value: bytesFromText(value) }
   }
 }
 
 function valueOf(kv: KeyValue | undefined): string | null {
-  return kv === undefined ? null : short(textFromBytes(kv.value))
+  return kv === undefined ? null : unpadded(textFromBytes(kv.value))
 }
 
 /** Drops a value's padding, so that histories stay readable. */
-function short(value: string): string {
+function unpadded(value: string): string {
   return value.replace(/\.{2,}$/, '')
 }

@@ -1,4 +1,4 @@
-import type { NodeId } from '../../protocols/raft/types.ts'
+import type { NodeId, RaftStatus } from '../../protocols/raft/types.ts'
 import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
@@ -35,9 +35,16 @@ export class AgreedLog implements RaftInvariant {
   }
 }
 
-function checkProgress({ before, after: { commitIndex, appliedIndex } }: MemberStep): string | undefined {
+function checkProgress({ before, after }: MemberStep): string | undefined {
+  const { commitIndex, appliedIndex } = after
   if (appliedIndex > commitIndex) return `has applied ${appliedIndex}, and committed only ${commitIndex}`
-  if (before === undefined) return undefined
+  return before && checkIndexesGrow(before, after)
+}
+
+export function checkIndexesGrow(
+  before: RaftStatus,
+  { commitIndex, appliedIndex }: RaftStatus,
+): string | undefined {
   if (commitIndex < before.commitIndex)
     return `commit index ${before.commitIndex} goes back to ${commitIndex}`
   if (appliedIndex < before.appliedIndex)

@@ -48,6 +48,11 @@ export interface MemberStep {
   readonly after: RaftStatus
 }
 
+/** Whether the member became the leader of a term in this step. */
+export function isElected({ before, after }: Pick<MemberStep, 'before' | 'after'>): boolean {
+  return after.role === 'leader' && (before?.role !== 'leader' || before.term !== after.term)
+}
+
 export interface CommittedEntry {
   readonly term: number
   /** The election term of the leader that first knew this log entry to be committed. */

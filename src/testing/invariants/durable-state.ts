@@ -62,12 +62,7 @@ export class DurableState {
     this.#reset(0)
     this.#pending = this.#pending
       .filter(({ hardState }) => hardState !== undefined)
-      .map(({ type, sequence, hardState }) => ({
-        type,
-        sequence,
-        entries: [],
-        ...(hardState && { hardState }),
-      }))
+      .map(({ type, sequence, hardState }) => ({ type, sequence, entries: [], hardState }))
   }
 
   /** Yields each state that the disk could be in, depending on how many writes in flight have completed. */

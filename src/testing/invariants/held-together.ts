@@ -24,14 +24,11 @@ export function checkHeldTogether(
   held: readonly { readonly user: string; readonly parts: readonly HeldPart[] }[],
 ): InvariantViolation | undefined {
   const all = held.flatMap(({ user, parts }) => parts.map((part) => ({ user, ...part })))
-  return firstViolation(
-    'held-together',
-    grouped(all, (each) => each.name),
-    ([name, holders]) => {
-      const weight = holders.reduce((sum, each) => sum + each.weight, 0)
-      const isTooMuch = rule.kind === 'permits' ? weight > rule.limit : weight > 0 && holders.length > 1
-      const who = holders.map((each) => `${each.user} (${each.weight})`).join(', ')
-      return isTooMuch ? `${name} is held by ${who} at the same time` : undefined
-    },
-  )
+  const byName = grouped(all, (each) => each.name)
+  return firstViolation('held-together', byName, ([name, holders]) => {
+    const weight = holders.reduce((sum, each) => sum + each.weight, 0)
+    const isTooMuch = rule.kind === 'permits' ? weight > rule.limit : weight > 0 && holders.length > 1
+    const who = holders.map((each) => `${each.user} (${each.weight})`).join(', ')
+    return isTooMuch ? `${name} is held by ${who} at the same time` : undefined
+  })
 }

@@ -24,6 +24,7 @@ export class InSyncHoldCommitted implements RaftInvariant {
     const index = cluster.commitIndex
     const isNew = index > this.#checkedIndex
     this.#checkedIndex = index
+    // The rule can break only when the commit index or the in-sync set changes.
     const view = isNew || event.type === 'view' ? this.#view() : undefined
     const term = cluster.committed(index)?.term
     if (view === undefined || term === undefined) return undefined

@@ -1,4 +1,4 @@
-import type { ClusterView, MemberStep, RaftInvariant } from './cluster-view.ts'
+import { type ClusterView, isElected, type MemberStep, type RaftInvariant } from './cluster-view.ts'
 
 /**
  * Checks, when a leader is elected, that its log has every entry that was committed in an earlier term (Raft paper,
@@ -8,7 +8,7 @@ export class LeaderCompleteness implements RaftInvariant {
   readonly name = 'leader-completeness'
 
   check({ before, after, raft }: MemberStep, cluster: ClusterView): string | undefined {
-    if (after.role !== 'leader' || (before?.role === 'leader' && before.term === after.term)) return undefined
+    if (!isElected({ before, after })) return undefined
     for (let index = after.firstIndex; index <= cluster.commitIndex; index++) {
       const committed = cluster.committed(index)
       // The votes may have arrived late, so the leader need not have what was committed in its own or a later term.

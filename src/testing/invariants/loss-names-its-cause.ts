@@ -35,7 +35,7 @@ const causes: ReadonlySet<unknown> = new Set([
   'closed',
 ])
 /** A stall that ended more than this many TTLs ago cannot be the cause. */
-const memoryTtls = 2
+const maxStallAgeTtls = 2
 const slackMs = 1_000
 
 /** Checks that each lost lease reports a cause, and blames a pause or a blocked event loop only if one occurred. */
@@ -58,7 +58,7 @@ function problemOf(
   const cause = reason.details?.['cause']
   if (!causes.has(cause)) return `${String(cause)} is none of the causes (${reason.message})`
   const ownStalls = stalls.filter((stall) => stall.process === process && stall.fromMs <= atMs)
-  const sinceMs = beganMs(ownStalls, atMs - memoryTtls * ttlMs - slackMs)
+  const sinceMs = seriesStartMs(ownStalls, atMs - maxStallAgeTtls * ttlMs - slackMs)
   const recent = ownStalls.filter((stall) => stall.untilMs >= sinceMs)
   if (cause === 'process-stopped' && !recent.some(({ kind }) => kind === 'pause'))
     return `it says that the process was stopped, and it was not (${reason.message})`
@@ -70,7 +70,7 @@ function problemOf(
 }
 
 /** A loss is reported only after a series of stalls, whose first may be the cause. Returns when that series began. */
-function beganMs(stalls: readonly Stall[], sinceMs: number): number {
+function seriesStartMs(stalls: readonly Stall[], sinceMs: number): number {
   let first = sinceMs
   for (const { fromMs, untilMs } of stalls.toSorted((a, b) => b.untilMs - a.untilMs))
     if (untilMs >= first) first = Math.min(first, fromMs)

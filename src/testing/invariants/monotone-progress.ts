@@ -1,3 +1,4 @@
+import { checkIndexesGrow } from './agreed-log.ts'
 import type { MemberStep, RaftInvariant } from './cluster-view.ts'
 
 /**
@@ -17,10 +18,6 @@ export class MonotoneProgress implements RaftInvariant {
     if (after.term === before.term && before.vote !== 0 && after.vote !== before.vote) {
       return `changes its vote in term ${after.term} from ${before.vote} to ${after.vote}`
     }
-    if (commitIndex < before.commitIndex)
-      return `commit index ${before.commitIndex} goes back to ${commitIndex}`
-    if (appliedIndex < before.appliedIndex)
-      return `applied index ${before.appliedIndex} goes back to ${appliedIndex}`
-    return undefined
+    return checkIndexesGrow(before, after)
   }
 }

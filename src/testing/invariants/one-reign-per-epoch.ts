@@ -1,5 +1,5 @@
 import type { NodeId } from '../../protocols/raft/types.ts'
-import type { MemberStep, RaftInvariant } from './cluster-view.ts'
+import { isElected, type MemberStep, type RaftInvariant } from './cluster-view.ts'
 
 /**
  * Checks that an epoch has one leader, which leads it only once, so that an index and an epoch identify one entry.
@@ -10,7 +10,7 @@ export class OneReignPerEpoch implements RaftInvariant {
   readonly #leaders = new Map<number, NodeId>()
 
   check({ member: { id, durable }, before, after }: MemberStep): string | undefined {
-    if (after.role !== 'leader' || (before?.role === 'leader' && before.term === after.term)) return undefined
+    if (!isElected({ before, after })) return undefined
     const first = this.#leaders.get(after.term) ?? id
     this.#leaders.set(after.term, first)
     if (first !== id) return `leads epoch ${after.term}, as node ${first} did`

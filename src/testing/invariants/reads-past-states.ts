@@ -11,7 +11,8 @@ export function checkReadsShowPastStates(
   answers: readonly Answer[],
   log: CommittedLog,
 ): InvariantViolation | undefined {
-  const committedAt = new CommitTimes(log)
+  // When each revision was first known to be committed. The map keeps the last of equal keys, hence the reversal.
+  const committedAt = new Map(log.commands.toReversed().map(({ revision, timeMs }) => [revision, timeMs]))
   return firstViolation('reads-past-states', answers, (answer) => {
     const problem = answer.kind === 'read' ? checkRead(answer, log, committedAt) : undefined
     return problem && `${answer.client}: ${problem}`
@@ -21,10 +22,11 @@ export function checkReadsShowPastStates(
 function checkRead(
   { range, revision, kvs, returnedAt, consistency }: ReadAnswer,
   log: CommittedLog,
-  committedAt: CommitTimes,
+  committedAt: ReadonlyMap<number, number>,
 ): string | undefined {
   const what = `a ${consistency} read of ${JSON.stringify(range.key)} at revision ${revision}`
-  const timeMs = committedAt.of(revision)
+  // The empty store is at revision 1 from the start.
+  const timeMs = revision <= 1 ? 0 : (committedAt.get(revision) ?? Number.POSITIVE_INFINITY)
   if (timeMs > returnedAt)
     return `${what} returned at ${returnedAt} ms, before that revision was committed (${timeMs} ms)`
   const state = log.events.stateAt(range, revision)
@@ -36,20 +38,4 @@ function checkRead(
     }
   }
   return kvs.length === state.size ? undefined : `${what} shows ${kvs.length} keys of ${state.size}`
-}
-
-/** When each revision was first known to be committed. */
-class CommitTimes {
-  readonly #times = new Map<number, number>()
-
-  constructor(log: CommittedLog) {
-    for (const { revision, timeMs } of log.commands) {
-      if (!this.#times.has(revision)) this.#times.set(revision, timeMs)
-    }
-  }
-
-  /** The empty store is at revision 1 from the start. */
-  of(revision: number): number {
-    return revision <= 1 ? 0 : (this.#times.get(revision) ?? Number.POSITIVE_INFINITY)
-  }
 }

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { bytesFromText } from '../../core/base/bytes.ts'
+import { bytesFromText, jsonBytes } from '../../core/base/bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
-import { currentKey, emptyVersion, encodeRecord, globalScope } from '../../blocks/config/config-record.ts'
+import { currentKey, emptyVersion, globalScope } from '../../blocks/config/config-record.ts'
 import { barrierRange } from '../../blocks/primitives/barriers.ts'
 import { nodeKey } from '../../blocks/tree/tree-path.ts'
 import type { TreeChange } from '../../blocks/tree/tree-types.ts'
@@ -197,7 +197,7 @@ describe('of losses', () => {
 
 describe('of configurations', () => {
   const record = (version: number, a: number): Uint8Array =>
-    encodeRecord({
+    jsonBytes({
       lineage: 'x',
       latest: version,
       stable: {

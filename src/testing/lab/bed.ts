@@ -22,19 +22,19 @@ export interface Call {
   end(outcome: ClientOperation['outcome'], read?: number | null): void
 }
 
-/** One protocol's fixture in the lab. A violated invariant may throw from any method, and from the events of `time`. */
+/** One protocol's fixture ("bed") in the lab. A violated invariant may throw from any method, or event of `time`. */
 export interface Bed {
   readonly time: VirtualTime
   /** Starts all nodes. No message is sent before this. */
   begin(): void
-  /** The node must be running. */
+  /** Crashes a running node. */
   kill(id: number): void
-  /** The node must be down. */
+  /** Restarts a node that is down. */
   revive(id: number): void
   lie?(id: number): void
-  /** The call's node must be running. */
+  /** Starts a client's call at a running node. */
   call?(call: Call): void
-  /** The node must be running. */
+  /** Describes a running node, for the diagram. */
   view(id: number): NodeView
   /** Called after each event. Returns the nodes whose view may have changed. */
   settle(): Iterable<number>

@@ -37,9 +37,7 @@ export class LabClients {
     for (const call of this.#calls) if (call.node === node) call.end('unknown')
   }
 
-  /**
-   * Finds the first read that no order of the operations explains. The verdict is `unchecked` if the search gave up.
-   */
+  /** Finds the first read that no order of the operations explains. If the search gives up, it says `unchecked`. */
   judge(): LabVerdict | undefined {
     const whole = this.#checkUntil(Infinity)
     if (whole.verdict === 'ok') return undefined
@@ -49,11 +47,8 @@ export class LabClients {
       .filter(({ type, outcome }) => type === 'read' && outcome === 'ok')
       .sort((a, b) => (a.endMs ?? 0) - (b.endMs ?? 0))
     // Writes alone always have an order, so there is a read.
-    const {
-      node,
-      value,
-      endMs: atMs = 0,
-    } = reads.find(({ endMs = 0 }) => this.#checkUntil(endMs).verdict === 'violation') as ClientOperation
+    const firstBad = reads.find(({ endMs = 0 }) => this.#checkUntil(endMs).verdict === 'violation')
+    const { node, value, endMs: atMs = 0 } = firstBad as ClientOperation
     return { kind: 'violation', code: 'not-linearizable', parameters: { node, value }, atMs }
   }
 

@@ -7,17 +7,20 @@ export type Description = Pick<LabMessage, 'kind' | 'details' | 'isHeartbeat'>
 /** The one-way delay. It is long enough to show as a slope in a diagram of a few seconds. */
 export const minDelayMs = 15
 export const maxDelayMs = 35
+/** The address of the master in chain replication. It has links, but is not a node. */
+export const chainMaster = 0
 
-/**
- * The lab's network, which records each message. Links keep order, but after a heal a message may overtake slow ones.
- */
+/** One direction between two nodes. `slowMs` is an injected delay, and `lastUs` when its last message is due. */
+type Link = { isCut: boolean; slowMs: number; lastUs: number }
+
+/** The lab's network, which records each message. Links keep order, but after a heal a message may pass slow ones. */
 export class LabNetwork {
   readonly messages: LabMessage[] = []
   readonly down = new Set<number>()
   readonly #ids: readonly number[]
   readonly #random: SeededRandom
   readonly #time: () => VirtualTime
-  readonly #links = new Map<number, { isCut: boolean; slowMs: number; lastUs: number }>()
+  readonly #links = new Map<string, Link>()
 
   constructor(ids: readonly number[], random: SeededRandom, time: () => VirtualTime) {
     this.#ids = ids
@@ -47,12 +50,13 @@ export class LabNetwork {
     isMeant: (from: number, to: number) => boolean,
     change: { readonly isCut?: boolean; readonly slowMs?: number },
   ): void {
-    const ends = [0, ...this.#ids]
+    const ends = [chainMaster, ...this.#ids]
     for (const from of ends) {
       for (const to of ends) {
         if (from === to || !(isMeant(from, to) || isMeant(to, from))) continue
         const link = this.#link(from, to)
-        if ((change.slowMs ?? link.slowMs) < link.slowMs) link.lastUs = 0
+        const getsFaster = change.slowMs !== undefined && change.slowMs < link.slowMs
+        if (getsFaster) link.lastUs = 0
         Object.assign(link, change)
       }
     }
@@ -76,8 +80,8 @@ export class LabNetwork {
     })
   }
 
-  #link(from: number, to: number): { isCut: boolean; slowMs: number; lastUs: number } {
-    const key = 64 * from + to
+  #link(from: number, to: number): Link {
+    const key = `${from} ${to}`
     const link = this.#links.get(key) ?? { isCut: false, slowMs: 0, lastUs: 0 }
     this.#links.set(key, link)
     return link

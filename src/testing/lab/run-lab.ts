@@ -92,6 +92,7 @@ class Lab {
   #perform(place: number, action: Action, nodes: readonly number[]): void {
     const bed = this.#bed
     const network = this.#network
+    // An action without a node applies to all nodes, and one without a peer to all of its node's links.
     const [node = 0, peer] = nodes
     const isMeant = (from: number, to: number): boolean =>
       node === 0 || (from === node && (peer ?? to) === to)
@@ -129,9 +130,12 @@ class Lab {
   /** Returns 0 for a role that no node has. */
   #resolve(target: Target): number {
     if (typeof target === 'number') return target
-    const follows = (id: number): number => Number(this.#bed.view(id).rank !== 'leads')
-    const [leader, ...others] =
-      this.#bed.lineUp?.() ?? this.#network.running.sort((a, b) => follows(a) - follows(b))
+    const isLeader = (id: number): boolean => this.#bed.view(id).rank === 'leads'
+    const { running } = this.#network
+    const [leader, ...others] = this.#bed.lineUp?.() ?? [
+      ...running.filter(isLeader),
+      ...running.filter((id) => !isLeader(id)),
+    ]
     return { leader, follower: others[0], last: others.at(-1) }[target] ?? 0
   }
 
@@ -139,6 +143,7 @@ class Lab {
     this.#violation ??= { ...finding, atMs: this.#bed.time.nowMs, ...(detail !== undefined && { detail }) }
   }
 
+  /** The earliest violation, whether of an invariant or of linearizability. Without one, a stall or `ok`. */
   #verdict(): LabVerdict {
     const seen = this.#clients.judge()
     if (seen?.kind === 'violation' && seen.atMs < (this.#violation?.atMs ?? Infinity)) return seen

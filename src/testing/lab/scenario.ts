@@ -1,6 +1,6 @@
 /** Checks the lab's scenarios, and encodes them as short texts for links. All input is untrusted. */
 import { oneOf } from '../../core/contracts/one-of.ts'
-import { isWholeNumber } from '../../core/contracts/whole-number.ts'
+import { isWholeNumber, wholeNumber } from '../../core/contracts/whole-number.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type Action, labLimits, labProtocols, type Scenario, targetRoles, traitsOf } from './lab-run.ts'
 
@@ -43,14 +43,14 @@ export function parseScenario(given: unknown): Scenario {
     throw invalidArgument('the number of actions', actions.length, `at most ${maxActions}`)
   return {
     protocol,
-    nodes: whole('nodes', fields['nodes'], traitsOf(protocol).nodesMin, maxNodes),
-    seed: whole('seed', fields['seed'], 0, maxSeed),
-    durationMs: whole('durationMs', fields['durationMs'], durationMsMin, durationMsMax),
+    nodes: wholeNumber('nodes', fields['nodes'], traitsOf(protocol).nodesMin, maxNodes),
+    seed: wholeNumber('seed', fields['seed'], 0, maxSeed),
+    durationMs: wholeNumber('durationMs', fields['durationMs'], durationMsMin, durationMsMax),
     actions: Array.from(actions, (action, i) => parseAction(`actions[${i}]`, action)),
   }
 }
 
-/** Such as `raft_5_1_6000_kill.2000.leader_write.3500.leader.7`. It needs no escaping in a URL. */
+/** Encodes a scenario as a text such as `raft_5_1_6000_kill.2000.leader`, which needs no escaping in a URL. */
 export function encodeScenario(given: Scenario): string {
   const scenario = parseScenario(given)
   const actions = scenario.actions.map((action) => {
@@ -60,7 +60,7 @@ export function encodeScenario(given: Scenario): string {
   return [...head.map((name) => scenario[name]), ...actions].join('_')
 }
 
-/** Throws `invalid-argument`. */
+/** Decodes the text of {@link encodeScenario}. Throws `invalid-argument`. */
 export function decodeScenario(text: string): Scenario {
   if (text.length > maxTextLength)
     throw invalidArgument('the length of the link', text.length, `at most ${maxTextLength}`)
@@ -108,7 +108,7 @@ function parseAction(path: string, given: unknown): Action {
 function parseField(path: string, name: string, given: unknown): unknown {
   const { maxNodes } = labLimits
   const range = ranges[name]
-  if (range !== undefined) return whole(path, given, ...range)
+  if (range !== undefined) return wholeNumber(path, given, ...range)
   if (name === 'nodes') {
     if (!Array.isArray(given) || given.length === 0 || given.length > maxNodes)
       throw invalidArgument(path, given, `a list of 1 to ${maxNodes} nodes`)
@@ -126,10 +126,4 @@ function objectOf(path: string, given: unknown): Readonly<Record<string, unknown
 
 function refuseOthers(path: string, fields: object, names: readonly string[]): void {
   for (const name of Object.keys(fields)) oneOf(`a field of ${path}`, name, names)
-}
-
-function whole(path: string, given: unknown, min: number, max: number): number {
-  if (!isWholeNumber(given, min, max))
-    throw invalidArgument(path, given, `a whole number from ${min} to ${max}`)
-  return given
 }

@@ -32,7 +32,7 @@ export function shrink(scenario: Scenario): Scenario | undefined {
     for (let start = 0; start < kept.scenario.actions.length; )
       if (!tryOut({ actions: kept.scenario.actions.toSpliced(start, size) })) start += size
     if (size === 1) endEarly()
-    if (size > 1 || kept === before) size >>= 1
+    if (size > 1 || kept === before) size = Math.floor(size / 2)
   }
   // Some actions can go only together, such as a kill and its revival.
   const { actions } = kept.scenario

@@ -15,15 +15,16 @@ export class StateRecorder {
     this.#network = network
   }
 
-  /** Call it after an event, which can change only the node's view. */
+  /** Records one node's state after a protocol event, which can change only its view. */
   noteView(id: number): void {
-    const last = this.states[id - 1]?.at(-1)
+    const states = this.states[id - 1]
+    const last = states?.at(-1)
     if (last === undefined || this.#network.down.has(id)) return
     const view = this.#bed.view(id)
-    if (!isSameView(last, view)) this.#add(id, { ...last, ...view, atMs: this.#bed.time.nowMs })
+    if (!isSameView(last, view)) states?.push({ ...last, ...view, atMs: this.#bed.time.nowMs })
   }
 
-  /** Call it after an action. */
+  /** Records all nodes' states after an action of the scenario, which may also change their faults. */
   noteAll(): void {
     const network = this.#network
     for (const [i, states] of this.states.entries()) {
@@ -37,12 +38,8 @@ export class StateRecorder {
       const faults = { status, isLying: this.liars.has(id), cutFrom, slowTo: network.slowTo(id) } as const
       const state = { atMs: last?.atMs ?? 0, role, rank, fields, log, ...faults }
       if (JSON.stringify(state) !== JSON.stringify(last))
-        this.#add(id, { ...state, atMs: this.#bed.time.nowMs })
+        states.push({ ...state, atMs: this.#bed.time.nowMs })
     }
-  }
-
-  #add(id: number, state: NodeState): void {
-    this.states[id - 1]?.push(state)
   }
 }
 

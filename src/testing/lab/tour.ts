@@ -9,21 +9,23 @@ interface Moment {
   readonly node: number
 }
 
-/** Searches from `fromMs`, which is the time of the previous mark. */
+/**
+ * Finds a moment in a run, from the time of the previous mark. `action(n)` and `answer(n)` mean the link's action n.
+ */
 type Finder = (run: LabRun, fromMs: number) => Moment | undefined
 
 const action =
-  (place: number): Finder =>
+  (actionIndex: number): Finder =>
   ({ scenario, actions }) => {
-    const atMs = scenario.actions[place]?.atMs
-    const node = actions[place]?.nodes[0] ?? 1
+    const atMs = scenario.actions[actionIndex]?.atMs
+    const node = actions[actionIndex]?.nodes[0] ?? 1
     return atMs === undefined ? undefined : { atMs, node }
   }
 
 const answer =
-  (place: number): Finder =>
+  (actionIndex: number): Finder =>
   ({ operations }) => {
-    const { endMs, node = 0 } = operations.find((each) => each.action === place) ?? {}
+    const { endMs, node = 0 } = operations.find((each) => each.action === actionIndex) ?? {}
     return endMs === undefined ? undefined : { atMs: endMs, node }
   }
 

@@ -159,10 +159,11 @@ export function ringViolation(ring: ChordRing): string | undefined {
     if (successor === undefined) return `OneLiveSuccessor: node ${id} has no live successor`
     next.set(id, successor.id)
   }
+  // After as many steps as there are members, a walk along the successors has entered a cycle.
+  const cycleNodeFrom = (id: ChordId): ChordId => members.reduce((node) => next.get(node) as ChordId, id)
+  const start = cycleNodeFrom(members[0] as ChordId)
   const onRing = new Set<ChordId>()
-  let at = members[0] as ChordId
-  for (let step = 0; step < members.length; step++) at = next.get(at) as ChordId
-  const start = at
+  let at = start
   let turns = 0
   do {
     onRing.add(at)
@@ -171,12 +172,8 @@ export function ringViolation(ring: ChordRing): string | undefined {
     at = to
   } while (at !== start)
   if (turns !== 1) return `OrderedRing: the ring of ${start} goes round ${turns} times`
-  for (const id of members) {
-    let from = id
-    for (let step = 0; step < members.length; step++) from = next.get(from) as ChordId
-    if (!onRing.has(from)) return `AtMostOneRing: ${id} leads to another ring than ${members[0]}`
-  }
-  return undefined
+  const stray = members.find((id) => !onRing.has(cycleNodeFrom(id)))
+  return stray === undefined ? undefined : `AtMostOneRing: ${stray} leads to another ring than ${members[0]}`
 }
 
 /**
@@ -188,12 +185,9 @@ export function mayCrash(ring: ChordRing, victim: ChordId, maxSuccessors: number
   const alive = new Set(left)
   const lists = left.map((id) => [id, ...(ring.node(id)?.place.successors ?? []).map((each) => each.id)])
   if (!lists.every(([, ...list]) => list.some((id) => alive.has(id)))) return false
+  const isBetween = (from: ChordId | undefined, id: ChordId, to: ChordId): boolean =>
+    from !== undefined && from !== id && to !== id && belongsTo(from, id, to)
   const isPassedOver = (id: ChordId): boolean =>
-    lists.some((list) =>
-      list.some(
-        (each, i) =>
-          i > 0 && each !== id && belongsTo(list[i - 1] as ChordId, id, each) && list[i - 1] !== id,
-      ),
-    )
+    lists.some((list) => list.some((to, i) => isBetween(list[i - 1], id, to)))
   return left.filter((id) => !isPassedOver(id)).length > maxSuccessors
 }

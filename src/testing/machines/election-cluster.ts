@@ -128,7 +128,8 @@ export class ElectionCluster extends MachineGroup<AnyMessage, Event, Effect, Ele
   }
 
   #setLeader(id: NodeId, isLeader: boolean, term: number): void {
-    if (isLeader ? this.#leaders.get(id) === term : !this.#leaders.has(id)) return
+    const isUnchanged = isLeader ? this.#leaders.get(id) === term : !this.#leaders.has(id)
+    if (isUnchanged) return
     this.changes.push({ timeMs: this.network.nowMs, node: id, isLeader, term })
     if (isLeader) {
       this.#leaders.set(id, term)

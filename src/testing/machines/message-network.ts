@@ -84,12 +84,8 @@ export class MessageNetwork<
 
   /** Schedules the action repeatedly until `untilMs`, at random intervals with this mean. */
   repeat(random: SeededRandom, untilMs: number, meanMs: number, action: () => void): void {
-    for (
-      let atMs = random.exponential(meanMs);
-      atMs < untilMs;
-      atMs += Math.max(1, random.exponential(meanMs))
-    )
-      this.after(atMs, action)
+    const drawGapMs = (): number => random.exponential(meanMs)
+    for (let atMs = drawGapMs(); atMs < untilMs; atMs += Math.max(1, drawGapMs())) this.after(atMs, action)
   }
 
   /** A message that is already in flight when a partition begins still arrives. */
@@ -113,10 +109,10 @@ export class MessageNetwork<
     const { delayMsMin, delayMsMax, strayShare } = this.conditions
     const delayUs = 1_000 * (random.between(delayMsMin, delayMsMax) + lateMs)
     if (strayShare === undefined) return Math.ceil(delayUs)
-    if (random.chance(strayShare))
-      return (
-        Math.round(delayUs) + Math.round(1_000 * random.exponential(strayMsMean) * random.pick([0.1, 1, 10]))
-      )
+    if (random.chance(strayShare)) {
+      const strayUs = 1_000 * random.exponential(strayMsMean) * random.pick([0.1, 1, 10])
+      return Math.round(delayUs) + Math.round(strayUs)
+    }
     const link = `${from} ${to}`
     const atUs = Math.max(this.nowUs + Math.round(delayUs), this.#lastUs.get(link) ?? 0)
     this.#lastUs.set(link, atUs)

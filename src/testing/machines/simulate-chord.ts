@@ -46,14 +46,10 @@ const repairMs = 4_000
 export function simulateChord({ seed, hash, faults, nodes, seconds = 60 }: ChordRunOptions): ChordRunReport {
   const random = new SeededRandom(seed)
   const size = nodes ?? random.integer(6, 16)
-  const run = new ChordRun(
-    new ChordRing(random.fork('network'), hash, options),
-    faults,
-    random.fork('churn'),
-    size,
-  )
+  const ring = new ChordRing(random.fork('network'), hash, options)
+  const run = new ChordRun(ring, faults, random.fork('churn'), size)
   const violation = run.judge(seconds * 1_000)
-  const { joins, leaves, crashes, ring, stored } = run
+  const { joins, leaves, crashes, stored } = run
   return {
     seed,
     nodes: size,
@@ -76,7 +72,7 @@ class ChordRun {
   crashes = 0
   readonly #faults: readonly ChordFault[]
   /** True if every node that looks dead is dead. */
-  readonly #isSynchronous: boolean
+  readonly #hasNoFalseSuspicions: boolean
   readonly #random: SeededRandom
   readonly #keysInFlight = new Set<string>()
   readonly #uncertainValues = new Map<string, Set<string>>()
@@ -87,7 +83,7 @@ class ChordRun {
   constructor(ring: ChordRing, faults: readonly ChordFault[], random: SeededRandom, size: number) {
     this.ring = ring
     this.#faults = faults
-    this.#isSynchronous = faults.every((fault) => churnFaults.has(fault))
+    this.#hasNoFalseSuspicions = faults.every((fault) => churnFaults.has(fault))
     this.#random = random
     const ids = new Set<ChordId>()
     while (ids.size < Math.max(size, maxSuccessors + 2)) ids.add(random.integer(0, chordIdEnd - 1))
@@ -100,7 +96,8 @@ class ChordRun {
     this.#churn(churnMs)
     network.runUntil(churnMs, () => {
       events += 1
-      if (this.#isSynchronous && events % checkEvery === 0) this.#violation ??= ringViolation(this.ring)
+      if (this.#hasNoFalseSuspicions && events % checkEvery === 0)
+        this.#violation ??= ringViolation(this.ring)
       return this.#violation !== undefined
     })
     network.heal(calm)
@@ -154,6 +151,7 @@ class ChordRun {
     network.part(new Map(running.map((id) => [id, this.#random.integer(0, last)])))
   }
 
+  /** Puts a random key. A put without a clear answer may still take effect, so its value stays possible. */
   #put(): void {
     const key = `key-${this.#random.integer(1, maxKeys)}`
     if (this.#keysInFlight.has(key)) return
@@ -172,7 +170,7 @@ class ChordRun {
       this.#keysInFlight.delete(key)
       const isDone = answer?.type === 'putDone' && answer.isDone
       if (isDone) {
-        const former = this.#isSynchronous ? [] : (this.stored.get(key) ?? [])
+        const former = this.#hasNoFalseSuspicions ? [] : (this.stored.get(key) ?? [])
         this.stored.set(key, new Set([...former, ...(this.#uncertainValues.get(key) ?? []), value]))
       } else {
         this.#uncertainValues.set(key, new Set([...(this.#uncertainValues.get(key) ?? []), value]))
@@ -184,9 +182,9 @@ class ChordRun {
 
   #missingKey(): string | undefined {
     const { ring } = this
-    const requests: { readonly key: string; readonly id: ChordId; readonly request: number }[] = []
-    for (const key of this.stored.keys())
-      for (const id of ring.members) requests.push({ key, id, request: ring.ask(id, { type: 'get', key }) })
+    const requests = [...this.stored.keys()].flatMap((key) =>
+      ring.members.map((id) => ({ key, id, request: ring.ask(id, { type: 'get', key }) })),
+    )
     ring.network.runUntil(ring.network.nowMs + 10_000)
     for (const { key, id, request } of requests) {
       const answer = ring.answer(request)

@@ -48,10 +48,10 @@ export function simulateElection(options: ElectionRunOptions): ElectionRunReport
   // A late message may start another election, and the agreement must outlast that.
   if (agreed) cluster.network.runUntil(cluster.network.nowMs + limitMs)
   const { doubleMs, elections, firstDouble, firstShared } = summarizeLeaders(cluster)
-  const isSynchronous = options.faults.every((fault) => fault === 'crash')
+  const hasOnlyCrashes = options.faults.every((fault) => fault === 'crash')
   const violation =
     firstShared ??
-    (isSynchronous ? firstDouble : undefined) ??
+    (hasOnlyCrashes ? firstDouble : undefined) ??
     (agreed && cluster.hasAgreed
       ? undefined
       : `the nodes did not elect the highest id within ${limitMs} ms of the end of all faults`)

@@ -1,3 +1,4 @@
+import { noSession } from '../../cluster/store/command-store.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
@@ -34,15 +35,7 @@ export class FarStore {
   }
 
   #txn({ compare = [], then = [], else: otherwise = [] }: TxnRequest): TxnReply {
-    const reply = this.model.apply({
-      type: 'txn',
-      session: 0,
-      sequence: 0,
-      acknowledged: 0,
-      compare,
-      then,
-      else: otherwise,
-    })
+    const reply = this.model.apply({ type: 'txn', ...noSession, compare, then, else: otherwise })
     if (reply.ok && reply.type === 'txn') return reply.reply
     throw new AlthingError('internal', JSON.stringify(reply))
   }

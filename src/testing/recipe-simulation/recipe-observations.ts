@@ -15,22 +15,18 @@ export interface WatchedRight extends ExclusiveRight {
   readonly fence?: Fence
 }
 
-interface Given {
-  readonly user: string
-  readonly right: WatchedRight
-}
-
 /** Records what a workload's users believe that they hold, and when their processes stall, in true simulated time. */
 export class RecipeObservations {
   readonly rights = new LockWatcher()
   readonly losses: Loss[] = []
   readonly stalls: Stall[] = []
+  /** How many rights were acquired. */
+  given = 0
   readonly #log: () => CommittedLog
   readonly #nowMs: () => number
   readonly #violated: (violation: InvariantViolation) => void
-  readonly #given = new Set<Given>()
+  readonly #held = new Set<{ readonly user: string; readonly right: WatchedRight }>()
   readonly #runners = new Set<Runner>()
-  #givenCount = 0
 
   constructor(
     log: () => CommittedLog,
@@ -40,11 +36,6 @@ export class RecipeObservations {
     this.#log = log
     this.#nowMs = nowMs
     this.#violated = violated
-  }
-
-  /** How many rights were acquired. */
-  get given(): number {
-    return this.#givenCount
   }
 
   /** How often rights were lost, by cause. */
@@ -66,16 +57,11 @@ export class RecipeObservations {
   /** Records that a user has acquired a right that others may hold too. */
   shared(user: { readonly name: string; readonly process: string }, right: WatchedRight): void {
     const { name, process } = user
-    this.#givenCount++
-    this.#given.add({ user: name, right })
+    this.given++
+    this.#held.add({ user: name, right })
     right.lost.addEventListener('abort', () => {
-      this.losses.push({
-        user: name,
-        process,
-        what: right.name,
-        atMs: this.#nowMs(),
-        reason: right.lost.reason,
-      })
+      const reason: unknown = right.lost.reason
+      this.losses.push({ user: name, process, what: right.name, atMs: this.#nowMs(), reason })
     })
     this.look()
   }
@@ -88,7 +74,7 @@ export class RecipeObservations {
     attempt: () => Promise<T>,
   ): Promise<T> {
     const runner = { work, user: name, process, signal }
-    this.#reportIfAny(checkOneRunner(runner, this.#runners, this.stalls, this.#nowMs()))
+    this.report(checkOneRunner(runner, this.#runners, this.stalls, this.#nowMs()))
     this.#runners.add(runner)
     return await attempt().finally(() => this.#runners.delete(runner))
   }
@@ -96,17 +82,17 @@ export class RecipeObservations {
   /** Samples what each user believes that it holds, and compares that with the store. Call it often. */
   look(): void {
     this.rights.look(this.#nowMs())
-    for (const each of this.#given) {
-      if (!each.right.isHeld) this.#given.delete(each)
+    for (const each of this.#held) {
+      if (!each.right.isHeld) this.#held.delete(each)
       else if (each.right.fence !== undefined)
-        this.#reportIfAny(checkHeldIsInStore(each.user, each.right.fence, this.#log().model))
+        this.report(checkHeldIsInStore(each.user, each.right.fence, this.#log().model))
     }
   }
 
   /** Forgets what a user held, because its process was killed. */
   died(user: string): void {
     this.rights.died(this.#nowMs(), user)
-    for (const set of [this.#given, this.#runners] as Set<{ readonly user: string }>[])
+    for (const set of [this.#held, this.#runners] as Set<{ readonly user: string }>[])
       for (const each of set) if (each.user.startsWith(`${user}.`)) set.delete(each)
   }
 
@@ -114,15 +100,10 @@ export class RecipeObservations {
   saw({ kind, subject, detail, timeMs }: LoggedEvent): void {
     if (kind !== 'process') return
     const text = String(detail)
-    if (text === 'pause')
-      this.stalls.push({ process: subject, kind: 'pause', fromMs: timeMs, untilMs: Infinity })
+    const stall = { process: subject, fromMs: timeMs }
+    if (text === 'pause') this.stalls.push({ ...stall, kind: 'pause', untilMs: Infinity })
     else if (text.startsWith('block '))
-      this.stalls.push({
-        process: subject,
-        kind: 'block',
-        fromMs: timeMs,
-        untilMs: timeMs + Number(text.slice('block '.length)),
-      })
+      this.stalls.push({ ...stall, kind: 'block', untilMs: timeMs + Number(text.slice('block '.length)) })
     else if (text === 'resume') this.#resumed(subject, timeMs)
   }
 
@@ -131,9 +112,9 @@ export class RecipeObservations {
     this.#violated(new InvariantViolation(invariant, message))
   }
 
-  /** Fails the run. */
-  report(violation: InvariantViolation): void {
-    this.#violated(violation)
+  /** Fails the run, if there is a violation. */
+  report(violation: InvariantViolation | undefined): void {
+    if (violation !== undefined) this.#violated(violation)
   }
 
   #resumed(process: string, nowMs: number): void {
@@ -141,9 +122,5 @@ export class RecipeObservations {
       const isOver = stall.process === process && stall.kind === 'pause' && stall.untilMs === Infinity
       if (isOver) this.stalls[i] = { ...stall, untilMs: nowMs }
     }
-  }
-
-  #reportIfAny(violation: InvariantViolation | undefined): void {
-    if (violation !== undefined) this.#violated(violation)
   }
 }

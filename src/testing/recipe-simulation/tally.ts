@@ -3,18 +3,11 @@ import { InvariantViolation } from '../invariants/violation.ts'
 
 /** Tracks the bounds of a sum that clients add to: what was acknowledged, and what has an unknown outcome. */
 export class Tally {
+  /** The number of additions that were acknowledged, and that failed with an unknown outcome. */
+  sureCount = 0
+  unknownCount = 0
   #acknowledged = 0n
   #unknown = 0n
-  #sureCount = 0
-  #unknownCount = 0
-
-  get sureCount(): number {
-    return this.#sureCount
-  }
-
-  get unknownCount(): number {
-    return this.#unknownCount
-  }
 
   /** `call` adds `delta`, unless it returns false or rejects with the outcome `none`. */
   async add(delta: bigint, call: () => Promise<unknown>): Promise<void> {
@@ -25,10 +18,10 @@ export class Tally {
       this.#unknown -= delta
       if (!isMade) return
       this.#acknowledged += delta
-      this.#sureCount++
+      this.sureCount++
     } catch (error) {
       if (isAlthingError(error) && error.outcome === 'none') this.#unknown -= delta
-      else this.#unknownCount++
+      else this.unknownCount++
       throw error
     }
   }

@@ -37,13 +37,7 @@ export interface User {
 export type UserProgram = (user: User) => Promise<void>
 
 /** Resolves with `undefined` if the call fails in a way that faults explain, or with one of `codes`. */
-export function tried<T>(
-  user: User,
-  call: () => Promise<T>,
-  codes: readonly string[] = [],
-): Promise<T | undefined> {
-  return attempt(user, call, codes)
-}
+export const tried = attempt
 
 /** Like {@link tried}, but resolves with whether the call succeeded. */
 export async function succeeded(
@@ -60,12 +54,14 @@ export async function insisted<T>(user: Pick<User, 'world'>, call: () => Promise
     try {
       return await call()
     } catch (error) {
+      // An error that is not retryable waits twice as long.
       if (!asAlthingError(error).retryable) await pause(user.world, 50)
       await pause(user.world, 50)
     }
   }
 }
 
+/** Pauses between two of a user's operations. */
 export function rest(user: User): Promise<void> {
   return think(user, user.configuration.thinkMsMean)
 }

@@ -24,7 +24,9 @@ export interface WorkloadStage {
   handOverPartitions(): void
 }
 
-/** The simulation of one block: what its users do, what they record, and what must hold. */
+/**
+ * The simulation of one block: what its users do, and what must hold. `Present` is what a user holds, such as a lock.
+ */
 export abstract class Workload<Present = unknown> {
   /** No key with one of these prefixes may remain once all users have finished. */
   abstract readonly leavesNothingUnder: readonly string[]

@@ -18,21 +18,24 @@ export interface ClientFaultsOptions {
   crashed?(process: SimulatedProcess): void
 }
 
+/** Pauses a process for `pauseMs`. Without that, it kills and restarts the process. */
+export function strike(simulation: Simulation, process: SimulatedProcess, pauseMs?: number): void {
+  if (pauseMs === undefined) return process.restart('kill')
+  process.pause()
+  simulation.after(pauseMs, () => process.resume())
+}
+
 /** Pauses, kills and isolates the clients' processes. Their locks and leases must stay safe without their help. */
 export class ClientFaults {
+  readonly counts = new Map<ClientFault, number>()
   readonly #options: ClientFaultsOptions
   readonly #random: SeededRandom
-  readonly #counts = new Map<ClientFault, number>()
   readonly #undos: (() => void)[] = []
   #isActive = false
 
   constructor(options: ClientFaultsOptions) {
     this.#options = options
     this.#random = options.simulation.random('client-faults')
-  }
-
-  get counts(): ReadonlyMap<ClientFault, number> {
-    return this.#counts
   }
 
   start(): void {
@@ -67,7 +70,7 @@ export class ClientFaults {
     if (running.length === 0) return
     const process = this.#random.pick(running)
     const kind = this.#random.pick(this.#options.kinds)
-    this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1)
+    this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1)
     this.#options.simulation.record('fault', process.name, `client ${kind}`)
     this.#apply(process, kind)
   }
@@ -75,10 +78,8 @@ export class ClientFaults {
   #apply(process: SimulatedProcess, kind: ClientFault): void {
     const durationMs = Math.ceil(this.#random.exponential(this.#random.pick([200, 1_500, 4_000]))) + 1
     const { simulation, crashed, driftMax = 0.01, stepMsMax = 60_000 } = this.#options
-    if (kind === 'pause') {
-      process.pause()
-      simulation.after(durationMs, () => process.resume())
-    } else if (kind === 'isolate') simulation.after(durationMs, simulation.network.isolate(process.host))
+    if (kind === 'pause') strike(simulation, process, durationMs)
+    else if (kind === 'isolate') simulation.after(durationMs, simulation.network.isolate(process.host))
     else if (kind === 'block-loop') this.#undos.push(process.blockLoop(durationMs))
     else if (kind === 'clock-drift') process.clock.setRate(1 + this.#random.between(-driftMax, driftMax))
     else if (kind === 'clock-step') process.clock.stepWall(this.#random.integer(-stepMsMax, stepMsMax))

@@ -179,9 +179,12 @@ export function drawConfiguration(random: SeededRandom, options: StoreSimulation
     hasAccess: random.chance(0.15),
     hasQuota: !isLarge && random.chance(0.02),
   }
-  const aimed = options.judge === 'clients' ? forClients(drawn, random.fork('clients')) : drawn
-  const able = clusterProtocol === undefined ? aimed : withinCapabilities(aimed, clusterProtocol)
-  return withDefaults(protocol === undefined ? able : withSync(able, protocol, random.fork('sync')), shape)
+  const forJudge = options.judge === 'clients' ? forClients(drawn, random.fork('clients')) : drawn
+  const forProtocol = clusterProtocol === undefined ? forJudge : withinCapabilities(forJudge, clusterProtocol)
+  return withDefaults(
+    protocol === undefined ? forProtocol : withSync(forProtocol, protocol, random.fork('sync')),
+    shape,
+  )
 }
 
 /** For black-box checks: many calls on few keys, frequent elections, and nothing that only an inner check could see. */
@@ -243,15 +246,10 @@ function drawPace(
   random: SeededRandom,
 ): Pick<StoreConfiguration, 'thinkMsMean' | 'burstCalls' | 'restMsMean' | 'concurrency'> {
   const concurrency = random.integer(1, 3)
-  if (random.chance(0.4)) {
-    return {
-      thinkMsMean: random.pick([2, 10]),
-      burstCalls: random.pick([8, 30]),
-      restMsMean: 2_500,
-      concurrency,
-    }
-  }
-  return { thinkMsMean: random.pick([100, 250, 500]), burstCalls: 10, restMsMean: 200, concurrency }
+  const isBursty = random.chance(0.4)
+  const thinkMsMean = random.pick(isBursty ? [2, 10] : [100, 250, 500])
+  if (isBursty) return { thinkMsMean, burstCalls: random.pick([8, 30]), restMsMean: 2_500, concurrency }
+  return { thinkMsMean, burstCalls: 10, restMsMean: 200, concurrency }
 }
 
 /** Makes the faults `factor` times rarer, since a cluster that never recovers commits little that could be lost. */

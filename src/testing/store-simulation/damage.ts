@@ -77,19 +77,19 @@ export function judgeRefusal(error: unknown, { path, byteOffset }: Damage): 'ref
   )
 }
 
-function judgeGroup(restored: RestoredState | undefined, flip: Damage, { durable }: Member): DamageVerdict {
+function judgeGroup(restored: RestoredState | undefined, damage: Damage, { durable }: Member): DamageVerdict {
   // A missing replica may have been removed on purpose. That is checked when the node opens it.
   if (restored === undefined) return 'harmless'
   // A write in flight may have replaced entries.
   for (const possible of durable.possibilities())
-    if (judgeLog(restored, flip, possible) === 'harmless') return 'harmless'
-  return judgeLog(restored, flip, durable)
+    if (judgeLog(restored, damage, possible) === 'harmless') return 'harmless'
+  return judgeLog(restored, damage, durable)
 }
 
 /** Compares indexes and terms as the disk holds them, so it works for every protocol. */
-function judgeLog(restored: RestoredState, flip: Damage, durable: DurableState): DamageVerdict {
+function judgeLog(restored: RestoredState, damage: Damage, durable: DurableState): DamageVerdict {
   const { hardState, snapshot, entries } = restored
-  const where = `damage to ${flip.path} at ${flip.byteOffset} was not detected`
+  const where = `damage to ${damage.path} at ${damage.byteOffset} was not detected`
   if (hardState.term < durable.term)
     return new InvariantViolation(name, `${where}, and the node restarted with an older election term`)
   const terms = new Map(entries.map(({ index, term }) => [index, term]))
@@ -102,8 +102,8 @@ function judgeLog(restored: RestoredState, flip: Damage, durable: DurableState):
       `${where}, and entry ${index} of term ${durable.termAt(index)} is gone`,
     )
   }
-  const begins = Math.min(snapshotIndex + 1, firstIndex)
-  if (begins > 1 && snapshotIndex === 0)
+  const firstCoveredIndex = Math.min(snapshotIndex + 1, firstIndex)
+  if (firstCoveredIndex > 1 && snapshotIndex === 0)
     return new InvariantViolation(name, `${where}, and the snapshot is gone`)
   return 'harmless'
 }

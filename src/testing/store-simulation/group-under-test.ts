@@ -80,7 +80,7 @@ export class GroupUnderTest {
     this.protocol = options.protocol ?? 'raft'
     this.#configuration = { voters: options.founders }
     this.#replicas = new ReplicasEqual(this.log)
-    const violated = (violation: InvariantViolation): void => options.violated(this.#named(violation))
+    const violated = (violation: InvariantViolation): void => options.violated(this.#withGroupId(violation))
     this.view = new ClusterView(options.founders, invariantsOf(options), violated)
     this.observations = new Observations({ monotonicMs: () => options.nowMs() }, violated)
   }
@@ -119,7 +119,7 @@ export class GroupUnderTest {
   /** Compares a replica's entire state with the reference. It must have applied the whole log. */
   checkWhole(node: NodeId, index: number, model: StoreModel): InvariantViolation | undefined {
     const violation = this.#replicas.checkWhole(node, index, model)
-    return violation && this.#named(violation)
+    return violation && this.#withGroupId(violation)
   }
 
   #stepped(
@@ -137,7 +137,7 @@ export class GroupUnderTest {
       if (this.#options.holdsStore !== false) this.log.add(nowMs, effect.entries)
       for (const { index, kind, data } of effect.entries)
         if (kind === 'configuration' && index > this.#configurationIndex)
-          this.#committed(decodeConfiguration(data), index)
+          this.#configurationCommitted(decodeConfiguration(data), index)
     }
     if (this.#configurationIndex === 0 && this.#configuration.voters.length === 0)
       this.#configuration = step.after.configuration
@@ -166,7 +166,7 @@ export class GroupUnderTest {
     this.counts.joinedSync += voters.filter((id) => !earlier.includes(id)).length
   }
 
-  #committed(next: Configuration, index: number): void {
+  #configurationCommitted(next: Configuration, index: number): void {
     const before = this.#configuration
     this.#configuration = next
     this.#configurationIndex = index
@@ -178,10 +178,10 @@ export class GroupUnderTest {
   }
 
   #report(violation: InvariantViolation | undefined): void {
-    if (violation !== undefined) this.#options.violated(this.#named(violation))
+    if (violation !== undefined) this.#options.violated(this.#withGroupId(violation))
   }
 
-  #named(violation: InvariantViolation): InvariantViolation {
+  #withGroupId(violation: InvariantViolation): InvariantViolation {
     if (this.id === 1) return violation
     const { invariant, explanation, message } = violation
     const what = message.slice(invariant.length + 2)

@@ -9,10 +9,8 @@ export interface ExclusiveRight {
 
 interface Held {
   readonly lock: ExclusiveRight
-  readonly holder: string
-  readonly from: number
-  /** When it was last seen to be held. */
-  seenAt: number
+  /** Its `until` is the last sample at which the lock was held. */
+  tenure: LockTenure
 }
 
 /**
@@ -24,18 +22,21 @@ export class LockWatcher {
   readonly #ended: LockTenure[] = []
 
   get tenures(): readonly LockTenure[] {
-    return [...this.#ended, ...[...this.#held].map(tenureOf)]
+    return [...this.#ended, ...[...this.#held].map(({ tenure }) => tenure)]
   }
 
   acquired(nowMs: number, holder: string, lock: ExclusiveRight): void {
     this.look(nowMs)
-    this.#held.add({ lock, holder, from: nowMs, seenAt: nowMs })
+    this.#held.add({
+      lock,
+      tenure: { lock: lock.name, holder, token: lock.token, from: nowMs, until: nowMs },
+    })
   }
 
   /** Takes a sample of all holders. Call it often. */
   look(nowMs: number): void {
     for (const held of this.#held) {
-      if (held.lock.isHeld) held.seenAt = nowMs
+      if (held.lock.isHeld) held.tenure = { ...held.tenure, until: nowMs }
       else this.#end(held)
     }
   }
@@ -43,15 +44,11 @@ export class LockWatcher {
   /** Ends the tenures of a process that has died. */
   died(nowMs: number, process: string): void {
     this.look(nowMs)
-    for (const held of this.#held) if (held.holder.startsWith(`${process}.`)) this.#end(held)
+    for (const held of this.#held) if (held.tenure.holder.startsWith(`${process}.`)) this.#end(held)
   }
 
   #end(held: Held): void {
     this.#held.delete(held)
-    this.#ended.push(tenureOf(held))
+    this.#ended.push(held.tenure)
   }
-}
-
-function tenureOf({ lock, holder, from, seenAt }: Held): LockTenure {
-  return { lock: lock.name, holder, token: lock.token, from, until: seenAt }
 }

@@ -43,25 +43,23 @@ export async function judged(play: () => Promise<Judgement>): Promise<Judgement>
 }
 
 /** The part of a report that is the same for all runs. */
-export function reportOf(
-  simulation: Simulation,
+export function reportOf({ seed, nowMs, logHash, log }: Simulation, judgement: Judgement) {
+  return { seed, ...verdictOf(judgement, nowMs), logHash, virtualMs: nowMs, events: log.count }
+}
+
+export function verdictOf(
   { violation, isUnknown }: Judgement,
-): Pick<RunReport, 'seed' | 'verdict' | 'violation' | 'logHash' | 'virtualMs' | 'events'> {
+  nowMs: number,
+): Pick<RunReport, 'verdict' | 'violation'> {
+  if (violation === undefined) return { verdict: isUnknown === true ? 'unknown' : 'ok', violation }
+  const { invariant, message, explanation } = violation
   return {
-    seed: simulation.seed,
-    verdict: violation === undefined ? (isUnknown === true ? 'unknown' : 'ok') : 'violation',
-    violation: violation && {
-      invariant: violation.invariant,
-      message: `${violation.message} (at ${simulation.nowMs} ms)`,
-      explanation: violation.explanation,
-    },
-    logHash: simulation.logHash,
-    virtualMs: simulation.nowMs,
-    events: simulation.log.count,
+    verdict: 'violation',
+    violation: { invariant, message: `${message} (at ${nowMs} ms)`, explanation },
   }
 }
 
-/** Calls `look` periodically, outside all processes. It must change nothing. */
+/** Calls `look` periodically, outside all processes, to check invariants. It must change nothing. */
 export function keepLooking(simulation: Simulation, everyMs: number, look: () => void): void {
   simulation.after(everyMs, () => {
     look()

@@ -3,7 +3,6 @@ import { asAlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import type { MemberKeys } from '../../cluster/node/cluster-protocol.ts'
-import { type MemberRecord, memberKeys } from '../../cluster/members/member-record.ts'
 import { minQuotaBytes } from '../../cluster/store/store-admission.ts'
 import { isConsensusProtocol } from '../../protocols/consensus.ts'
 import { isSyncProtocol } from '../../protocols/machine.ts'
@@ -37,7 +36,7 @@ export interface StoreClusterOptions {
 }
 
 /** A node's process, and what it starts with: the founding members, or its invitation. */
-interface Place extends Member {
+interface NodeSetUp extends Member {
   readonly process: SimulatedProcess
   readonly members: readonly Member[]
   readonly join?: { readonly secret: string }
@@ -56,13 +55,14 @@ export class StoreCluster {
   readonly hosts: string[] = []
   readonly founders: readonly Member[]
   readonly records: SystemRecords
+  /** How often a node refused to start from a damaged disk. */
+  refusals = 0
   readonly #options: StoreClusterOptions
   readonly #groups = new Map<GroupId, GroupUnderTest>()
-  readonly #places = new Map<NodeId, Place>()
+  readonly #nodeSetUps = new Map<NodeId, NodeSetUp>()
   readonly #nodes = new Map<NodeId, ClusterNode>()
   readonly #damaged = new Map<NodeId, Damage>()
   readonly #keys: ReadonlyMap<NodeId, MemberKeys>
-  #refusals = 0
 
   constructor(options: StoreClusterOptions) {
     this.#options = options
@@ -73,7 +73,7 @@ export class StoreCluster {
     this.#keys = simulatedKeys(options.configuration.clusterProtocol ?? 'raft', this.founders.length)
     this.records = new SystemRecords(() => this.own.log)
     this.group(ownGroup)
-    for (const member of this.founders) this.#place(member, this.founders)
+    for (const member of this.founders) this.#addNode(member, this.founders)
   }
 
   /** Group 1, the cluster's own. */
@@ -115,38 +115,34 @@ export class StoreCluster {
   }
 
   idOf(process: SimulatedProcess): NodeId {
-    for (const place of this.#places.values()) if (place.process === process) return place.id
+    for (const place of this.#nodeSetUps.values()) if (place.process === process) return place.id
     return 0
   }
 
   processOf(id: NodeId): SimulatedProcess | undefined {
-    return this.#places.get(id)?.process
-  }
-
-  /** How often a node refused to start from a damaged disk. */
-  get refusals(): number {
-    return this.#refusals
+    return this.#nodeSetUps.get(id)?.process
   }
 
   /** Starts a new node on a machine of its own, with the secret of its invitation. */
   add(member: Member, members: readonly Member[], secret: string): void {
-    if (this.#places.has(member.id)) return
-    this.#place(member, [...members, member], { secret })
+    if (this.#nodeSetUps.has(member.id)) return
+    this.#addNode(member, [...members, member], { secret })
   }
 
   /** Whether it has been invited, and is not yet a full member. */
   isInvited(id: NodeId): boolean {
-    const state = this.records.get<MemberRecord>(memberKeys.record(id))?.state
+    const state = this.records.member(id)?.state
     return state === 'invited' || state === 'joined'
   }
 
   /** Whether the cluster has recorded which version this node runs. */
   wasSeen(process: SimulatedProcess): boolean {
-    return this.records.get<MemberRecord>(memberKeys.record(this.idOf(process)))?.peerVersion !== undefined
+    return this.records.member(this.idOf(process))?.peerVersion !== undefined
   }
 
+  /** Whether the node no longer counts as a replica, because its disk was damaged or erased. */
   isOut(id: NodeId): boolean {
-    return this.#damaged.has(id) || this.#places.get(id)?.isWiped === true
+    return this.#damaged.has(id) || this.#nodeSetUps.get(id)?.isWiped === true
   }
 
   /** Starts a node whose disk was corrupted while it was down, to see whether it notices. */
@@ -169,7 +165,7 @@ export class StoreCluster {
 
   /** Restarts the node with an empty disk and its old id. */
   wipe(id: NodeId): void {
-    const place = this.#places.get(id)
+    const place = this.#nodeSetUps.get(id)
     if (place === undefined) return
     place.isWiped = true
     place.process.crash('power')
@@ -180,7 +176,7 @@ export class StoreCluster {
 
   /** Checks that a node which has lost its disk neither leads nor is ready to serve. */
   lookAtWiped(): void {
-    for (const { id, isWiped } of this.#places.values()) {
+    for (const { id, isWiped } of this.#nodeSetUps.values()) {
       const node = isWiped ? this.#nodes.get(id) : undefined
       if (node === undefined || this.processOf(id)?.isRunning !== true) continue
       const isLeading = [...node.groups.values()].some(({ group }) => group.role === 'leader')
@@ -213,13 +209,13 @@ export class StoreCluster {
     return undefined
   }
 
-  #place(member: Member, members: readonly Member[], join?: { readonly secret: string }): void {
+  #addNode(member: Member, members: readonly Member[], join?: { readonly secret: string }): void {
     const { id } = member
     const process = this.#options.simulation.process(`node${id}`, (world) => this.#run(id, world), {
       acceptExit: (exit) => this.#acceptExit(id, exit),
       autoStart: false,
     })
-    this.#places.set(id, { ...member, join, process, members, isWiped: false })
+    this.#nodeSetUps.set(id, { ...member, join, process, members, isWiped: false })
     this.endpoints.push(member.address)
     this.processes.push(process)
     this.hosts.push(process.host)
@@ -228,7 +224,7 @@ export class StoreCluster {
 
   async #run(id: NodeId, world: World): Promise<void> {
     this.#nodes.delete(id)
-    const place = this.#places.get(id) as Place
+    const place = this.#nodeSetUps.get(id) as NodeSetUp
     if (!(await this.#mayTakePart(id, world))) return
     const { configuration } = this.#options
     const node = await this.#options.openNode({
@@ -272,10 +268,7 @@ export class StoreCluster {
   }
 
   /** A wiped node is no member, so the invariants do not see its steps. */
-  #observersOf({ id, isWiped }: Place): {
-    observer?: GroupObserver
-    groupObserver?: (group: GroupId) => GroupObserver
-  } {
+  #observersOf({ id, isWiped }: NodeSetUp): Pick<ClusterNodeOptions, 'observer' | 'groupObserver'> {
     if (isWiped) return {}
     const observe = (group: GroupId): GroupObserver =>
       this.group(group).observe(id, {
@@ -298,7 +291,8 @@ export class StoreCluster {
     const damage = this.#damaged.get(id)
     if (damage === undefined) return true
     const verdict = await judgeDamage(world, `node-${id}`, { clusterId, nodeId: id }, damage, this.#groups)
-    // It serves, and must stop before it returns wrong data. It still counts as out.
+    // The damage is in a file that is read on demand. The node starts, must stop before it returns wrong data, and
+    // stays out.
     if (verdict === 'harmless' && isReadOnDemand(damage)) return true
     if (verdict === 'harmless') {
       this.#damaged.delete(id)
@@ -310,7 +304,7 @@ export class StoreCluster {
   }
 
   #refused(verdict: 'refused' | InvariantViolation): void {
-    if (verdict === 'refused') this.#refusals++
+    if (verdict === 'refused') this.refusals++
     else this.#options.violated(verdict)
   }
 
@@ -327,16 +321,16 @@ export class StoreCluster {
     if (isAlthingError(error, 'not-member') && this.#hasLeft(id)) return true
     // A wiped node that had joined by invitation presents its token again, which is used up.
     const isRefused = isAlthingError(error, 'incompatible-peer') || isAlthingError(error, 'permission-denied')
-    if (isRefused && this.#places.get(id)?.isWiped === true) return true
+    if (isRefused && this.#nodeSetUps.get(id)?.isWiped === true) return true
     this.#options.violated(toViolation(id, error))
     return true
   }
 
   #hasLeft(id: NodeId): boolean {
-    const record = this.records.get<MemberRecord>(memberKeys.record(id))
-    const isLeaving = record?.state === 'leaving' || record?.state === 'removed'
+    const state = this.records.member(id)?.state
+    const isMember = membersOf(this.own.configuration).includes(id)
     return (
-      isLeaving || this.#places.get(id)?.isWiped === true || !membersOf(this.own.configuration).includes(id)
+      state === 'leaving' || state === 'removed' || !isMember || this.#nodeSetUps.get(id)?.isWiped === true
     )
   }
 }
@@ -360,9 +354,6 @@ function toViolation(id: NodeId, error: unknown): InvariantViolation {
   }
   const { code, message } = asAlthingError(error)
   const stack = error instanceof Error ? error.stack : undefined
-  return new InvariantViolation(
-    'node-goes-on',
-    `node ${id} stopped unexpectedly: ${message} [${code}]`,
-    stack,
-  )
+  const what = `node ${id} stopped unexpectedly: ${message} [${code}]`
+  return new InvariantViolation('node-goes-on', what, stack)
 }

@@ -14,7 +14,7 @@ export class Survival {
   readonly #cluster: StoreCluster
   readonly #nowMs: () => number
   /** The periods in which no disk may be lost. */
-  readonly #quiet = new Set<{ readonly untilMs: number }>()
+  readonly #protectedPeriods = new Set<{ readonly untilMs: number }>()
 
   constructor(cluster: StoreCluster, nowMs: () => number) {
     this.#cluster = cluster
@@ -29,9 +29,9 @@ export class Survival {
 
   mayLose(id: NodeId): boolean {
     const { groups, records } = this.#cluster
-    if (this.#isQuiet || records.isChanging) return false
+    if (this.#isProtected || records.isChanging) return false
     for (const { configuration, syncView, protocol } of groups.values()) {
-      if (syncView !== undefined && !this.#outlasts(syncView, id)) return false
+      if (syncView !== undefined && !this.#syncGroupSurvives(syncView, id)) return false
       if (isJoint(configuration)) return false
       const { voters } = configuration
       const lost = voters.filter((voter) => voter === id || this.#cluster.isOut(voter))
@@ -54,22 +54,22 @@ export class Survival {
    */
   keepQuiet(forMs: number): () => void {
     const quiet = { untilMs: this.#nowMs() + forMs }
-    this.#quiet.add(quiet)
-    return () => this.#quiet.delete(quiet)
+    this.#protectedPeriods.add(quiet)
+    return () => this.#protectedPeriods.delete(quiet)
   }
 
   /**
-   * The in-sync set may shrink to its minimum at any time. It must keep a live replica, and be able to reach that
-   * size.
+   * Whether a primary-backup group or chain survives the loss of this disk. Its in-sync set may shrink to its minimum
+   * at any time, so it must keep a live replica, and be able to reach that size.
    */
-  #outlasts(view: GroupView, id: NodeId): boolean {
+  #syncGroupSurvives(view: GroupView, id: NodeId): boolean {
     const lost = view.members.filter((member) => member === id || this.#cluster.isOut(member)).length
     const minimum = minimumOf(view)
     return !view.members.includes(id) || (lost < minimum && view.members.length - lost >= minimum)
   }
 
-  get #isQuiet(): boolean {
+  get #isProtected(): boolean {
     const nowMs = this.#nowMs()
-    return [...this.#quiet].some(({ untilMs }) => nowMs < untilMs)
+    return [...this.#protectedPeriods].some(({ untilMs }) => nowMs < untilMs)
   }
 }

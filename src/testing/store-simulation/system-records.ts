@@ -3,6 +3,7 @@ import { type GroupDescriptor, groupKeys, isSettled, viewOf } from '../../cluste
 import { type MemberRecord, memberKeys } from '../../cluster/members/member-record.ts'
 import type { GroupView } from '../../protocols/machine.ts'
 import type { GroupId } from '../../cluster/replication/group-id.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 
 /** Reads the cluster's records of its members and groups from the committed log of a simulation. */
@@ -18,8 +19,8 @@ export class SystemRecords {
     return kv && (JSON.parse(textFromBytes(kv.value)) as T)
   }
 
-  get members(): MemberRecord[] {
-    return this.#list<MemberRecord>(memberKeys.prefix)
+  member(id: NodeId): MemberRecord | undefined {
+    return this.get<MemberRecord>(memberKeys.record(id))
   }
 
   get groups(): GroupDescriptor[] {
@@ -44,9 +45,8 @@ export class SystemRecords {
 
   /** Whether a member is leaving, or a group is moving between nodes. */
   get isChanging(): boolean {
-    return (
-      this.members.some(({ state }) => state === 'leaving') || this.groups.some((group) => !isSettled(group))
-    )
+    const isLeaving = this.#list<MemberRecord>(memberKeys.prefix).some(({ state }) => state === 'leaving')
+    return isLeaving || this.groups.some((group) => !isSettled(group))
   }
 
   #list<T>(prefix: string): T[] {

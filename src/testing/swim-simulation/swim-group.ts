@@ -34,7 +34,7 @@ export interface SwimGroupOptions {
   sent?(from: MemberId, to: MemberId, message: SwimMessage, nowMs: number): void
 }
 
-/** A process of the group, which may be down or blocked. */
+/** A process of the group. `rate` is its clock's speed, `life` counts its starts, and `wakeMs` is its timer. */
 class Place {
   readonly id: MemberId
   readonly rate: number
@@ -104,7 +104,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
     const shared = withDefaults({ incarnation: 0, ...this.#options.swim, maxMembers }, swim)
     const options = { ...shared, id: this.#nameOf(id), address: id }
     place.swim = new Swim(options, random, this.#localMs(place))
-    this.#arm(place)
+    this.#armTimer(place)
   }
 
   /** Stops the member without telling the others. */
@@ -163,7 +163,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
         if (name !== place.swim?.self.id)
           place.swim?.step({ type: 'introduce', id: name, address: id }, this.#localMs(place))
       }
-      this.#arm(place)
+      this.#armTimer(place)
     }
   }
 
@@ -192,7 +192,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
       if (effect.type === 'send') this.#send(place, effect.to, effect.message)
       else this.#options.happened?.(place.id, effect, this.nowMs)
     }
-    this.#arm(place)
+    this.#armTimer(place)
   }
 
   #unblock(place: Place): void {
@@ -200,10 +200,10 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
     if (place.swim !== undefined && place.swim.dueMs <= this.#localMs(place))
       this.#step(place, { type: 'tick' })
     for (const event of place.waiting.splice(0)) this.#step(place, event)
-    this.#arm(place)
+    this.#armTimer(place)
   }
 
-  #arm(place: Place): void {
+  #armTimer(place: Place): void {
     const { swim, rate, life } = place
     if (swim === undefined || place.blockedUntilMs > this.nowMs) return
     // It wakes slightly late, so that the timer is due by the member's own clock despite rounding.
@@ -216,7 +216,7 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
       // A timer that is due while the member is blocked fires when it is unblocked.
       if (place.blockedUntilMs > this.nowMs) return
       if (swim.dueMs <= this.#localMs(place)) this.#step(place, { type: 'tick' })
-      else this.#arm(place)
+      else this.#armTimer(place)
     })
   }
 

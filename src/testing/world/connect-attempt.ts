@@ -22,7 +22,10 @@ export class ConnectAttempt {
   #isOver = false
   #isAnswered = false
   #cancelTimeout: () => void = () => {}
-  readonly #onAbort = (): void => this.#fail(this.#aborted())
+  readonly #onAbort = (): void => {
+    const cause = this.#options.signal?.reason
+    this.#fail(new AlthingError('aborted', `connecting to ${this.#address} was aborted`, { cause }))
+  }
 
   constructor(
     loop: SimulatedLoop,
@@ -43,7 +46,7 @@ export class ConnectAttempt {
       this.#resolve = resolve
       this.#reject = reject
     })
-    if (options.signal?.aborted === true) this.#fail(this.#aborted())
+    if (options.signal?.aborted === true) this.#onAbort()
     else this.#begin()
   }
 
@@ -58,6 +61,7 @@ export class ConnectAttempt {
     this.#request(firstRetryUs)
   }
 
+  /** Sends the handshake, and sends it again after `retryUs` unless it has been answered. */
   #request(retryUs: number): void {
     const { simulation } = this.#loop
     const link = this.#network.link(this.#fromHost, this.#toHost)
@@ -70,7 +74,7 @@ export class ConnectAttempt {
     })
   }
 
-  /** Handles the handshake's arrival at the other machine. */
+  /** Handles the handshake's arrival at the other machine, which accepts or refuses it, unless the answer is lost. */
   #arrive(): void {
     const network = this.#network
     const back = network.link(this.#toHost, this.#fromHost)
@@ -96,6 +100,7 @@ export class ConnectAttempt {
     })
   }
 
+  /** Creates both ends of the connection. Returns the client's, or `undefined` if the listener's backlog is full. */
   #establish(socket: ListeningSocket, answerUs: number): SimulatedConnection | undefined {
     const network = this.#network
     const delivery = this.#options.delivery ?? 'stream'
@@ -145,11 +150,5 @@ export class ConnectAttempt {
     this.#cancelTimeout()
     this.#options.signal?.removeEventListener('abort', this.#onAbort)
     this.#loop.unref()
-  }
-
-  #aborted(): AlthingError {
-    return new AlthingError('aborted', `connecting to ${this.#address} was aborted`, {
-      cause: this.#options.signal?.reason,
-    })
   }
 }

@@ -2,7 +2,7 @@ import { isModuleLoading } from '../../core/base/late-module.ts'
 
 const stepsPerBatch = 512
 
-type Uncaught = 'unhandledRejection' | 'uncaughtException'
+const uncaughtEvents = ['unhandledRejection', 'uncaughtException'] as const
 type UncaughtListener = Parameters<typeof process.on>[1]
 
 /**
@@ -16,19 +16,22 @@ type UncaughtListener = Parameters<typeof process.on>[1]
 export function drive(step: () => boolean, uncaught: (error: unknown) => void): Promise<void> {
   return new Promise((resolve) => {
     let isGoing = true
-    let hostListeners: ReturnType<typeof takeListeners> | undefined
+    const hostListeners = new Map<string, UncaughtListener[]>()
     const begin = (): void => {
-      hostListeners = takeListeners()
-      process.on('unhandledRejection', uncaught)
-      process.on('uncaughtException', uncaught)
+      for (const event of uncaughtEvents) {
+        hostListeners.set(event, process.rawListeners(event) as UncaughtListener[])
+        process.removeAllListeners(event)
+        process.on(event, uncaught)
+      }
     }
     const advance = (): void => {
       isGoing = isGoing && (isModuleLoading() || step())
     }
     const end = (): void => {
-      process.off('unhandledRejection', uncaught)
-      process.off('uncaughtException', uncaught)
-      if (hostListeners !== undefined) giveBackListeners(hostListeners)
+      for (const event of uncaughtEvents) {
+        process.off(event, uncaught)
+        for (const listener of hostListeners.get(event) ?? []) process.on(event, listener)
+      }
       if (isGoing) queueBatch()
       else resolve()
     }
@@ -39,19 +42,4 @@ export function drive(step: () => boolean, uncaught: (error: unknown) => void): 
     }
     queueBatch()
   })
-}
-
-const kinds: readonly Uncaught[] = ['unhandledRejection', 'uncaughtException']
-
-function takeListeners(): Map<Uncaught, UncaughtListener[]> {
-  const taken = new Map<Uncaught, UncaughtListener[]>()
-  for (const kind of kinds) {
-    taken.set(kind, process.rawListeners(kind) as UncaughtListener[])
-    process.removeAllListeners(kind)
-  }
-  return taken
-}
-
-function giveBackListeners(taken: ReadonlyMap<Uncaught, readonly UncaughtListener[]>): void {
-  for (const [kind, listeners] of taken) for (const listener of listeners) process.on(kind, listener)
 }

@@ -15,9 +15,11 @@ export interface LoggedEvent {
  */
 export class EventLog {
   readonly capacity: number
+  /** A ring buffer, in which `#next` is the slot to overwrite next. */
   readonly #recent: LoggedEvent[] = []
   readonly #observe: ((event: LoggedEvent) => void) | undefined
   #next = 0
+  /** The two halves of the running hash. Its constants are those of FNV-1a and MurmurHash3. */
   #low = 0x811c9dc5
   #high = 0x01000193
   #count = 0

@@ -28,7 +28,7 @@ function toOne(
 
 const stoppable = (injector: FaultInjector): SimulatedProcess | undefined => injector.pickToStop()
 const running = (injector: FaultInjector): SimulatedProcess | undefined => injector.pickRunning()
-const any = ({ random, options }: FaultInjector): SimulatedProcess => random.pick(options.processes)
+const anyProcess = ({ random, options }: FaultInjector): SimulatedProcess => random.pick(options.processes)
 
 /** How `FaultInjector` injects each class of fault. */
 export const faultActions: Readonly<Record<FaultClass, FaultAction>> = {
@@ -86,13 +86,13 @@ export const faultActions: Readonly<Record<FaultClass, FaultAction>> = {
     injector.atHeal(process.blockLoop(durationMs), durationMs)
   }),
   /** Up to 1 %: a hundred times the drift of quartz, as a badly calibrated virtual machine may show. */
-  'clock-drift': toOne(any, ({ name: target, clock }, { injector, name, rate }) => {
+  'clock-drift': toOne(anyProcess, ({ name: target, clock }, { injector, name, rate }) => {
     const clockRate = 1 + injector.random.between(-0.01, 0.01) * Math.max(0.1, rate.severity)
     injector.note(name, target, clockRate.toFixed(6))
     clock.setRate(clockRate)
     injector.undoLater(rate, () => clock.setRate(1))
   }),
-  'clock-step': toOne(any, ({ name: target, clock }, { injector, name, rate }) => {
+  'clock-step': toOne(anyProcess, ({ name: target, clock }, { injector, name, rate }) => {
     const reachMs = Math.ceil(10 + 600_000 * rate.severity)
     const byMs = injector.random.integer(-reachMs, reachMs)
     injector.note(name, target, `${byMs} ms`)
@@ -165,6 +165,7 @@ function impairing(conditionsOf: (severity: number) => Partial<LinkConditions>):
   }
 }
 
+/** Splits the hosts into two groups at random. Half of the time, the first group is a single host. */
 function split({ random, hosts: all }: FaultInjector): [string[], string[]] {
   const hosts = random.shuffle([...new Set(all)])
   if (hosts.length < 2) return [[], []]
@@ -229,7 +230,7 @@ function damaging(
 }
 
 function slowing(slownessOf: (severity: number) => number): FaultAction {
-  return toOne(any, ({ name: target, disk: { conditions } }, { injector, name, rate }) => {
+  return toOne(anyProcess, ({ name: target, disk: { conditions } }, { injector, name, rate }) => {
     if (conditions.slowness > 1) return false
     conditions.slowness = Math.ceil(slownessOf(rate.severity))
     injector.note(name, target, `${conditions.slowness} times`)

@@ -181,11 +181,7 @@ export class FaultInjector {
     const down = new Set(this.options.processes.filter((process) => !process.isRunning))
     const { rule } = this.options
     return this.#pick(
-      (process) =>
-        process.isRunning &&
-        !this.#damaged.has(process) &&
-        rule.mayStop(process, down) &&
-        rule.mayDamage(process, this.#damaged),
+      (process) => process.isRunning && rule.mayStop(process, down) && rule.mayDamage(process, this.#damaged),
     )
   }
 

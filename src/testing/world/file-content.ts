@@ -19,13 +19,15 @@ export interface SyncTicket {
   readonly size: number
 }
 
-/** A simulated file's contents, both in the page cache and on durable storage. */
+/** A simulated file's contents, both in the page cache (`#cache`) and on durable storage (`#platter`). */
 export class FileContent {
   readonly #cache = new SparseBytes()
   readonly #platter = new SparseBytes()
   readonly #syncing = new Set<SyncTicket>()
+  /** The byte ranges that were written since the last sync began. */
   #dirty: Range[] = []
   #lastTicket = 0
+  /** The number of the newest sync that has completed, and so has set the durable size. */
   #lastSized = 0
 
   get size(): number {
@@ -43,9 +45,9 @@ export class FileContent {
 
   write(offset: number, bytes: Uint8Array): void {
     if (bytes.byteLength === 0) return
-    const hole = Math.min(offset, this.#cache.size)
+    const dirtyFrom = Math.min(offset, this.#cache.size)
     this.#cache.write(offset, bytes)
-    this.#markDirty(hole, offset + bytes.byteLength)
+    this.#markDirty(dirtyFrom, offset + bytes.byteLength)
   }
 
   truncate(size: number): void {
@@ -128,6 +130,9 @@ export class FileContent {
     return hasChanged
   }
 
+  /**
+   * The file's size after a power loss. If torn, it is the synced size, the cached size or a sector boundary between.
+   */
   #sizeAfter(rule: CrashRule, random: SeededRandom): number {
     const synced = this.#platter.size
     const cached = this.#cache.size

@@ -14,7 +14,7 @@ type NameChange =
  * A crash preserves their order, as a journaling file system does.
  */
 export class FileNames {
-  #seen = new Map<string, Entry>()
+  #current = new Map<string, Entry>()
   readonly #durable = new Map<string, Entry>()
   #pending: NameChange[] = []
 
@@ -24,19 +24,19 @@ export class FileNames {
   }
 
   get(path: string): Entry | undefined {
-    return path === '' ? 'folder' : this.#seen.get(path)
+    return path === '' ? 'folder' : this.#current.get(path)
   }
 
   /** All files, with their paths, in order of path. */
   files(): [string, FileContent][] {
     const found: [string, FileContent][] = []
-    for (const [path, entry] of this.#seen) if (entry !== 'folder') found.push([path, entry])
+    for (const [path, entry] of this.#current) if (entry !== 'folder') found.push([path, entry])
     return found.sort((a, b) => (a[0] < b[0] ? -1 : 1))
   }
 
   list(folder: string): string[] {
     const names: string[] = []
-    for (const path of this.#seen.keys()) if (folderOf(path) === folder) names.push(nameOf(path))
+    for (const path of this.#current.keys()) if (folderOf(path) === folder) names.push(nameOf(path))
     return names.sort()
   }
 
@@ -45,7 +45,7 @@ export class FileNames {
   }
 
   remove(path: string): void {
-    if (this.#seen.has(path)) this.#change({ kind: 'remove', path })
+    if (this.#current.has(path)) this.#change({ kind: 'remove', path })
   }
 
   rename(path: string, to: string, entry: Entry): void {
@@ -60,8 +60,10 @@ export class FileNames {
     for (const change of this.#pending.toReversed()) {
       const paths = pathsOf(change)
       const isNeeded = paths.some((path) => folderOf(path) === folder || needed.has(path))
-      if (isNeeded) for (const path of paths) needed.add(path)
-      ;(isNeeded ? synced : kept).push(change)
+      if (isNeeded) {
+        for (const path of paths) needed.add(path)
+        synced.push(change)
+      } else kept.push(change)
     }
     for (const change of synced.reverse()) apply(change, this.#durable)
     this.#pending = kept.reverse()
@@ -70,23 +72,24 @@ export class FileNames {
   /** Simulates a power loss, and returns how many unsynced directory changes were lost. */
   losePower(rule: CrashRule, random: SeededRandom): number {
     const pendingCount = this.#pending.length
-    const keptCount = rule === 'kept' ? pendingCount : rule === 'lost' ? 0 : random.integer(0, pendingCount)
+    const keptCount =
+      rule === 'torn' ? random.integer(0, pendingCount) : { kept: pendingCount, lost: 0 }[rule]
     for (const change of this.#pending.slice(0, keptCount)) apply(change, this.#durable)
     this.#pending = []
     this.#dropOrphans()
-    this.#seen = new Map(this.#durable)
+    this.#current = new Map(this.#durable)
     return pendingCount - keptCount
   }
 
   /** Permanently removes all entries, as if the disk were replaced. */
   clear(): void {
-    this.#seen.clear()
+    this.#current.clear()
     this.#durable.clear()
     this.#pending = []
   }
 
   #change(change: NameChange): void {
-    apply(change, this.#seen)
+    apply(change, this.#current)
     this.#pending.push(change)
   }
 

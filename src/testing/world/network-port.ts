@@ -39,16 +39,16 @@ export class NetworkPort implements Network {
     const { host, port } = machineAddress(address, this.#host)
     const bound = port === 0 ? this.#network.freePort(host) : port
     const listener = new SimulatedListener(this.#loop, this.#network, `${host}:${bound}`, accept, options)
-    return this.#soon((resolve, reject) => {
-      const isFree = host === this.#host && this.#network.listen(listener.address, listener)
-      if (!isFree)
-        reject(
-          new AlthingError(
-            'unavailable',
-            `cannot listen on ${address}: the address is in use, or does not belong to this machine`,
-          ),
-        )
-      else resolve(listener.opened())
+    if (this.#loop.isEnded) return new Promise(() => {})
+    this.#loop.ref()
+    return new Promise((resolve, reject) => {
+      this.#loop.dispatchAfter(10, 'listen', this, () => {
+        this.#loop.unref()
+        const isBound = host === this.#host && this.#network.listen(listener.address, listener)
+        if (isBound) return resolve(listener.opened())
+        const message = `cannot listen on ${address}: the address is in use, or does not belong to this machine`
+        reject(new AlthingError('unavailable', message))
+      })
     })
   }
 
@@ -57,17 +57,6 @@ export class NetworkPort implements Network {
     if (this.#loop.isEnded) return new Promise(() => {})
     return new ConnectAttempt(this.#loop, this.#network, this.#host, host, `${host}:${port}`, options)
       .connection
-  }
-
-  #soon<T>(act: (resolve: (value: T) => void, reject: (reason: unknown) => void) => void): Promise<T> {
-    if (this.#loop.isEnded) return new Promise(() => {})
-    this.#loop.ref()
-    return new Promise((resolve, reject) => {
-      this.#loop.dispatchAfter(10, 'listen', this, () => {
-        this.#loop.unref()
-        act(resolve, reject)
-      })
-    })
   }
 }
 

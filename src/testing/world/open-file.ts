@@ -1,7 +1,7 @@
 import type { DiskFile } from '../../core/contracts/world.ts'
 import { diskError } from './disk-error.ts'
 import type { FileContent, SyncTicket } from './file-content.ts'
-import type { DiskOperation, SimulatedDisk, Submission } from './simulated-disk.ts'
+import type { SimulatedDisk, Submission } from './simulated-disk.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 
 /** A handle to a file on a simulated disk. As on POSIX, the content outlives both the handle and the name. */
@@ -70,7 +70,9 @@ export class OpenFile implements DiskFile {
       operation: 'write',
       byteCount: 0,
       effect: () => {
-        if (size > this.#content.size) this.#requireRoom(size - this.#content.size)
+        const growth = size - this.#content.size
+        if (growth > 0 && !this.#disk.hasRoom(growth))
+          throw this.#disk.failure('ENOSPC', 'ftruncate', this.#path)
         if (this.#disk.drawFailure('write')) throw this.#disk.failure('EIO', 'ftruncate', this.#path)
         this.#content.truncate(size)
       },
@@ -98,12 +100,14 @@ export class OpenFile implements DiskFile {
     this.#put(offset, chunks, byteCount)
   }
 
+  /** Writes a random prefix of the bytes, as a write that fails or is interrupted may. */
   #writePart(offset: number, chunks: readonly Uint8Array[]): void {
     const byteCount = byteCountOf(chunks)
     const growth = Math.max(0, offset + byteCount - this.#content.size)
     if (growth === 0 || this.#disk.hasRoom(growth)) this.#put(offset, chunks, this.#disk.drawPart(byteCount))
   }
 
+  /** Writes the first `byteCount` bytes of the chunks. */
   #put(offset: number, chunks: readonly Uint8Array[], byteCount: number): void {
     let position = 0
     for (const chunk of chunks) {
@@ -120,11 +124,7 @@ export class OpenFile implements DiskFile {
     throw this.#disk.failure('EIO', 'fdatasync', this.#path)
   }
 
-  #requireRoom(growth: number): void {
-    if (!this.#disk.hasRoom(growth)) throw this.#disk.failure('ENOSPC', 'ftruncate', this.#path)
-  }
-
-  async #submit<T>(submission: Omit<Submission<T>, 'path'> & { operation: DiskOperation }): Promise<T> {
+  async #submit<T>(submission: Omit<Submission<T>, 'path'>): Promise<T> {
     if (this.#isClosed) throw diskError('EBADF', submission.operation, this.#path)
     return this.#disk.submit(this.#loop, { ...submission, path: this.#path })
   }

@@ -53,14 +53,10 @@ export class ProbePort implements Probes {
           const { status, text } = JSON.parse(textFromBytes(frame)) as HttpProbeReply
           resolve({ status, text: text.slice(0, maxProbeTextBytes) })
         },
-        closed: (cause) =>
-          reject(
-            new AlthingError(
-              'unavailable',
-              `${request.url}: the connection was closed before a response arrived`,
-              { cause },
-            ),
-          ),
+        closed: (cause) => {
+          const message = `${request.url}: the connection was closed before a response arrived`
+          reject(new AlthingError('unavailable', message, { cause }))
+        },
       })
       connection.send(jsonBytes({ method: 'GET', ...request }))
       return () => connection.close()
@@ -78,6 +74,9 @@ export class ProbePort implements Probes {
     })
   }
 
+  /**
+   * Runs a probe until it settles, times out or is aborted. `start` begins it, and returns a function that stops it.
+   */
   #withTimeout<T>(
     what: string,
     { timeoutMs, signal }: ProbeOptions,

@@ -38,6 +38,7 @@ export class SeededRandom implements Random {
       min,
       max,
     })
+    // Joins 27 and 26 random bits into the 53 that a double holds.
     const fraction = ((this.#next() >>> 5) * 0x400_0000 + (this.#next() >>> 6)) / 0x20_0000_0000_0000
     return min + Math.floor(fraction * (max - min + 1))
   }

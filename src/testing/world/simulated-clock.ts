@@ -10,6 +10,7 @@ const maxReadings = 1_000_000
 export class SimulatedClock implements Clock {
   readonly #nowUs: () => number
   #rate = 1
+  /** The simulated time at the last change of rate, and what this clock showed then. Readings extrapolate from both. */
   #anchorTrueUs: number
   #anchorLocalUs: number
   /** The wall time at which the monotonic clock shows zero. */

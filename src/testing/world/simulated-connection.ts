@@ -54,18 +54,22 @@ export class SimulatedConnection implements Connection {
   readonly #carrier: Carrier
   #peer: SimulatedConnection | undefined
   #handler: ConnectionHandler | undefined
+  /** `severed` means that the connection is broken, and this end has not learned of that yet. */
   #state: 'open' | 'severed' | 'closed' = 'open'
   #isMute = false
   #hasSentEnd = false
+  /** Deliveries that wait for `handle` to be called. */
   #inbox: (() => void)[] = []
   #inFlight: Packet[] = []
   #stalled: Packet[] = []
+  /** The packet that further frames join, if they are sent in the same turn of the simulation. */
   #gathering: Packet | undefined
   #gatheringTurn = -1
   #nextPacket = 0
   #outstandingBytes = 0
   #owesDrainedEvent = false
   #lastArrivalUs = 0
+  /** When a link of limited bandwidth has finished sending the packets so far. */
   #linkFreeUs = 0
   #forgetEnd: () => unknown
 
@@ -189,6 +193,7 @@ export class SimulatedConnection implements Connection {
     return { number: this.#nextPacket++, frames, byteCount, isLost: false }
   }
 
+  /** Sends a packet of a stream. It arrives after the link's delay, and never before an earlier packet. */
   #launch(packet: Packet, link: LinkConditions, extraUs = 0): void {
     const { random } = this.#carrier
     const departUs = this.#departUs(packet, link)
@@ -197,7 +202,7 @@ export class SimulatedConnection implements Connection {
     this.#travel(packet, this.#lastArrivalUs)
   }
 
-  /** Here `lastArrivalUs` stays the time of the handshake. Datagrams may overtake each other, but not that. */
+  /** Sends a datagram, which may be lost, duplicated or overtaken. It never arrives before the handshake has. */
   #launchDatagram(packet: Packet, link: LinkConditions): void {
     const { random } = this.#carrier
     const departUs = this.#departUs(packet, link)
@@ -231,7 +236,10 @@ export class SimulatedConnection implements Connection {
     return this.#inFlight.some((other) => other.number < number && !other.isLost)
   }
 
-  /** Handles a packet's arrival at the receiving machine, even if its process is paused. */
+  /**
+   * Handles a packet's arrival at the receiving machine, even if its process is paused. A stream's packet stalls at a
+   * blocked link, and waits for earlier packets. A datagram is dropped there.
+   */
   #arrive(packet: Packet): void {
     this.#inFlight.splice(this.#inFlight.indexOf(packet), 1)
     const isStream = this.options.delivery === 'stream' || packet.frames.length === 0
@@ -311,6 +319,7 @@ export class SimulatedConnection implements Connection {
     this.#forgetWhenOver()
   }
 
+  /** Closes this end because its event loop has ended. The peer is told, unless the machine has lost power. */
   #die(cause: EndCause): void {
     if (this.#state === 'closed') return
     const isIdle =

@@ -62,6 +62,7 @@ export interface Submission<T> {
   readonly interrupt?: (random: SeededRandom) => void
 }
 
+/** Failures that a test has asked for with `failNext`. */
 interface OrderedFailure {
   /** How many operations still succeed before the failures begin. */
   sparedCount: number
@@ -156,7 +157,7 @@ export class SimulatedDisk {
   drawFailure(operation: 'read' | 'write' | 'sync'): boolean {
     const ordered = this.#orderedFailure(operation)
     const { writeErrorRate, syncErrorRate } = this.conditions
-    const rate = operation === 'read' ? 0 : operation === 'write' ? writeErrorRate : syncErrorRate
+    const rate = { read: 0, write: writeErrorRate, sync: syncErrorRate }[operation]
     const isFailing = ordered !== undefined || this.#random.chance(rate)
     if (ordered !== undefined) {
       ordered.leftCount--
@@ -310,6 +311,7 @@ export class SimulatedDisk {
     handler?.(latencyUs)
   }
 
+  /** Runs `effect` now. Returns a function that settles the promise with its result later. */
   #outcome<T>(effect: () => T, resolve: (value: T) => void, reject: (reason: unknown) => void): () => void {
     try {
       const value = effect()

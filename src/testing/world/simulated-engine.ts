@@ -3,6 +3,7 @@ import { asBuffer } from '../../core/base/bytes.ts'
 import { BinaryReader, BinaryWriter, readFlag, writeFlag } from '../../core/contracts/binary.ts'
 import type { Disk, DiskFile, EngineRecord, EngineView, StorageEngine } from '../../core/contracts/world.ts'
 
+/** Each write in the journal begins with its length and its checksum, of 4 bytes each. */
 const headerBytes = 8
 
 /**

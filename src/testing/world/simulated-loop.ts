@@ -166,6 +166,7 @@ export class SimulatedLoop {
     }
   }
 
+  /** Runs the backlog one input at a time, each once the loop is no longer busy with the one before. */
   #scheduleDrain(): void {
     this.#isDraining = true
     this.simulation.schedule(this.#busyUs, () => {

@@ -21,10 +21,6 @@ export interface ListeningSocket {
   accept(connection: SimulatedConnection): boolean
 }
 
-interface GiveUpTimer {
-  cancel: () => void
-}
-
 /**
  * The simulated network. A partition stalls connections instead of closing them. Unless it heals, each end
  * times out after between `giveUpMsMin` and `giveUpMsMax`.
@@ -38,7 +34,8 @@ export class SimulatedNetwork implements Carrier {
   giveUpMsMax = 20_000
   readonly #simulation: Simulation
   readonly #connections = new Set<SimulatedConnection>()
-  readonly #giveUps = new Map<SimulatedConnection, GiveUpTimer>()
+  /** For each end that is cut off from its peer: the function that cancels its timeout. */
+  readonly #giveUps = new Map<SimulatedConnection, () => void>()
   readonly #sockets = new Map<string, ListeningSocket>()
   readonly #datagramSockets = new Map<string, SimulatedDatagramSocket>()
   readonly #signs = new Map<string, MachineSigns>()
@@ -243,6 +240,7 @@ export class SimulatedNetwork implements Carrier {
     return this.link(localHost, remoteHost).isBlocked || this.link(remoteHost, localHost).isBlocked
   }
 
+  /** Starts the timeout of a connection's end while it is cut off from its peer, and cancels that once it is not. */
   #checkGiveUp(side: SimulatedConnection): void {
     if (side.isClosed || !this.#isCut(side)) return this.#cancelGiveUp(side)
     if (this.#giveUps.has(side)) return
@@ -252,11 +250,11 @@ export class SimulatedNetwork implements Carrier {
       side.sever()
       side.learnBroken(0, 'the other side does not answer')
     })
-    this.#giveUps.set(side, { cancel })
+    this.#giveUps.set(side, cancel)
   }
 
   #cancelGiveUp(side: SimulatedConnection): void {
-    this.#giveUps.get(side)?.cancel()
+    this.#giveUps.get(side)?.()
     this.#giveUps.delete(side)
   }
 }

@@ -47,6 +47,7 @@ export interface ProcessExit {
  */
 export type CrashKind = 'power' | 'kill'
 
+/** One run of the process, from its start to its end. `loops` has the event loops of all its threads. */
 interface Incarnation {
   readonly main: SimulatedLoop
   readonly loops: Set<SimulatedLoop>

@@ -203,6 +203,7 @@ export class Simulation {
     return true
   }
 
+  /** Runs an event, and attributes its error to the event loop that it entered. */
   #perform(action: () => void): void {
     try {
       action()

@@ -35,15 +35,13 @@ async function audit(options: TargetOptions & { readonly lines: string }): Promi
     })
     return (await Promise.all(reads)).flat().sort((a, b) => a.atMs - b.atMs)
   })
-  await print(options.json, { lines, silent }, formatAudit(lines, silent))
+  const failures = textLines(silent.map(({ id, reason }) => `node ${id}: ${reason}`))
+  await print(options.json, { lines, silent }, formatAudit(lines) + failures)
   if (silent.length > 0) process.exitCode = 1
 }
 
-function formatAudit(
-  lines: readonly AuditLine[],
-  silent: readonly { readonly id: number; readonly reason: string }[],
-): string {
-  const table = formatTable([
+function formatAudit(lines: readonly AuditLine[]): string {
+  return formatTable([
     ['TIME', 'NODE', 'WHO', 'FROM', 'OUTCOME', 'WHAT'],
     ...lines.map(({ atMs, node, who, from, outcome, what, details }) => [
       formatTime(atMs),
@@ -54,5 +52,4 @@ function formatAudit(
       details === undefined ? what : `${what} ${JSON.stringify(details)}`,
     ]),
   ])
-  return table + textLines(silent.map(({ id, reason }) => `node ${id}: ${reason}`))
 }

@@ -136,8 +136,8 @@ function grantLine(role: string, grant: KeyRange & { readonly rights: readonly s
   return `role ${role} grants ${grant.rights.join(', ')} on ${formatRange(grant)}`
 }
 
-function splitList(rights: string): readonly string[] {
-  return rights.split(',').map((right) => right.trim())
+function splitList(text: string): readonly string[] {
+  return text.split(',').map((right) => right.trim())
 }
 
 /** Throws `invalid-argument` unless exactly one of the three ways to name keys is used. */

@@ -31,9 +31,9 @@ export function blockGrants(blocks: readonly string[], group?: string): readonly
   // `/readyz` reads this key. A refusal would pass too, but every probe would add a line to the audit log.
   const probe: Grant = { key: '/althing/', rights: ['read'] }
   // The reports are also granted in the default store, because a sharded store takes its leases from there.
-  const all = [...[...blockKeys, ...reports, probe].map((grant) => ({ ...grant, group })), ...reports]
-  const distinct = all.filter((grant, i) => all.findIndex((each) => isSameRange(each, grant)) === i)
-  return withExistingRights(distinct, all)
+  const wanted = [...[...blockKeys, ...reports, probe].map((grant) => ({ ...grant, group })), ...reports]
+  const distinct = wanted.filter((grant, i) => wanted.findIndex((each) => isSameRange(each, grant)) === i)
+  return withExistingRights(distinct, wanted)
 }
 
 /** Merges in the existing permissions, because a grant replaces an earlier one on the same range. */
@@ -64,11 +64,14 @@ function grantsOn(
   return patterns.map((pattern) => ({ ...rangeOf(pattern, segment), rights: granted }))
 }
 
-function rangeOf(pattern: string, segment: string | undefined): KeyRange {
+// Turns a block's pattern, such as `queues/NAME/`, into keys. A pattern is relative to `/althing/`, and is a prefix if
+// it ends with a separator. `name` replaces `NAME`; without it, the range covers every name.
+function rangeOf(pattern: string, name: string | undefined): KeyRange {
   const [head = '', tail] = (pattern.startsWith('/') ? pattern : `/althing/${pattern}`).split(placeholder)
-  if (tail !== undefined && segment === undefined) return prefixRange(head)
-  // A lone `*` is no wildcard: it names the configuration that all services share.
-  if (tail !== undefined && segment?.match(/.\*$/)) return prefixRange(head + segment.slice(0, -1))
-  const key = tail === undefined ? head : `${head}${segment}${tail}`
+  const hasPlaceholder = tail !== undefined
+  if (hasPlaceholder && name === undefined) return prefixRange(head)
+  // `abc*` is a wildcard, but a lone `*` is not: it names the configuration that all services share.
+  if (hasPlaceholder && name?.match(/.\*$/)) return prefixRange(head + name.slice(0, -1))
+  const key = hasPlaceholder ? `${head}${name}${tail}` : head
   return /(\/|%2F|\.)$/.test(pattern) ? prefixRange(key) : { key }
 }

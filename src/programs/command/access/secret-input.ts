@@ -2,6 +2,8 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { readTextFile } from '../../../cli/read-input.ts'
 
 const maxBytes = 64 * 1024
+const ctrlC = '\u0003'
+const backspace = '\u007f'
 
 /** Reads a file, or stdin for `-`, without trailing line ends. Rejects with `not-found` or `invalid-argument`. */
 export async function secretIn(file: string): Promise<string> {
@@ -44,11 +46,11 @@ function ask(prompt: string): Promise<string> {
           end()
           return resolve(text)
         }
-        if (char === '\u0003') {
+        if (char === ctrlC) {
           end()
           return reject(refusal('aborted', 'the password prompt was cancelled'))
         }
-        text = char === '\u007f' ? text.slice(0, -1) : text + char
+        text = char === backspace ? text.slice(0, -1) : text + char
       }
     }
     stdin.on('data', take)

@@ -14,15 +14,15 @@ export async function askMembers(world: World, url: string): Promise<readonly Me
   const failures: AlthingError[] = []
   const askAll = (addresses: readonly string[]) =>
     Promise.all(addresses.map((each) => ask(world, each, failures)))
-  const first = await askAll(addressesOf(url))
-  const known = first.find(({ status }) => status !== undefined)?.status
-  if (known === undefined) {
+  const fromUrl = await askAll(addressesOf(url))
+  const anyStatus = fromUrl.find(({ status }) => status !== undefined)?.status
+  if (anyStatus === undefined) {
     const reasons = failures.map(({ message }) => message).join('; ')
     throw failures.find(isRefusal) ?? new AlthingError('unavailable', `no node answers: ${reasons}`)
   }
-  const missing = known.members.filter(({ address }) => !first.some((each) => each.address === address))
-  const all = [...first, ...(await askAll(missing.map(({ address }) => address)))]
-  return known.members.map(({ id, address }) => {
+  const missing = anyStatus.members.filter(({ address }) => !fromUrl.some((each) => each.address === address))
+  const all = [...fromUrl, ...(await askAll(missing.map(({ address }) => address)))]
+  return anyStatus.members.map(({ id, address }) => {
     const answer = all.find((each) => each.status?.id === id)
     return answer === undefined ? { id, address } : { ...answer, id }
   })

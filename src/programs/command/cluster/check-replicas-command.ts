@@ -1,4 +1,6 @@
 import type { Command } from 'commander'
+import { openNode } from '../../../cli/open-node.ts'
+import type { NodeClient } from '../../../cluster/client/node-client.ts'
 import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { GroupStatus } from '../../../cluster/node/node-status.ts'
@@ -9,10 +11,11 @@ import { durationMs } from '../../../cli/arguments.ts'
 import { type MemberAnswer, protocolAmong } from '../../../server/diagnosis/member-answer.ts'
 import { askMembers } from './ask-members.ts'
 import { formatComparison } from './format-comparison.ts'
-import { openNodes } from './open-nodes.ts'
 import { print } from '../../../cli/output.ts'
 import { type TargetOptions, withCluster } from '../../../cli/target.ts'
 import { familyOf } from '../../diagnosis/group-findings.ts'
+
+const callTimeoutMs = 30_000
 
 interface CheckReplicasOptions extends TargetOptions {
   readonly group?: string
@@ -52,9 +55,10 @@ async function compareAll(
   wanted: string | undefined,
   timeoutMs: number,
 ): Promise<ReplicaComparison[]> {
-  const answering = members.filter(({ status }) => status !== undefined)
-  const { nodes, close } = await openNodes(world, answering)
+  const nodes = new Map<number, NodeClient>()
   try {
+    for (const { id, address, status } of members)
+      if (status !== undefined) nodes.set(id, await openNode(world, address, { timeoutMs: callTimeoutMs }))
     const groups = await leadersOf(nodes)
     const chosen = groups.filter(
       ({ id, name }) => wanted === undefined || String(id) === wanted || name === wanted,
@@ -65,7 +69,7 @@ async function compareAll(
     for (const group of chosen) comparisons.push(await compare(world, group, nodes, timeoutMs))
     return comparisons
   } finally {
-    close()
+    for (const node of nodes.values()) node.close()
   }
 }
 

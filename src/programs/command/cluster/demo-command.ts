@@ -29,21 +29,10 @@ const takes = {
   '--duration <duration>': 'stop after this time',
 } as const
 
-interface Demo {
-  readonly nodes: number
-  readonly workers: number
-  readonly gateways: number
-  readonly loads: number
-  readonly agents: number
-  readonly rate: number | undefined
-  readonly pauseMs: number
-  readonly pictures: number
-  readonly dataFolder: string
-  readonly endAfterMs?: number
-}
+type Demo = Readonly<ReturnType<typeof demoOf>>
 
 /** Parses the options. Throws `invalid-argument` before anything is started. */
-function demoOf(typed: Typed<typeof takes>): Demo {
+function demoOf(typed: Typed<typeof takes>) {
   if (typed.url !== undefined && /^(memory|file):/.test(typed.url))
     throw invalidArgument('--url', typed.url, 'the URL of a server, because several processes share it')
   const agents = upTo('--agents', typed.agents, 10_000_000)
@@ -116,7 +105,7 @@ async function run(world: World, cluster: DemoServer, settings: Demo): Promise<v
       `Agora     ${agora.gatewayUrls.join(' ')}`,
       `          Open it in a browser: ${settings.agents} agents are joining, and you can talk to them.`,
       ...(agora.model === undefined ? [] : [`Model     ${agora.model}. AGORA_BUDGET changes that.`]),
-      // The wall's page adds the fragment to its link to the console.
+      // The fragment is the path with the console's token. The wall, Agora's dashboard, adds it to its link there.
       `Wall      ${wallUrl}/#${new URL(cluster.consoleUrl).pathname.slice(1)}`,
       '          Watch the cluster under load, and inject faults with a click.',
       `Console   ${cluster.consoleUrl}`,

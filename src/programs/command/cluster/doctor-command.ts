@@ -1,6 +1,7 @@
 // `althing doctor` gathers findings about a cluster or another engine, its workers and its stuck work.
 import type { Command } from 'commander'
 import { open } from '../../../blocks/althing.ts'
+import { endingWith } from '../../../core/base/ending-with.ts'
 import { bySeverity, diagnose } from '../../diagnosis/diagnose.ts'
 import { examineServer, lacksStore } from '../../diagnosis/examine-server.ts'
 import { examineStore } from '../../diagnosis/examine-store.ts'
@@ -55,13 +56,13 @@ export function registerDoctorCommand(program: Command): void {
 /** Fetches the findings of the nodes' continuous checks, which know how long each has lasted. */
 async function knownFindings(world: World, members: readonly MemberAnswer[]): Promise<Finding[]> {
   const answering = members.filter(({ status }) => status !== undefined)
-  const found = await Promise.all(
+  const nodeFindings = await Promise.all(
     answering.map(({ address }) =>
       // This fails without the admin permission or an HTTP API. The findings then lack their ages.
       withNode(world, address, (node) => node.operate('node.health')).catch(() => []),
     ),
   )
-  return found.flat() as unknown as Finding[]
+  return nodeFindings.flat() as unknown as Finding[]
 }
 
 /** Examines any engine except an Althing cluster, whose nodes can tell more. */
@@ -110,25 +111,20 @@ async function examineHomes(store: Store, world: World): Promise<Finding[]> {
   const examineHome = async (name: string): Promise<Finding[]> => {
     const url = plugin.urlOf(name)
     if (url === undefined) return []
-    const found = await examineServer(
-      url,
-      world,
-      async () => await examineStore(await openHome(name), world),
-      { isOpen: false },
-    ).catch((error: unknown) => [warning('store', 'its server was not checked', errorText(error))])
+    const examineOpened = async () => await examineStore(await openHome(name), world)
+    const found = await examineServer(url, world, examineOpened, { isOpen: false }).catch(
+      (error: unknown) => [warning('store', 'its server was not checked', errorText(error))],
+    )
     return found
       .filter(({ severity }) => severity !== 'ok')
       .map((each) => ({ ...each, subject: name, message: `home '${name}': ${each.message}` }))
   }
   const names = [...new Set(homes.map(({ name }) => name))]
-  return (
-    await Promise.all([
-      plugin.findings(withExistingHomes({ store, world, openHome })),
-      ...names.map(examineHome),
-    ])
-  ).flat()
+  const blockFindings = plugin.findings(withExistingHomes({ store, world, openHome }))
+  return (await Promise.all([blockFindings, ...names.map(examineHome)])).flat()
 }
 
+/** Examines a cluster. A check that cannot read the store becomes a finding, so that the others still report. */
 async function examineCluster(world: World, url: string, options: DoctorOptions): Promise<Finding[]> {
   const isShown = options.json !== true
   const failedChecks: Finding[] = []
@@ -164,6 +160,9 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
   })
 }
 
+/**
+ * Adds to a finding about a full store which blocks fill it. `finding.subject` names the group, if it is not group 1.
+ */
 async function explainQuota(url: string, world: World, finding: Finding): Promise<Finding> {
   if (finding.check !== 'quota' || finding.severity === 'ok') return finding
   const [nodes, query] = url.split('?')
@@ -177,11 +176,7 @@ async function explainQuota(url: string, world: World, finding: Finding): Promis
 
 async function readStore<T>(url: string, world: World, read: (store: Store) => Promise<T>): Promise<T> {
   const althing = await open(url, { ...commandOptions, world, timeout: '2s' })
-  try {
-    return await read(althing.raw)
-  } finally {
-    await althing.close()
-  }
+  return await endingWith(read(althing.raw), () => althing.close())
 }
 
 async function doctor(options: DoctorOptions): Promise<void> {
@@ -193,7 +188,7 @@ async function doctor(options: DoctorOptions): Promise<void> {
   const has = (wanted: Severity): boolean =>
     findings.some(
       ({ severity, check, isAdvisory }) =>
-        severity === wanted && !isAdvisory && !workChecks.some((each) => each === check),
+        severity === wanted && !isAdvisory && !workChecks.some((finding) => finding === check),
     )
   if (has('problem')) process.exitCode = 1
   else if (options.strict === true && has('warning')) process.exitCode = 3

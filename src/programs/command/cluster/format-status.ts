@@ -25,22 +25,23 @@ const head = ['ID', 'ADDRESS', 'ROLE', 'TERM', 'COMMIT', 'APPLIED', 'LAG', 'KEYS
 
 /** Formats `althing status`: a table of the members, then their endpoints, versions, protocol and problems. */
 export function formatStatus(answers: readonly MemberAnswer[], versions?: Versions): string {
-  const newest = Math.max(0, ...answers.map(({ status }) => status?.commitIndex ?? 0))
+  const commitIndexMax = Math.max(0, ...answers.map(({ status }) => status?.commitIndex ?? 0))
   const voters = votersAmong(answers)
   const rows = answers.map((answer) =>
-    row(answer, newest, voters.includes(answer), seenAs(answers, answer.id)),
+    row(answer, commitIndexMax, voters.includes(answer), seenAs(answers, answer.id)),
   )
   // The other members know the location of one that does not answer.
-  const known = answers.flatMap(({ status }) => status?.members ?? []).filter(isLocated)
+  const located = answers.flatMap(({ status }) => status?.members ?? []).filter(isLocated)
   const places = [
     'PLACE',
-    ...answers.map(({ id }) => shownLocation(known.find((each) => each.id === id) ?? {})),
+    ...answers.map(({ id }) => shownLocation(located.find((each) => each.id === id) ?? {})),
   ]
+  const placeColumn = head.indexOf('ROLE')
   const table = [[...head], ...rows].map((cells: (string | number)[], i) =>
-    known.length === 0 ? cells : cells.toSpliced(2, 0, places[i] ?? ''),
+    located.length === 0 ? cells : cells.toSpliced(placeColumn, 0, places[i] ?? ''),
   )
-  const isKnown = answers.some(({ status }) => status !== undefined)
-  const protocol = isKnown ? [`protocol ${describeProtocol(protocolAmong(answers), voters.length)}`] : []
+  const hasAnswer = answers.some(({ status }) => status !== undefined)
+  const protocol = hasAnswer ? [`protocol ${describeProtocol(protocolAmong(answers), voters.length)}`] : []
   const problems = statusProblems(answers).map(({ message }) => `! ${message}`)
   const tables = [formatEndpoints(answers), versions && formatVersions(versions)].filter(Boolean)
   const below = tables.length === 0 ? '' : `\n${tables.join('\n')}\n`
@@ -82,13 +83,13 @@ function seenAs(answers: readonly MemberAnswer[], id: number): string {
 
 function row(
   { id, address, status }: MemberAnswer,
-  newest: number,
+  commitIndexMax: number,
   isVoter: boolean,
   seen: string,
 ): (string | number)[] {
   if (status === undefined) return [id, address, '-', '-', '-', '-', '-', '-', '-', seen, 'does not answer']
   const { role, term, commitIndex, appliedIndex, keys, uptimeMs, isReady } = status
-  const lag = Math.max(0, newest - appliedIndex)
+  const lag = Math.max(0, commitIndexMax - appliedIndex)
   return [
     id,
     address,

@@ -80,16 +80,13 @@ function registerPlacement(group: Command): void {
 }
 
 function noteOn({ isSettled, isPinned, leaderRegion, protocol, inSync }: Listed): string {
-  const style =
-    protocol === undefined
-      ? []
-      : [inSync === undefined ? protocol : `${protocol} (in sync: ${inSync.join(', ')})`]
-  const led = leaderRegion === undefined ? [] : [`led from ${leaderRegion}`]
-  return [
-    ...style,
-    ...(isSettled ? [] : ['replicas are moving']),
-    ...(isPinned === true ? ['pinned'] : led),
-  ].join(', ')
+  const notes: string[] = []
+  if (protocol !== undefined)
+    notes.push(inSync === undefined ? protocol : `${protocol} (in sync: ${inSync.join(', ')})`)
+  if (!isSettled) notes.push('replicas are moving')
+  if (isPinned === true) notes.push('pinned')
+  else if (leaderRegion !== undefined) notes.push(`led from ${leaderRegion}`)
+  return notes.join(', ')
 }
 
 export function formatCreated(group: Created & { name: string; url: string; replicas: number }): string {

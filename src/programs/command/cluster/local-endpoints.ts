@@ -17,8 +17,7 @@ export function endpointPortsFrom(given: Typed<typeof localEndpointsForm>): Endp
     const text = given[name]
     if (text === undefined) continue
     const port = text === 'auto' ? 'any' : wholeNumber(`--${name}`, text)
-    if (port !== 'any' && (port < 1 || port > 65_535))
-      throw invalidArgument(`--${name}`, text, 'a port from 1 to 65535')
+    if (port !== 'any' && port > 65_535) throw invalidArgument(`--${name}`, text, 'a port from 1 to 65535')
     ports[name] = port
   }
   return ports

@@ -46,7 +46,7 @@ export async function startNotedNode(options: NodeServerOptions): Promise<NotedN
   return { server, consoleUrl: server.httpAddress && consoleAddress(origin, printedToken) }
 }
 
-/** A loopback API needs a token; others use access control. With `--http-insecure`, only a given token counts. */
+/** Whether the HTTP API needs the console's token: on loopback, or with `--http-insecure` if a token was given. */
 function needsToken({ http, isHttpInsecure = false }: NodeServerOptions): boolean {
   return http !== undefined && (isHttpInsecure ? givenConsoleToken() !== undefined : isLoopback(http))
 }

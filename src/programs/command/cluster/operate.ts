@@ -36,7 +36,7 @@ async function askEach(
   url: string,
   name: string,
   argument: Plain,
-  reached: () => void,
+  onReached: () => void,
 ): Promise<unknown> {
   let errorFromNode: AlthingError | undefined
   let lastError: AlthingError | undefined
@@ -44,7 +44,7 @@ async function askEach(
     let client: NodeClient | undefined
     try {
       client = await openNode(world, address, { timeoutMs: connectTimeoutMs })
-      reached()
+      onReached()
       return await client.operate(name, argument, callTimeoutMs)
     } catch (cause) {
       const error = asAlthingError(cause)
@@ -75,8 +75,8 @@ export function addOperatorCommand<Answer, const Takes extends Form = Record<nev
   { call, progress = 'Asking the leader', argument, show, ...form }: OperatorCommand<Takes, Answer>,
 ): void {
   const run = async (typed: Typed<Takes>): Promise<void> => {
-    const { url: _url, json, onlyReads: _onlyReads, ...given } = typed
-    const asGiven = Object.keys(given).length === 0 ? null : (given as Plain)
+    const { url: _url, json, onlyReads: _onlyReads, ...typedFields } = typed
+    const asGiven = Object.keys(typedFields).length === 0 ? null : (typedFields as Plain)
     const sent = argument === undefined ? asGiven : await argument(typed)
     const name = typeof call === 'string' ? call : call(typed)
     const { answer, url } = await withCluster(typed, progress, async (world, found) => ({

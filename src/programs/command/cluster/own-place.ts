@@ -46,8 +46,8 @@ export async function ownPlace(options: PlaceOptions): Promise<Place> {
 }
 
 /**
- * `restore --data X` writes `X/node-ID`. Nodes started on `X` would found an empty cluster without access control.
- * Throws `invalid-argument`, unless a node or a local cluster has already used `X`.
+ * Refuses `--data X` if `restore --data X` wrote the node's folder below it, as `X/node-ID`. A node on `X` would
+ * found an empty cluster without access control. Throws `invalid-argument`, unless `X` is in use already.
  */
 export async function refuseParentFolder(data: string, id: number): Promise<void> {
   if (existsSync(join(data, storeDirectory))) return

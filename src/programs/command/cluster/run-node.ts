@@ -52,9 +52,9 @@ export async function runNodeServer(
   const drainMs = durationMs('--drain', options.drain)
   const { ALTHING_CONTROL: control = '' } = process.env
   const { listen, id, members } = place
-  const founding = members.find((member) => member.id === id)?.address
+  const memberAddress = members.find((member) => member.id === id)?.address
   const addresses = {
-    '--listen': listen ?? founding,
+    '--listen': listen ?? memberAddress,
     '--http': options.http,
     '--dns': options.dns,
     '--etcd': options.etcd,
@@ -97,11 +97,8 @@ function endpointsFrom(
 ): Pick<NodeServerOptions, 'endpoints' | 'endpointTls' | 'isEndpointInsecure'> {
   const { etcd, zookeeper, endpointCert, endpointKey, endpointInsecure: isEndpointInsecure } = given
   const endpointTls = certificateFiles('--endpoint-', endpointCert, endpointKey)
-  if (
-    etcd === undefined &&
-    zookeeper === undefined &&
-    (endpointTls !== undefined || isEndpointInsecure === true)
-  ) {
+  const hasEndpoint = etcd !== undefined || zookeeper !== undefined
+  if (!hasEndpoint && (endpointTls !== undefined || isEndpointInsecure === true)) {
     const flag = endpointTls === undefined ? '--endpoint-insecure' : '--endpoint-cert'
     throw invalidArgument(flag, endpointCert ?? true, 'given together with --etcd or --zookeeper')
   }
@@ -114,7 +111,10 @@ function delaysFrom({ delays, region }: Typed<typeof nodeForm>): LinkDelays | un
   return new LinkDelays('--delays', delays)
 }
 
-/** Listens from the start, since a node votes before its HTTP server is up. Until then, a second signal kills it. */
+/**
+ * Drains on SIGTERM. It listens before the start has finished, since a node votes before its HTTP server is up. Until
+ * then, a second signal kills the process.
+ */
 function stopOnSigterm(starting: Promise<NotedNode>, drainMs: number): void {
   const drain = ({ server }: NotedNode): void => {
     const stop = (): void => void server.close()

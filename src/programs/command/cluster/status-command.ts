@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { endingWith } from '../../../core/base/ending-with.ts'
 import {
   leaderAmong,
   type MemberAnswer,
@@ -50,11 +51,8 @@ async function versionsOf(world: World, url: string, answers: readonly MemberAns
   if (leaderAmong(answers) === undefined) return { processes: nodes, workersError: 'there is no leader' }
   try {
     const { store } = await openCluster(url, { world, timeout: '2s' }, {})
-    try {
-      return { processes: [...nodes, ...(await workerVersions(store))] }
-    } finally {
-      await store.close()
-    }
+    const workers = await endingWith(workerVersions(store), () => store.close())
+    return { processes: [...nodes, ...workers] }
   } catch (error) {
     return { processes: nodes, workersError: errorText(error) }
   }

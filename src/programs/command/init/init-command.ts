@@ -42,18 +42,18 @@ export function registerInitCommand(program: Command): void {
 }
 
 async function init(options: Typed<typeof takes>): Promise<void> {
-  const { folder: typed = '.', template = 'shop', framework: given, json } = options
+  const { folder: typedFolder = '.', template = 'shop', framework: givenFramework, json } = options
   const { framework: requiredFramework, commands = ['npm test', 'npm start'] } = contentsOf[template]
-  if (requiredFramework !== undefined && (given ?? requiredFramework) !== requiredFramework)
+  if (requiredFramework !== undefined && (givenFramework ?? requiredFramework) !== requiredFramework)
     throw invalidArgument(
       '--framework',
-      given,
+      givenFramework,
       `${requiredFramework === 'next' ? 'left out' : requiredFramework} for the ${template} template`,
     )
-  if (typed.trim() === '') throw invalidArgument('FOLDER', typed, 'a name, or . for this folder')
-  const path = resolve(expandHome(typed))
+  if (typedFolder.trim() === '') throw invalidArgument('FOLDER', typedFolder, 'a name, or . for this folder')
+  const path = resolve(expandHome(typedFolder))
   const folder = new ServiceFolder(path, packageFolder)
-  const framework = given ?? requiredFramework ?? (await askForFramework(json === true))
+  const framework = givenFramework ?? requiredFramework ?? (await askForFramework(json === true))
   const name = packageNameOf(basename(path))
   const althing = folder.installedFrom ?? `file:${archive}`
   const files = new Map<string, string | Uint8Array>(serviceFiles({ name, template, framework, althing }))

@@ -6,8 +6,8 @@ import { makeFolder } from '../../../world/make-folder.ts'
 
 export class ServiceFolder {
   readonly #path: string
-  // Set if package.json has only the dependency on this running package, as `npm install ./althing-VERSION.tgz`
-  // leaves it in an empty folder. Such a file can be replaced without loss.
+  // The specifier of Althing, if package.json has only the dependency on this running package. `npm install
+  // ./althing-VERSION.tgz` leaves such a file in an empty folder, and it can be replaced without loss.
   readonly installedFrom: string | undefined
 
   /** Throws `invalid-argument` if `path` or one of its parents is a file. */
@@ -73,11 +73,11 @@ export class ServiceFolder {
 function onlyDependency(folder: string, packageFolder: string): string | undefined {
   try {
     if (join(realpathSync(folder), 'node_modules', 'althing') !== packageFolder) return undefined
-    const found = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
+    const packageJson = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
       readonly dependencies: { readonly althing: string }
     }
-    const { althing } = found.dependencies
-    return JSON.stringify(found) === JSON.stringify({ dependencies: { althing } }) ? althing : undefined
+    const { althing } = packageJson.dependencies
+    return JSON.stringify(packageJson) === JSON.stringify({ dependencies: { althing } }) ? althing : undefined
   } catch {
     // No folder, no package.json, or not the one that npm writes.
     return undefined

@@ -148,7 +148,7 @@ export async function runCheck(
 function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): Judge {
   const { model: name } = options
   const timeLimitMs = durationArgument('--timeout', options.timeout)
-  const findingsOf = Object.hasOwn(findingsCheckers, name) ? findingsCheckers[name] : undefined
+  const checker = Object.hasOwn(findingsCheckers, name) ? findingsCheckers[name] : undefined
   if (!allModelNames.includes(name))
     throw invalidArgument('--model', name, `one of ${allModelNames.join(', ')}`)
   const cellOptions = cellOptionsOf(options)
@@ -157,7 +157,7 @@ function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): 
     if (path !== undefined && resolve(path) === resolve(file))
       throw invalidArgument(`--${kind}`, path, 'a different file from the history')
   }
-  if (findingsOf !== undefined) {
+  if (checker !== undefined) {
     if (options.html !== undefined)
       throw invalidArgument('--model', name, `one of ${modelNames.join(', ')} for --html`)
     // Only a warning, since scripts may pass `--svg` with every model.
@@ -165,7 +165,7 @@ function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): 
       terminal.error(`althing check: --svg is ignored: only ${modelNames.join(', ')} are drawn\n`)
     return ({ operations }) => {
       assertOfModel(name, operations)
-      return describeFindings(name, findingsOf(operations))
+      return describeFindings(name, checker(operations))
     }
   }
   return (history) => {

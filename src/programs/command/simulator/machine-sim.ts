@@ -39,14 +39,9 @@ const builtIn = {
 export type MachineName = keyof typeof builtIn | keyof Declared<'machines'>
 
 async function loadMachines(): Promise<Readonly<Record<MachineName, MachineSim>>> {
-  const blockMachines = Object.entries(declared('machines')).map(async ([name, load]) => [
-    name,
-    (await load()).machine,
-  ])
-  return { ...builtIn, ...Object.fromEntries(await Promise.all(blockMachines)) } as Record<
-    MachineName,
-    MachineSim
-  >
+  const loaders = Object.entries(declared('machines'))
+  const loaded = await Promise.all(loaders.map(async ([name, load]) => [name, (await load()).machine]))
+  return { ...builtIn, ...Object.fromEntries(loaded) } as Record<MachineName, MachineSim>
 }
 
 const takes = {

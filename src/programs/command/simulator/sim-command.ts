@@ -110,7 +110,7 @@ export async function registerSimCommand(
   await registerMachineSims(sim, terminal)
 }
 
-/** Runs the seeds, and returns the exit code. */
+/** Runs the seeds on `--jobs` child processes, or in this process if that is 1. Returns the exit code. */
 export async function runSimCommand(
   subject: SimSubject,
   options: SimOptions,
@@ -138,13 +138,13 @@ export async function runSimCommand(
   }
   const shouldStop = (): boolean => options.stopOnFirst === true && sweep.hasFailed
   const jobs = Math.min(wholeNumber('--jobs', options.jobs), range.last - range.first + 1)
-  let next = range.first
+  let nextSeed = range.first
   const work = async (): Promise<void> => {
     const job = jobs === 1 ? undefined : new SimJob()
     const run: RunSeed = (task) => job?.run(task) ?? runTraced(task, options.trace)
     try {
-      while (next <= range.last && !shouldStop()) {
-        const task = taskOf(next++)
+      while (nextSeed <= range.last && !shouldStop()) {
+        const task = taskOf(nextSeed++)
         record(await (options.twice === true ? runTwice(run, task) : run(task)))
       }
     } finally {
@@ -199,6 +199,7 @@ function consensusTasksOf(protocol: ConsensusProtocol, typed: SimOptions): (seed
   return (seed) => ({ kind: 'consensus', options: { ...options, seed } })
 }
 
+/** Checks the flags of a store's or a block's simulation, and returns a function that builds each seed's task. */
 async function tasksOf(
   subject: Exclude<SimSubject, ConsensusProtocol>,
   typed: SimOptions,

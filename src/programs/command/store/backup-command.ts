@@ -50,6 +50,7 @@ const takes = {
     'save the store and each home of its actors with this shell command, which gets $STORE_NAME, $STORE_URL and $STORE_FILE',
 } as const
 
+/** The options that apply only to a cluster's backup. */
 const clusterFlags = [
   'group',
   'all',
@@ -73,7 +74,8 @@ export function registerBackupCommand(program: Command): void {
 }
 
 async function backup(options: Typed<typeof takes>): Promise<void> {
-  if (options.exec !== undefined || /^postgres(ql)?:/.test(options.url ?? process.env['ALTHING_URL'] ?? '')) {
+  const isPostgres = /^postgres(ql)?:/.test(options.url ?? process.env['ALTHING_URL'] ?? '')
+  if (options.exec !== undefined || isPostgres) {
     const name = clusterFlags.find((each) => (options[each] ?? false) !== false)
     if (name === undefined) return await (await import('./backup-stores.ts')).backUpStores(options)
     const flag = `--${name.replace(/[A-Z]/, '-$&').toLowerCase()}`
@@ -88,7 +90,7 @@ async function backup(options: Typed<typeof takes>): Promise<void> {
   if (options.json !== true) for (const each of deleted) await write(`Deleted ${each}\n`)
 }
 
-/** Takes the backup, and resolves with the file's final name. */
+/** Chooses a replica for each group, streams the backup into the file, and resolves with the file's final name. */
 async function backupInto(world: World, { file, ...options }: Typed<typeof takes>): Promise<string> {
   // The folder is not created here, since it may be the mount point of a missing disk.
   if (!existsSync(dirname(file)))
@@ -97,15 +99,15 @@ async function backupInto(world: World, { file, ...options }: Typed<typeof takes
   const node = wholeNumber('--node', options.node)
   const { serializable = false } = options
   const all = options.group === undefined
-  const offers = await availableSources(world, url)
-  const sources = planBackup(offers, { group: options.group, all: all && !serializable, node })
+  const available = await availableSources(world, url)
+  const sources = planBackup(available, { group: options.group, all: all && !serializable, node })
   const nodes = new Map<string, NodeClient>()
   const progress = countingProgress('Saving', options.json !== true && file !== '-', formatBytes)
   const nodeAt = async (address: string): Promise<CalledNode> => {
     nodes.set(address, nodes.get(address) ?? (await openNode(world, address, { timeoutMs: callTimeoutMs })))
     return waitingForLeaders(world, nodes.get(address) as NodeClient)
   }
-  // Fetched after the stores were read, so that it includes a topic created just before.
+  // Finds the node to read a further group from. The list is fetched late, to include a topic created just before.
   let replicas: readonly PartitionSource[] | undefined
   const nodeOf = async (group: number): Promise<CalledNode | undefined> => {
     replicas ??= await replicasOf(world, url, nodeAt, serializable)
@@ -150,6 +152,7 @@ async function backupInto(world: World, { file, ...options }: Typed<typeof takes
   }
 }
 
+/** Retries the two calls that need a group's leader, while that is being elected. */
 function waitingForLeaders(world: World, node: NodeClient): CalledNode {
   const mayRepeat = (error: unknown) => isAlthingError(error, 'unavailable')
   return {

@@ -20,7 +20,7 @@ interface Group extends BackupSource {
   readonly store: Store
 }
 
-/** Freezes each store together with its homes, and returns the gaps. A failure is a gap: that beats no backup. */
+/** Begins ("freezes") the backups of each store and its homes at one moment. A failure is returned as a gap. */
 export async function freezeHomes(options: Options, freeze: FreezeGroup): Promise<BackupGap[]> {
   const { world, client, sources } = options
   const groups = sources.map((each): Group => {
@@ -56,20 +56,21 @@ async function freezeWithHomes(
       )
     return []
   })
-  const found = new Map<string, Group>()
+  const groupByHome = new Map<string, Group>()
   const gaps: BackupGap[] = []
   for (const home of homes) {
-    const group = groups[(await Promise.all(groups.map(({ store }) => home.isIn(store)))).indexOf(true)]
+    const holdsHome = await Promise.all(groups.map(({ store }) => home.isIn(store)))
+    const group = groups.find((_, i) => holdsHome[i])
     if (group === undefined)
       gaps.push({
         part: `${home.title} (${all ? '' : 'omit --group, and '}see --exec)`,
         reason: all ? 'elsewhere' : 'asked',
       })
-    else found.set(home.name, group)
+    else groupByHome.set(home.name, group)
   }
   if (homes.length === 0 || gaps.length > 0) return gaps
   const groupOf = (name: string): Group => {
-    const group = found.get(name)
+    const group = groupByHome.get(name)
     if (group === undefined) throw refusal('unavailable', `the home '${name}' was added during the backup`)
     return group
   }

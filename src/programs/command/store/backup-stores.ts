@@ -38,8 +38,8 @@ export async function backUpStores(options: Options): Promise<void> {
   const plugin = await loadHomesPlugin()
   const stores: string[] = []
   await withContext(options, async (context, mainUrl) => {
-    if ((await context.store.range({ key: actorsPrefix })).revision <= 1)
-      process.stderr.write('althing: this store looks unused, so check its URL\n')
+    const { revision } = await context.store.range({ key: actorsPrefix })
+    if (revision <= 1) process.stderr.write('althing: this store looks unused, so check its URL\n')
     const partial = await mkdtemp(`${folder}.partial-`)
     const place = (name: string, url = ''): Place => ({ name, url, file: join(partial, `${name}.dump`) })
     const pause: Pause = (work) =>
@@ -59,19 +59,20 @@ export async function backUpStores(options: Options): Promise<void> {
   await print(json, { folder, stores }, `Saved ${stores.join(', ')} in ${folder}\n`)
 }
 
-/** The pause covers only taking the snapshots, not reading them. */
+/** Dumps each store with `pg_dump`. The pause covers only taking the snapshots, not reading them. */
 async function dumpPostgres({ world }: HomeAccess, pause: Pause): Promise<void> {
   const sources = new Map<Place, DumpSource>()
   const calls = new Map<Place, DumpCall>()
   try {
     await pause(async (places) => {
-      const other = places.find(({ url }) => !/^postgres(ql)?:/.test(url))
-      if (other !== undefined)
+      const notPostgres = places.find(({ url }) => !/^postgres(ql)?:/.test(url))
+      if (notPostgres !== undefined)
         throw refusal(
           'invalid-argument',
-          `the home '${other.name}' is not on PostgreSQL; pass --exec with a command that saves each store`,
+          `the home '${notPostgres.name}' is not on PostgreSQL; pass --exec with a command that saves each store`,
         )
       await inParallel(places, async (place) => sources.set(place, await openDumpSource(world, place.url)))
+      // A store may need a second dump, which goes into a file of its own.
       await lastAfterOthers(places, async (place) => {
         for (const [i, call] of (await (sources.get(place) as DumpSource).snapshot()).entries())
           calls.set(i === 0 ? place : { ...place, file: `${place.file}.tables` }, call)

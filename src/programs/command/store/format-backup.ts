@@ -32,7 +32,7 @@ export function formatGaps({ lacks = [] }: BackupManifest): string {
   )
 }
 
-/** 3 is restic's code for an incomplete backup. */
+/** The exit code is 3 for an incomplete backup, as in restic. */
 export function exitCodeOf(manifest: BackupManifest): number {
   return isIncomplete(manifest) ? 3 : 0
 }
@@ -68,7 +68,7 @@ export interface RestoredCluster {
   readonly tls: TlsOptions | undefined
 }
 
-/** Includes the commands that start the members, ready to copy. */
+/** Describes a restored cluster, with the commands that start its members, ready to copy. */
 export function formatRestored({ clusterId, protocol, members, nodes, tls }: RestoredCluster): string {
   const needsKeys = protocolCapabilities[protocol].toleratesLiars
   const keyFlags = (folder: string): string =>

@@ -6,7 +6,7 @@ import type { BackupManifest } from '../../../cluster/backup/backup-format.ts'
 import { readBackupFile } from './verify-command.ts'
 import { isIncomplete } from '../../../server/backup/report-backup.ts'
 
-/** Only files with such names are ever deleted. They sort by age. */
+/** Only names such as `althing-20270105T120000.000Z.bak` are ever deleted. They sort by age. */
 const keptName = /^althing-\d{8}T\d{6}\.\d{3}Z(\.incomplete)?\.bak(\.partial)?$/
 
 interface Contents {
@@ -68,6 +68,7 @@ export function surplusOf(names: readonly string[], newName: string, count: numb
   const others = names.filter((name) => keptName.test(name) && name !== newName).sort()
   const complete = others.filter((name) => name.endsWith('Z.bak'))
   const excess = complete.length - (count - 1)
+  // Of the complete backups, the oldest go. An incomplete or partial file goes if it is older than the new backup.
   return others.filter((name) => (complete.includes(name) ? complete.indexOf(name) < excess : name < newName))
 }
 

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command } from 'commander'
+import { endingWith } from '../../../core/base/ending-with.ts'
 import { ifError, invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { Migration } from '../../migration/migration.ts'
@@ -69,11 +70,7 @@ async function migrate(options: MigrateOptions): Promise<void> {
     if (holdsOnlyPart(options.to)) return await migratePart(from, options)
     const seal = sealsSource(from, options)
     const to = await openTarget(options, world)
-    try {
-      await fromStore(from, to, { ...options, seal })
-    } finally {
-      await to.close()
-    }
+    await endingWith(fromStore(from, to, { ...options, seal }), () => to.close())
   } finally {
     await from.close()
   }
@@ -104,7 +101,7 @@ function openTarget({ to, dryRun }: MigrateOptions, world: World): Promise<Althi
 }
 
 async function fromStore(from: Althing, to: Althing, options: MigrateOptions): Promise<void> {
-  const move = {
+  const migrationOptions = {
     from: from.raw,
     to: to.raw,
     world: from.world,
@@ -119,23 +116,30 @@ async function fromStore(from: Althing, to: Althing, options: MigrateOptions): P
     ...(await homesLeft(from)),
   ]
   if (options.dryRun === true) {
-    const { stays, ...moves } = await Migration.plan(move)
+    const { stays, ...moves } = await Migration.plan(migrationOptions)
     const plan = { ...moves, stays: [...(await leftovers()), ...stays] }
     const lost = lostGuarantees(from, to, options)
     return await print(options.json, { ...plan, lost }, formatPlan(plan, lost))
   }
-  const others = options.cutOver === true ? await leftovers() : []
-  await run(options, storeWording, (progressed) => Migration.begin({ ...move, progressed }), others)
+  const leftoverLines = options.cutOver === true ? await leftovers() : []
+  await run(
+    options,
+    storeWording,
+    (progressed) => Migration.begin({ ...migrationOptions, progressed }),
+    leftoverLines,
+  )
   const state =
     options.seal === true ? 'refuses writes, until you run althing unseal' : 'still accepts writes'
   if (options.cutOver === true && options.json !== true) process.stderr.write(`The old store ${state}.\n`)
 }
 
+/** The URL without its login, and with only the parameter that selects a store on its server. */
 function nameOfStore(url: string): string {
   const store = /[?&]((?:schema|prefix|shards|group)=[\w.:-]+)(&|$)/.exec(url)?.[1]
   return placeName(url) + (store === undefined ? '' : `?${store}`)
 }
 
+/** Lists what the new engine cannot guarantee. If `memory:` stands in for it, the durability is taken from its URL. */
 function lostGuarantees({ raw: from }: Althing, { raw: to }: Althing, urls: MigrateOptions): string[] {
   const isStandIn = openedStores.get(to)?.url !== urls.to
   const expectedDurability = urls.to.startsWith('althing:') ? 'quorum-disk' : 'disk'

@@ -8,6 +8,7 @@ import { readSeals } from '../../../core/contracts/seals.ts'
 import type { Althing } from '../../../blocks/althing.ts'
 import { declared } from '../../../blocks/declared.ts'
 import { isKafkaUrl } from '../../../engines/open/open-engine.ts'
+import { clientKeys } from '../../inventory/owners.ts'
 import { BlobMover } from '../../migration/blob-mover.ts'
 import { receiptsPrefix } from '../../../server/migration/marker.ts'
 import { print } from '../../../cli/output.ts'
@@ -17,18 +18,12 @@ import { forwardingNote, sealBefore } from '../../migration/sealing.ts'
 import type { Sealed } from '../../../server/migration/log-mover.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 
-interface PartOptions
-  extends Partial<
-    Record<
-      'replace' | 'dryRun' | 'cutOver' | 'seal' | 'json' | `without${'Topics' | 'Blobs' | 'Seal'}`,
-      boolean
-    >
-  > {
+type Flag = 'replace' | 'dryRun' | 'cutOver' | 'seal' | 'json' | `without${'Topics' | 'Blobs' | 'Seal'}`
+
+interface PartOptions extends Partial<Record<Flag, boolean>> {
   readonly to: string
   readonly prefix?: string
 }
-
-const range = { key: '\u0001', end: null }
 
 export function holdsOnlyPart(url: string): boolean {
   return isKafkaUrl(url) || url.startsWith('s3:')
@@ -45,9 +40,9 @@ export async function migratePart(from: Althing, options: PartOptions): Promise<
     if (given !== undefined && given !== false)
       throw invalidArgument(flag, given, 'omitted when the target is Kafka or S3')
   const part = isKafkaUrl(options.to) ? 'log' : 'blobs'
-  const earlier = (await readSeals(from.raw))[part]
-  if (earlier !== undefined && earlier !== noteOf(part, options.to))
-    throw refusal('conflict', `only an outdated copy is left to move, because ${earlier}`)
+  const earlierNote = (await readSeals(from.raw))[part]
+  if (earlierNote !== undefined && earlierNote !== noteOf(part, options.to))
+    throw refusal('conflict', `only an outdated copy is left to move, because ${earlierNote}`)
   await (part === 'log' ? moveTopics : moveBlobs)(from, options)
 }
 
@@ -56,7 +51,10 @@ function noteOf(part: 'log' | 'blobs', to: string): string {
   return forwardingNote(what, placeName(to), `open the store with the option ${part}`)
 }
 
-/** Seals the old place against writes. Without `--seal`, a failure to seal only warns, and the move finishes. */
+/**
+ * Returns a wrapper that seals the old place against writes, and then finishes the move. Without `--seal`, a failure
+ * to seal only warns.
+ */
 function sealing(store: Althing['raw'], part: 'log' | 'blobs', { to, seal }: PartOptions): Sealed {
   const note = noteOf(part, to)
   return async (finish) => {
@@ -84,7 +82,7 @@ async function moveTopics({ raw, world }: Althing, options: PartOptions): Promis
   for (const { prefix, advice } of blocks.flatMap((data) => data().offsetKeys ?? []))
     if (await hasKeys(raw, prefixRange(prefix)))
       throw refusal('conflict', `topics cannot move to Kafka: ${advice}`)
-  const mover = declared('movers').log({ from: raw, to: raw, world, range, replace })
+  const mover = declared('movers').log({ from: raw, to: raw, world, range: clientKeys, replace })
   const place = await declared('operationContext').pairedLog(options.to, world)
   const log = await place.openLog()
   try {
@@ -100,10 +98,11 @@ async function moveTopics({ raw, world }: Althing, options: PartOptions): Promis
   }
 }
 
+/** Copies the blobs. With `--cut-over` it then seals the old place, verifies the copy, and hands it to this store. */
 async function moveBlobs({ raw, world }: Althing, options: PartOptions): Promise<void> {
   const place = await declared('operationContext').pairedBlobs(options.to)
   const to = { range: raw.range.bind(raw), txn: raw.txn.bind(raw), openBlobs: () => place.openBlobs() }
-  const mover = new BlobMover({ from: raw, to, world, range })
+  const mover = new BlobMover({ from: raw, to, world, range: clientKeys })
   try {
     const isResumed = await hasKeys(raw, prefixRange(receiptsPrefix))
     await mover.check(!isResumed && options.replace !== true)

@@ -58,7 +58,7 @@ export function registerRestoreCommand(program: Command): void {
   addCommand(program, 'restore', { about, isLocal: true, takes, run: restore })
 }
 
-/** Saves standard input to a file first. The backup is read several times, since its bulk does not stay in memory. */
+/** Restores from a file. Standard input is saved to a file first, because the backup is read several times. */
 async function restore(options: RestoreOptions): Promise<void> {
   if (options.file !== '-')
     return await withScratchKeys((scratch) => restoreFile(options, options.file, scratch))
@@ -81,7 +81,7 @@ async function restoreFile(
   const { timers, random } = quietWorld('.')
   const members = parseMembers(options.members)
   const tls = tlsOf({})
-  const chosen = membersToMake(members, options)
+  const localMembers = membersToMake(members, options)
   const backup = await withSlowProgress(timers, 'Reading the backup', options.json !== true, () =>
     verifyBackup(bytesOfFile(file), name, scratch),
   )
@@ -97,7 +97,7 @@ async function restoreFile(
     blobsElsewhere: options.blobsElsewhere === true,
   })
   const { data, advertise, protocol } = options
-  const folders = chosen.map(({ id }) => ({
+  const folders = localMembers.map(({ id }) => ({
     id,
     folder: advertise === undefined ? join(data, `node-${id}`) : data,
   }))
@@ -111,7 +111,7 @@ async function restoreFile(
     name,
     revision: state.keys.revision,
   }))
-  const parts = partsOf((each) => each.restoredFrom(backup, plan.from))
+  const parts = partsOf((each) => each.restoredFrom(backup, plan.mainGroupId))
   await print(
     options.json,
     { clusterId, protocol, groups, nodes: folders, ...parts, lacks: backup.manifest.lacks },

@@ -3,7 +3,7 @@ import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { endingWith } from '../../../core/base/ending-with.ts'
-import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { ifError } from '../../../core/contracts/errors.ts'
 import { cacheBytesDefault } from '../../../cluster/state/cache-shares.ts'
 import type { KeyFiles } from '../../../cluster/state/key-files.ts'
 import { quietWorld } from '../../../engines/open/open-engine.ts'
@@ -29,18 +29,10 @@ export function withScratchKeys<T>(
     const { disk } = quietWorld(folder)
     if (((await disk.freeBytes('.')) ?? bytes) < bytes) return undefined
     const { KeyFiles } = await import('../../../cluster/state/key-files.ts')
-    try {
-      opened.push(
-        await KeyFiles.open(
-          { disk, directory: '.', number: opened.length + 1, cacheBytes: cacheBytesDefault, damaged() {} },
-          true,
-        ),
-      )
-      return opened.at(-1)
-    } catch (error) {
-      if (isAlthingError(error, 'missing-guarantee')) return undefined
-      throw error
-    }
+    const options = { disk, directory: '.', number: opened.length + 1, cacheBytes: cacheBytesDefault }
+    const files = await KeyFiles.open({ ...options, damaged() {} }, true).catch(ifError('missing-guarantee'))
+    if (files !== undefined) opened.push(files)
+    return files
   }
   return endingWith(work(scratch), async () => {
     for (const files of opened) await files.close()

@@ -37,13 +37,13 @@ export async function trialRestore(
   await makeFolder(folder, { clusterId: cluster.clusterId, nodeId: 1 }, plan, readAgain)
   const world = isolatedWorld(folder)
   const defaultStore = plan.groups[0] as RestoredGroup
-  const read: ReadStore[] = []
+  const results: ReadStore[] = []
   const readStore = async (name: string, store: Store, state?: StoreState) => {
     const without = declaredBackups().flatMap(
       (each) => each.unreadIn?.({ name, state }, defaultStore.state, backup) ?? [],
     )
     const { holdings, problems } = await endingWith(readBack(store, world, { without }), () => store.close())
-    read.push({ store: name, holdings, problems })
+    results.push({ store: name, holdings, problems })
   }
   const node = await openClusterNode({ ...cluster, world, id: 1, directory: storeDirectory })
   try {
@@ -54,7 +54,7 @@ export async function trialRestore(
   } finally {
     await node.close()
   }
-  return read
+  return results
 }
 
 /** A world that opens no port and reaches no other machine: every connection leads to the one listener. */

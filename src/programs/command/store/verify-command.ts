@@ -40,6 +40,7 @@ export function registerVerifyCommand(backup: Command): void {
     )
 }
 
+/** Checks a backup, and restores it on trial unless `--quick` is given or there is no scratch folder. */
 async function verify(file: string, options: VerifyOptions): Promise<void> {
   if (existsSync(join(file, 'main.dump')))
     throw invalidArgument(
@@ -56,12 +57,8 @@ async function verify(file: string, options: VerifyOptions): Promise<void> {
   const { trialRestore } = await import('./trial-restore.ts')
   await withScratchKeys(async (scratch) => {
     const backup = await verifyBackup(bytesOfFile(path), name, scratch)
-    await report(
-      file,
-      backup,
-      await trialRestore(backup, folder, () => readBackup(bytesOfFile(path), name)),
-      options,
-    )
+    const restored = await trialRestore(backup, folder, () => readBackup(bytesOfFile(path), name))
+    await report(file, backup, restored, options)
   }, dirname(folder))
 }
 

@@ -2,6 +2,7 @@ import type { AccessControl, Credentials } from '../../../cluster/access/access-
 import type { PrincipalRef } from '../../../cluster/access/principal.ts'
 import { authorizeCommand, authorizeRead, needAny } from '../../../cluster/access/requirements.ts'
 import { equalSecrets } from '../../../cluster/access/token.ts'
+import { noSession } from '../../../cluster/store/command-store.ts'
 import { hostOf } from '../../../core/contracts/address.ts'
 import {
   type AlthingError,
@@ -65,7 +66,7 @@ export type AuditedCall = Parameters<typeof auditedOperation>[1]
 /** Guards against cross-site requests: forms and links cannot set it, and other sites' scripts need a preflight. */
 export const pageHeader = 'x-althing-console'
 
-/** Authenticates a node's HTTP callers, and checks their access to each route. The nodes check access to keys. */
+/** Authenticates a node's HTTP callers, and checks their access to each route. The store checks access to keys. */
 export class HttpAccess implements RouteGuard {
   readonly control: AccessControl
   readonly logins: LoginSessions
@@ -96,7 +97,10 @@ export class HttpAccess implements RouteGuard {
     return auditedOperation(this.control.audit, operation, work)
   }
 
-  /** Rejects with `unauthenticated`, `permission-denied`, `overloaded` or `unavailable`. */
+  /**
+   * Authenticates and authorizes a request, and lends it a store with the caller's permissions. Rejects with
+   * `unauthenticated`, `permission-denied`, `overloaded` or `unavailable`.
+   */
   async admit(call: AskedRoute): Promise<AdmittedRequest> {
     const { principal, isByCookie } = await this.#identify(call)
     const access = call.route.access ?? 'caller'
@@ -107,6 +111,7 @@ export class HttpAccess implements RouteGuard {
     const stop = this.#whenRevoked(principal, access, isByCookie ? call.request : undefined, (reason) =>
       revoked.abort(reason),
     )
+    // The caller's store stays open until the request, and each stream that it has started, has let go of it.
     let holds = 1
     const dropHold = (): void => {
       holds--
@@ -135,12 +140,9 @@ export class HttpAccess implements RouteGuard {
   /** Authorizes a transaction on another store. Throws `permission-denied` if the main store would. */
   authorizeTxn(principal: PrincipalRef, { compare = [], then = [], else: otherwise = [] }: TxnRequest): void {
     const caller = this.control.principal(principal)
+    const command = { type: 'txn', compare, then, else: otherwise, ...noSession } as const
     if (this.control.isEnabled && !caller.isNode)
-      authorizeCommand(
-        caller.rightsIn(undefined),
-        { type: 'txn', compare, then, else: otherwise, session: 0, sequence: 0, acknowledged: 0 },
-        () => undefined,
-      )
+      authorizeCommand(caller.rightsIn(undefined), command, () => undefined)
   }
 
   /** Identifies the caller by its `Authorization` header, or by the console's cookie. */
@@ -174,6 +176,7 @@ export class HttpAccess implements RouteGuard {
     return { principal: byCookie, isByCookie: true }
   }
 
+  /** Whether the caller may read every key, but change nothing. Secrets are masked in its answers. */
   #isReader(ref: PrincipalRef): boolean {
     const principal = this.control.principal(ref)
     if (!this.control.isEnabled || principal.isNode) return false
@@ -194,6 +197,7 @@ export class HttpAccess implements RouteGuard {
     }
   }
 
+  /** Returns the caller's name, or throws `permission-denied` if it may not use routes with this level of access. */
   #nameOfAllowed(ref: PrincipalRef, access: RouteAccess): string {
     const { control } = this
     const principal = control.principal(ref)

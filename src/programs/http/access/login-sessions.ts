@@ -40,7 +40,7 @@ export class LoginSessions {
     return this.#logins.size
   }
 
-  /** Returns the value of a `Set-Cookie` header. The page's `origin` shows whether a proxy has added TLS. */
+  /** Starts a session, and returns its `Set-Cookie` header. The page's `origin` shows whether a proxy has added TLS. */
   begin(principal: PrincipalRef, origin = ''): string {
     this.#makeRoom(principal)
     const secret = Buffer.from(this.#world.random.bytes(32)).toString('base64url')
@@ -49,7 +49,7 @@ export class LoginSessions {
     return this.#cookie(secret, loginLifeMs / 1_000, origin.startsWith('https:'))
   }
 
-  /** Returns the value of a `Set-Cookie` header. */
+  /** Ends the request's session, and returns a `Set-Cookie` header that deletes the cookie. */
   end(request: Request): string {
     const key = this.#keyIn(request)
     if (key !== undefined) this.#end(key)

@@ -36,12 +36,15 @@ export function assertSameOrigin({ headers }: Request, changesState: boolean): v
 }
 
 function isLoopbackOrigin(origin: string): boolean {
-  const match = /^https?:\/\/(.+)$/.exec(origin)
-  return match !== null && loopbackHost.test(match[1] ?? '')
+  return loopbackHost.test(hostIn(origin) ?? '')
 }
 
 function isOriginOf(origin: string, host: string): boolean {
-  return /^https?:\/\/(.+)$/.exec(origin)?.[1]?.toLowerCase() === host.toLowerCase()
+  return hostIn(origin)?.toLowerCase() === host.toLowerCase()
+}
+
+function hostIn(origin: string): string | undefined {
+  return /^https?:\/\/(.+)$/.exec(origin)?.[1]
 }
 
 function refused(message: string): AlthingError {

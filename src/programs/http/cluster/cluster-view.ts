@@ -20,14 +20,8 @@ export async function clusterView(
         : await context.members.ask(member)
       const { id, address } = member
       const { status, clockAheadMs, roundTripMs } = answer
-      return {
-        id,
-        address,
-        httpAddress: status?.httpAddress,
-        status: status ?? null,
-        clockAheadMs,
-        roundTripMs,
-      }
+      const httpAddress = status?.httpAddress
+      return { id, address, httpAddress, status: status ?? null, clockAheadMs, roundTripMs }
     }),
   )
   return {

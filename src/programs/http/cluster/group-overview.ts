@@ -25,17 +25,12 @@ export async function groupOverview(http: Pick<HttpContext, 'node' | 'members'>)
 }
 
 async function replicasOf({ members }: Pick<HttpContext, 'members'>): Promise<Replica[]> {
-  const found = await Promise.all(
-    members.members.map(async (member) => {
-      try {
-        const groups = await members.call(member, (client) => client.operate('node.groups'))
-        return (groups as unknown as readonly GroupStatus[]).map((each) => ({ ...each, node: member.id }))
-      } catch {
-        return []
-      }
-    }),
-  )
-  return found.flat()
+  const reports = members.members.map(async (member) => {
+    // A member that does not answer reports no replicas.
+    const groups = await members.call(member, (client) => client.operate('node.groups')).catch(() => [])
+    return (groups as unknown as readonly GroupStatus[]).map((each) => ({ ...each, node: member.id }))
+  })
+  return (await Promise.all(reports)).flat()
 }
 
 function viewOf(

@@ -85,16 +85,15 @@ async function setIsolated(
   const blocked: Record<string, readonly number[]> = {}
   const silent: number[] = []
   const apply = async (member: Member): Promise<void> => {
-    const block = await http.members.call(member, async (client) => {
+    await http.members.call(member, async (client) => {
       const peers = new Set((await client.status()).blocked)
       for (const peer of member.id === node ? others : [node]) {
         if (isIsolated) peers.add(peer)
         else peers.delete(peer)
       }
       await client.blockPeers([...peers])
-      return [...peers]
+      blocked[String(member.id)] = [...peers]
     })
-    blocked[String(member.id)] = block
   }
   await Promise.all(
     members.map((member) =>

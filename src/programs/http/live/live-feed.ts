@@ -31,7 +31,7 @@ export class LiveFeed {
   async *follow(signal: AbortSignal): AsyncGenerator<string> {
     this.#listeners += 1
     this.#run()
-    // A stale snapshot counts as seen, so that the listener waits for the next. -1 means that none is.
+    // The time of the last snapshot that this listener has, or -1. A stale one counts as seen, so that it is not sent.
     let seenMs = this.#isFresh() ? -1 : (this.#latest?.atMs ?? -1)
     try {
       while (!signal.aborted) {

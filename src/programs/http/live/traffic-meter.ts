@@ -26,10 +26,7 @@ export class TrafficMeter {
 
   measure(cluster: ClusterView, nowMs: number): TrafficView {
     const statuses = cluster.members.flatMap(({ status }) => status ?? [])
-    const newest = statuses.reduce(
-      (best, status) => (best === undefined || status.revision > best.revision ? status : best),
-      statuses[0],
-    )
+    const [newest] = statuses.toSorted((a, b) => b.revision - a.revision)
     const sample: Sample = {
       atMs: nowMs,
       revision: newest?.revision ?? 0,

@@ -11,16 +11,22 @@ import {
   readsOwnCopy,
   storeLimits,
 } from '../../../core/contracts/store.ts'
-import { flagField } from '../../../core/block/operation-fields.ts'
+import { flagField, whole } from '../../../core/block/operation-fields.ts'
 import { deletedBy } from '../../../core/store/typed-store.ts'
 import { keyRange, prefixKeyRange } from './key-range.ts'
 import { keyValueView, shownValue } from './key-value-view.ts'
 import * as answers from '../answers.ts'
-import { wholeField } from '../fields.ts'
 import { type KeySearchReply, searchKeys } from './key-search.ts'
 import { assertPrecondition, preconditionOf } from './precondition.ts'
 import { bytesRoute, plainRoute, type Route } from '../../../server/http/route.ts'
-import { levelFields, onChosenStore, sessionHeader, storeFields, type StoreRequest } from './store-choice.ts'
+import {
+  levelFields,
+  onChosenStore,
+  sessionHeader,
+  storeFields,
+  type StoreRequest,
+  wholeField,
+} from './store-choice.ts'
 import type { StoreContext } from '../../../server/http/store-context.ts'
 
 const maxLimit = 10_000
@@ -74,16 +80,13 @@ function listItems(http: StoreContext): Route {
     answer: {
       json: z.object({
         items: z.array(answers.item),
-        count: z
-          .number()
-          .int()
-          .describe(
-            'number of keys from the start of this page to the end of the range, ignoring the limit and `contains`',
-          ),
-        examined: z.number().int().describe('number of keys scanned for this page'),
+        count: whole.describe(
+          'number of keys from the start of this page to the end of the range, ignoring the limit and `contains`',
+        ),
+        examined: whole.describe('number of keys scanned for this page'),
         more: z.boolean(),
         cursor: z.string().optional().describe('where the next page begins; absent on the last one'),
-        revision: z.number().int(),
+        revision: whole,
       }),
     },
     handle: async (call) => {
@@ -155,10 +158,7 @@ function putItem(http: StoreContext): Route {
       ...storeFields,
     }),
     body: { bytesMax: storeLimits.valueBytesMax },
-    answer: {
-      json: z.object({ key: z.string(), revision: z.number().int() }),
-      headers: ['ETag', sessionHeader],
-    },
+    answer: { json: z.object({ key: z.string(), revision: whole }), headers: ['ETag', sessionHeader] },
     handle: async ({ params, query, body, signal, context }) => {
       const { key } = params
       const precondition = preconditionOf(key, query.ifRevision, context.req.raw.headers)
@@ -184,7 +184,7 @@ function deleteItem(http: StoreContext): Route {
     summary: 'Deletes a key',
     params: keyParam,
     query: z.object({ ifRevision: ifRevisionField, ...storeFields }),
-    answer: { json: z.object({ deleted: z.number().int(), revision: z.number().int() }) },
+    answer: { json: z.object({ deleted: whole, revision: whole }) },
     handle: async ({ params, query, signal, context }) => {
       const { key } = params
       const precondition = preconditionOf(key, query.ifRevision, context.req.raw.headers)

@@ -2,13 +2,14 @@ import { z } from 'zod'
 import { durationField } from '../../../core/block/operation-fields.ts'
 import { keyView } from './key-value-view.ts'
 import * as answers from '../answers.ts'
-import { wholeField } from '../fields.ts'
 import { jsonRoute, plainRoute, type Route } from '../../../server/http/route.ts'
 import { callOptions, type StoreContext } from '../../../server/http/store-context.ts'
+import { wholeField } from './store-choice.ts'
 
 const grant = z.object({ lease: z.number().int(), ttlMs: z.number() })
 const leaseParam = z.object({ id: wholeField.min(1) })
 
+/** The HTTP routes that grant, renew, revoke and list leases. */
 export function leaseRoutes(http: StoreContext): Route[] {
   return [
     jsonRoute({

@@ -14,6 +14,9 @@ import { callOptions, type StoreContext } from '../../../server/http/store-conte
 
 export const sessionHeader = 'Althing-Session'
 
+/** A whole number in a path or a query. */
+export const wholeField = z.number().int().min(0)
+
 /** The query fields of every route on keys. */
 export const storeFields = {
   shards: z

@@ -10,6 +10,7 @@ import type { StoreContext } from '../../../server/http/store-context.ts'
 /** Twice the store's limit, since base64 and JSON escapes make values larger. */
 const maxBodyBytes = 2 * storeLimits.txnBytesMax
 
+/** The HTTP route that runs a transaction, which is given as a JSON document. */
 export function txnRoutes(http: StoreContext): Route[] {
   return [
     jsonRoute({
@@ -23,11 +24,10 @@ export function txnRoutes(http: StoreContext): Route[] {
       handle: async ({ body, ...input }) => {
         const txn = txnRequestFrom(body)
         if ([txn.then, txn.else].flat().some((each) => each?.op === 'put')) http.assertMayPut?.()
-        return txnView(
-          await onChosenStore(http, input, (store, call) =>
-            sparingOwnKeys(txn, (request) => store.txn(request, call)),
-          ),
+        const reply = await onChosenStore(http, input, (store, call) =>
+          sparingOwnKeys(txn, (request) => store.txn(request, call)),
         )
+        return txnView(reply)
       },
     }),
   ]

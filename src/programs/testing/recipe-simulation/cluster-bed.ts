@@ -9,7 +9,7 @@ import { type NamedProgram, UserProcess, type UserProcessOptions } from './user-
 import { openClusterStore } from '../../../blocks/open-stores.ts'
 import { openClusterNode } from '../../../blocks/open-node.ts'
 
-/** Runs a workload on a cluster of three nodes, with each simulated user on a machine of its own. */
+/** The fixture that runs a block's workload on three nodes, each user on its own machine. See {@link RecipeBed}. */
 export class ClusterBed extends FaultyCluster implements RecipeBed {
   readonly hasRenewalThread = true
   readonly lateMs = 2_500
@@ -18,15 +18,15 @@ export class ClusterBed extends FaultyCluster implements RecipeBed {
   readonly #processOptions: UserProcessOptions
   #users: readonly UserProcess[] = []
   #observers: readonly UserProcess[] = []
-  #first: UserProcess | undefined
-  #next: UserProcess | undefined
+  #holder: UserProcess | undefined
+  #successor: UserProcess | undefined
   #administrator: ClientProcess | undefined
   #isHealed = false
 
   constructor(options: BedOptions) {
     const { simulation, configuration } = options
     const store = { ...configuration.store, faultPlan: configuration.faultPlan }
-    // A topic cannot be created until every member has been seen once.
+    // Damages only disks of members that the cluster has seen, since no topic can be created until it has seen all.
     super(simulation, store, {
       openNode: openClusterNode,
       mayDamage: (process) => this.cluster.wasSeen(process),
@@ -81,19 +81,19 @@ export class ClusterBed extends FaultyCluster implements RecipeBed {
   }
 
   enter(first: NamedProgram): void {
-    this.#first = this.#spawn(first)
+    this.#holder = this.#spawn(first)
   }
 
   queue(next: NamedProgram): void {
-    this.#next = this.#spawn(next)
+    this.#successor = this.#spawn(next)
   }
 
   killFirst(): void {
-    this.#first?.process.crash('kill')
+    this.#holder?.process.crash('kill')
   }
 
   killNext(): void {
-    this.#next?.process.crash('kill')
+    this.#successor?.process.crash('kill')
   }
 
   handOverPartitions(): void {

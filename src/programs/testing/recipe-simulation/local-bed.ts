@@ -11,10 +11,12 @@ import type { BedOptions, RecipeBed } from './recipe-bed.ts'
 import { type NamedProgram, UserProcess, type UserProcessOptions } from './user-process.ts'
 import { openLocalStore } from '../../../blocks/open-stores.ts'
 
-/** The process may crash at any moment, since its disk keeps its writes. That only copy must not be damaged. */
+/**
+ * The process may crash at any moment, since its disk keeps its writes. The disk has no replica, so it stays intact.
+ */
 const rule: SurvivabilityRule = { mayStop: () => true, mayDamage: () => false }
 
-/** Runs a workload on an embedded, durable store, with all simulated users in one process. */
+/** The fixture that runs a block's workload on an embedded store, with all users in one process. See `RecipeBed`. */
 export class LocalBed implements RecipeBed {
   readonly hasRenewalThread = false
   readonly lateMs = 1_500
@@ -22,7 +24,7 @@ export class LocalBed implements RecipeBed {
   readonly #group: GroupUnderTest
   #app: UserProcess | undefined
   #injector: FaultInjector | undefined
-  #next: NamedProgram | undefined
+  #successor: NamedProgram | undefined
 
   constructor(options: BedOptions) {
     this.#options = options
@@ -72,11 +74,11 @@ export class LocalBed implements RecipeBed {
   }
 
   queue(next: NamedProgram): void {
-    this.#next = next
+    this.#successor = next
   }
 
   killFirst(): void {
-    if (this.#next !== undefined) this.#app?.restartWith([this.#next])
+    if (this.#successor !== undefined) this.#app?.restartWith([this.#successor])
   }
 
   killNext(): void {

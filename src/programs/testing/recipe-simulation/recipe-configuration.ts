@@ -73,8 +73,8 @@ export function drawRecipeConfiguration(
 }
 
 /**
- * These workloads follow wall time, so they stall while a majority's clocks are set back, and get only small steps.
- * `cron-faults.test.ts` covers a minority whose clocks are hours off.
+ * Whether a workload follows wall time. It then stalls while a majority's clocks are set back, so it gets only small
+ * clock steps. `cron-faults.test.ts` covers a minority whose clocks are hours off.
  */
 function followsWallTime(recipe: RecipeName): boolean {
   return recipe === 'cron' || recipe === 'queue' || recipe === 'transactions'

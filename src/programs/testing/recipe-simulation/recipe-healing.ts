@@ -31,18 +31,14 @@ const successorWaitMs = 700
 export async function healRecipe(run: RecipeRun): Promise<void> {
   const { simulation, bed, workload, configuration } = run
   const { progressMs, usersEndMs, convergeMs, leasesMs } = recipeHealingLimits
-  // Each limit counts from the time when a lost machine's work has moved.
+  // Workers hold leases that outlast an outage, so their work moves that much later. Each limit is extended by it.
   const outageMs = workload.hasWorkers ? workTtlMs(configuration) - configuration.ttlMs : 0
   const mustCome: MustCome = (rule, what, limitMs, isSo) =>
     mustComeIn(simulation)(rule, what, limitMs + outageMs, isSo)
   bed.heal()
   const targetRounds = workload.rounds + configuration.users
-  await mustCome(
-    'makes-progress',
-    'the simulated clients make progress',
-    progressMs,
-    () => workload.rounds >= targetRounds,
-  )
+  const hasProgressed = (): boolean => workload.rounds >= targetRounds
+  await mustCome('makes-progress', 'the simulated clients make progress', progressMs, hasProgressed)
   run.phase.isStopping = true
   run.phase.isClosing = workload.observe === undefined
   // On an embedded store, users share their process with the observers, so they cannot finish first.
@@ -62,22 +58,27 @@ export async function healRecipe(run: RecipeRun): Promise<void> {
 
 /** Kills the holder of a resource. Its successor must get that within the TTL. */
 async function mustTakeOver({ bed, simulation, workload }: RecipeRun, mustCome: MustCome): Promise<void> {
-  const has = { first: false, next: false }
-  const marking = (name: 'first' | 'next', program: UserProgram): NamedProgram => ({
+  const hasAcquired = { first: false, next: false }
+  const holder = (name: 'first' | 'next', program: UserProgram): NamedProgram => ({
     name,
     program: async (user) => {
       await program(user)
-      has[name] = true
+      hasAcquired[name] = true
       await new Promise<never>(() => {})
     },
   })
   const { entersMs } = recipeHealingLimits
-  bed.enter(marking('first', (user) => workload.take(user)))
-  await mustCome('makes-progress', 'a new client is served', entersMs, () => has.first)
-  bed.queue(marking('next', (user) => workload.takeOver(user)))
+  bed.enter(holder('first', (user) => workload.take(user)))
+  await mustCome('makes-progress', 'a new client is served', entersMs, () => hasAcquired.first)
+  bed.queue(holder('next', (user) => workload.takeOver(user)))
   await simulation.runUntil(simulation.nowMs + successorWaitMs)
   bed.killFirst()
   const limitMs = workload.takeOverMs + bed.lateMs
-  await mustCome('succession', 'another client has taken over from the killed one', limitMs, () => has.next)
+  await mustCome(
+    'succession',
+    'another client has taken over from the killed one',
+    limitMs,
+    () => hasAcquired.next,
+  )
   bed.killNext()
 }

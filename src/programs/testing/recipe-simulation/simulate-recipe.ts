@@ -1,6 +1,7 @@
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { checkLockExclusive } from '../../../testing/invariants/lock-exclusive.ts'
 import { checkLossNamesItsCause } from '../../../testing/invariants/loss-names-its-cause.ts'
+import { strike } from '../../../testing/store-simulation/client-faults.ts'
 import {
   judged,
   keepLooking,
@@ -93,6 +94,7 @@ export async function simulateWorkload(
   }
 }
 
+/** Wires the simulation, its fixture (`bed`) and the workload, which refer to each other through callbacks. */
 function setUp(options: RecipeSimulationOptions, createWorkload: CreateWorkload) {
   const simulation: Simulation = new Simulation({
     seed: options.seed,
@@ -125,7 +127,7 @@ function setUp(options: RecipeSimulationOptions, createWorkload: CreateWorkload)
     after: (delayMs, action) => simulation.after(delayMs, action),
     random: (name) => simulation.random(name),
     strike: (user, pauseMs) => {
-      if (isFaulty()) simulation.after(0, () => strike(simulation, user.process, pauseMs))
+      if (isFaulty()) simulation.after(0, () => strikeIfRunning(simulation, user.process, pauseMs))
       return isFaulty()
     },
     cutOff: (user, durationMs) => {
@@ -139,12 +141,9 @@ function setUp(options: RecipeSimulationOptions, createWorkload: CreateWorkload)
   return { simulation, configuration, bed, observations, workload, phase }
 }
 
-function strike(simulation: Simulation, name: string, pauseMs: number | undefined): void {
+function strikeIfRunning(simulation: Simulation, name: string, pauseMs: number | undefined): void {
   const process = simulation.processes.find((each) => each.name === name)
-  if (process?.isRunning !== true) return
-  if (pauseMs === undefined) return process.restart('kill')
-  process.pause()
-  simulation.after(pauseMs, () => process.resume())
+  if (process?.isRunning === true) strike(simulation, process, pauseMs)
 }
 
 function named(kind: string, count: number, program: UserProgram): NamedProgram[] {

@@ -5,7 +5,7 @@ import type { World } from '../../../core/contracts/world.ts'
 import { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import type { SimulatedProcess } from '../../../testing/world/simulated-process.ts'
 import type { BedOptions } from './recipe-bed.ts'
-import type { UserProgram } from '../../../testing/recipe-simulation/user.ts'
+import type { partsOf, UserProgram } from '../../../testing/recipe-simulation/user.ts'
 
 export interface NamedProgram {
   readonly name: string
@@ -71,7 +71,7 @@ export class UserProcess {
       // Some users get a lease keeper of their own, as a service does that is built by hand.
       const ownKeeper =
         sharesKeeper || at === 0 ? undefined : new LeaseKeeper(store, parts.world, { maxStall })
-      await this.#runOne(each, parts.world, store, ownKeeper ?? parts.keeper)
+      await this.#runOne(each, { world: parts.world, store, keeper: ownKeeper ?? parts.keeper })
       await ownKeeper?.close()
       this.#unfinished--
     })
@@ -79,18 +79,11 @@ export class UserProcess {
     await althing.close()
   }
 
-  async #runOne(
-    { name, program }: NamedProgram,
-    world: World,
-    store: Store,
-    keeper: LeaseKeeper,
-  ): Promise<void> {
+  async #runOne({ name, program }: NamedProgram, parts: ReturnType<typeof partsOf>): Promise<void> {
     const { simulation, configuration, observations, phase } = this.#options
     const uniqueName = `${name}.${this.process.startCount}`
     await program({
-      world,
-      store,
-      keeper,
+      ...parts,
       name: uniqueName,
       process: this.#name,
       random: simulation.random(`user/${uniqueName}`),

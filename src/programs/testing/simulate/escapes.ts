@@ -16,16 +16,19 @@ const timerAdvice = 'It kept a timer function from before the run: call the glob
 
 type Escape = readonly [what: string, advice: string]
 
-const file: Escape = ['used a real file or import()', realAdvice]
-const name: Escape = ['looked up a real host name', socketAdvice]
-const program: Escape = ['started a real process', realAdvice]
+const fileEscape: Escape = ['used a real file or import()', realAdvice]
+const dnsEscape: Escape = ['looked up a real host name', socketAdvice]
+const spawnEscape: Escape = ['started a real process', realAdvice]
 
+/**
+ * Makes the functions that begin real I/O throw in a simulated process, and installs a hook that notices any others.
+ */
 export function refuseEscapes(replacements: Replacements): void {
   const refuse = (owner: object, keys: readonly string[], escape: Escape): void => {
     for (const key of keys)
       replacements.replace(owner, key, ({ life, real }, ...args: unknown[]) => {
         // Althing loads its own modules when they are first needed.
-        if (escape === file && isModuleLoading()) return real(...args)
+        if (escape === fileEscape && isModuleLoading()) return real(...args)
         throw life.escaped(...escape)
       })
   }
@@ -34,9 +37,9 @@ export function refuseEscapes(replacements: Replacements): void {
   refuse(Socket.prototype, ['connect'], ['opened a real connection', socketAdvice])
   refuse(Server.prototype, ['listen'], ['listened on a real port', socketAdvice])
   refuse(dgram, ['createSocket'], ['opened a real UDP socket', socketAdvice])
-  refuse(fs.promises, functionsOf(fs.promises), file)
-  for (const owner of [dns, dns.promises]) refuse(owner, ['lookup'], name)
-  refuse(childProcess.ChildProcess.prototype, ['spawn'], program)
+  refuse(fs.promises, functionsOf(fs.promises), fileEscape)
+  for (const owner of [dns, dns.promises]) refuse(owner, ['lookup'], dnsEscape)
+  refuse(childProcess.ChildProcess.prototype, ['spawn'], spawnEscape)
   // The standard output is a socket too, but has no port.
   replacements.replace(Socket.prototype, 'write', ({ life, real, self }, ...args: unknown[]) => {
     if ((self as Socket).remotePort === undefined) return real(...args)
@@ -50,11 +53,11 @@ export function refuseEscapes(replacements: Replacements): void {
 
 /** By the names that Node.js gives its asynchronous resources. */
 const escapes: ReadonlyMap<string, Escape> = new Map([
-  ['FSREQCALLBACK', file],
-  ['FSREQPROMISE', file],
-  ['FSEVENTWRAP', file],
-  ['GETADDRINFOREQWRAP', name],
-  ['QUERYWRAP', name],
+  ['FSREQCALLBACK', fileEscape],
+  ['FSREQPROMISE', fileEscape],
+  ['FSEVENTWRAP', fileEscape],
+  ['GETADDRINFOREQWRAP', dnsEscape],
+  ['QUERYWRAP', dnsEscape],
   ['WORKER', ['started a real thread', realAdvice]],
   ['Timeout', ['set a real timer', timerAdvice]],
   ['Immediate', ['set a real timer', timerAdvice]],
@@ -77,6 +80,7 @@ function noticeEscape(_id: number, type: string, _trigger: number, resource: obj
   if (escape !== undefined || mayUseThreads.test(type)) queueMicrotask(() => cutOff(life, type, resource))
 }
 
+/** Stops a real timer, or replaces a resource's callback, so that the service's code does not continue from there. */
 function cutOff(life: Life, type: string, resource: object): void {
   if (type === 'Timeout') (resource as NodeJS.Timeout).close()
   for (const key of continuations.filter((each) => typeof Reflect.get(resource, each) === 'function')) {

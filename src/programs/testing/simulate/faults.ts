@@ -59,12 +59,16 @@ export interface FaultOptions {
   readonly points?: readonly string[] | undefined
 }
 
+/** Decides at each point of one run whether a fault strikes, and undoes the faults later. */
 export class Faults {
   readonly happened: Fault[] = []
   readonly #simulation: Simulation
   readonly #kinds: readonly FaultKind[]
   readonly #rate: number
-  /** The allowed points, by the place at which each strikes. The two differ for a fault that was moved. */
+  /**
+   * The points of a replay, keyed by where each strikes: the moved point `shop.request8@2` has the key
+   * `shop.request2`.
+   */
   readonly #points: ReadonlyMap<string, string> | undefined
   readonly #counts = new Map<string, number>()
   readonly #undos = new Set<() => void>()
@@ -112,6 +116,10 @@ export class Faults {
     }
   }
 
+  /**
+   * Counts the next point of a series, such as `shop.request`, and draws from its own seed whether a fault is due
+   * there.
+   */
   #next(series: string, possible: readonly FaultKind[], chance: number): Strike | undefined {
     if (this.#isHealed) return undefined
     const count = (this.#counts.get(series) ?? 0) + 1
@@ -173,6 +181,7 @@ export class Faults {
     for (const undo of [...this.#undos]) undo()
   }
 
+  /** Injects the fault, and schedules its end. Returns its description. */
   #inject(process: SimulatedProcess, { kind, random }: Strike): string {
     // Some faults last longer than most leases.
     const durationMs = Math.ceil(

@@ -134,16 +134,8 @@ function replaceRandomness(): void {
     return answer(life, rest, life.random.integer(min, end - 1))
   })
   // These compute in other threads, and take real time.
-  for (const key of [
-    'digest',
-    'sign',
-    'verify',
-    'encrypt',
-    'decrypt',
-    'deriveBits',
-    'importKey',
-    'exportKey',
-  ])
+  const threaded = ['digest', 'sign', 'verify', 'encrypt', 'decrypt', 'deriveBits', 'importKey', 'exportKey']
+  for (const key of threaded)
     replace(crypto.subtle, key, ({ life, real }, ...args: unknown[]) =>
       really(life, async () => real(...args)),
     )

@@ -1,5 +1,6 @@
 import type { LeaseId, Operation, Store } from '../../../core/contracts/store.ts'
 
+/** The keys whose lease gives its holder an exclusive right. */
 const exclusiveKey = /^\/althing\/(locks|elections|semaphores|cron\/runs)\//
 
 /** A longer lease of another kind is the lifetime of an entry, such as a session. A pause beyond it shows nothing. */
@@ -38,6 +39,7 @@ export class HeldLeases {
     return longestMs
   }
 
+  /** Classifies each lease by the keys that a transaction has put under it. */
   #applied(operations: readonly Operation[] = []): void {
     for (const operation of operations) {
       if (operation.op !== 'put' || typeof operation.lease !== 'number') continue

@@ -31,6 +31,7 @@ export interface EngineModel {
   readonly lacks: readonly (keyof Store)[]
 }
 
+/** The capabilities that an engine declares for the set-up whose description begins with `setUp`. */
 function declared(engine: string, setUp: string): StoreCapabilities {
   const found = declaredSetUps.find((each) => each.engine === engine && each.setUp.startsWith(setUp))
   if (found === undefined) throw new AlthingError('internal', `${engine} declares no set-up '${setUp}'`)
@@ -62,6 +63,7 @@ export function modelOf(scheme: string, setUps: ServerSetUps): EngineModel | und
   return undefined
 }
 
+/** How the store's writes meet faults. `lossy` is present if the server may lose acknowledged writes. */
 interface WriteFaults {
   readonly lossy: LossyServer | undefined
   drawLostAnswer(): Strike | undefined
@@ -75,12 +77,8 @@ export class ModelledStore extends ClusterStore {
   readonly #faults: WriteFaults
 
   constructor(world: World, options: ClusterStoreOptions, model: EngineModel, faults: WriteFaults) {
-    super(
-      world,
-      options,
-      { entry: renewalEntry, engine: { endpoints: options.endpoints } },
-      declaredAdapters(),
-    )
+    const renewal = { entry: renewalEntry, engine: { endpoints: options.endpoints } }
+    super(world, options, renewal, declaredAdapters())
     this.capabilities = model.capabilities
     this.#world = world
     this.#engine = model.engine

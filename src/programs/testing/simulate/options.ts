@@ -90,6 +90,7 @@ function overridesIn(environment: NodeJS.ProcessEnv): Partial<Plan> {
   const replayValue = environment.ALTHING_SEED?.trim() ?? ''
   const count = environment.ALTHING_SEEDS?.trim() ?? ''
   if (replayValue !== '') {
+    // Matches `7`, `7:none`, or a seed with fault points, such as `7:shop.request2,shop.timer8@3`.
     const [, seed, list] =
       /^(\d{1,15})(?::(none|(?:[\w.-]+\.[a-z]+\d+(?:@\d+)?(?:,(?!$)|$))+))?$/.exec(replayValue) ?? []
     if (seed === undefined)

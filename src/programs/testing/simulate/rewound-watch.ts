@@ -1,5 +1,5 @@
 import { asAlthingError } from '../../../core/contracts/errors.ts'
-import type { KeyValue, Store, Watch, WatchBatch, WatchRequest } from '../../../core/contracts/store.ts'
+import type { Store, Watch, WatchBatch, WatchRequest } from '../../../core/contracts/store.ts'
 import { WatchStream } from '../../../cluster/store/watch-stream.ts'
 
 /** A watch on a server that can lose writes. After a failover it lists its range again and reports a `resync`. */
@@ -10,6 +10,7 @@ export class RewoundWatch {
   #inner: Watch | undefined
   /** The revision of the last reported batch, if there was one. */
   #revision: number | undefined
+  /** Grows whenever the inner watch is closed, so that work for an older one can tell that it is obsolete. */
   #generation = 0
 
   constructor(
@@ -53,13 +54,15 @@ export class RewoundWatch {
 
   async #resync(fromRevision: number, generation: number): Promise<void> {
     const { key, end } = this.#request
-    const kvs: KeyValue[] = []
     // A watch waits for its server for as long as that takes.
     const longTimeout = { timeoutMs: 3_600_000 }
     let page = await this.#store.range({ key, end }, longTimeout)
     const { revision } = page
-    for (kvs.push(...page.kvs); page.more; kvs.push(...page.kvs))
+    const kvs = [...page.kvs]
+    while (page.more) {
       page = await this.#store.range({ key: `${kvs.at(-1)?.key}\0`, end, revision }, longTimeout)
+      kvs.push(...page.kvs)
+    }
     if (generation !== this.#generation) return
     this.#report({ kind: 'resync', fromRevision, revision, kvs })
     await this.#follow({ ...this.#request, fromRevision: revision + 1 })

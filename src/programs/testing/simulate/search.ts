@@ -3,6 +3,9 @@ import type { Plan } from './options.ts'
 import type { Scenario } from './scenario.ts'
 import { type Outcome, runSeed } from './seed-run.ts'
 
+const nextSlot = 0
+const endSlot = 1
+
 /** Hands out the seeds of a plan to threads. Shared memory holds the next index, and the index at which to end. */
 export class SeedQueue {
   readonly shared: Int32Array
@@ -12,24 +15,25 @@ export class SeedQueue {
   }
 
   static of({ seeds }: Plan): SeedQueue {
-    const shared = new Int32Array(new SharedArrayBuffer(8))
-    shared[1] = seeds.length
+    const shared = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT))
+    shared[endSlot] = seeds.length
     return new SeedQueue(shared)
   }
 
   /** The index of the first seed that has failed, or the number of seeds. */
   get end(): number {
-    return Atomics.load(this.shared, 1)
+    return Atomics.load(this.shared, endSlot)
   }
 
   take(): number | undefined {
-    const index = Atomics.add(this.shared, 0, 1)
+    const index = Atomics.add(this.shared, nextSlot, 1)
     return index < this.end ? index : undefined
   }
 
   /** Earlier seeds still run to their end, so the same seed is reported with any number of threads. */
   endAt(index: number): void {
-    for (let end = this.end; index < end; end = this.end) Atomics.compareExchange(this.shared, 1, end, index)
+    for (let end = this.end; index < end; end = this.end)
+      Atomics.compareExchange(this.shared, endSlot, end, index)
   }
 }
 

@@ -99,12 +99,10 @@ class SeedRun implements Stage {
     simulation.after(limitMs, () => this.fail('test', unfinished(`after ${formatDurationMs(limitMs)}`)))
     await simulation
       .runUntil(() => isDone || this.#failure !== undefined, { limitMs: limitMs + 1 })
-      .catch((error: SimulationError) =>
-        this.fail(
-          'test',
-          error.cause ?? (simulation.turn > maxEvents ? unfinished(`after ${maxEvents} events`) : error),
-        ),
-      )
+      .catch((error: SimulationError) => {
+        const stopped = simulation.turn > maxEvents ? unfinished(`after ${maxEvents} events`) : error
+        this.fail('test', error.cause ?? stopped)
+      })
     const outcome = {
       ...{ seed: simulation.seed, hash: simulation.logHash, eventCount: simulation.turn },
       ...{ faults: [...this.faults.happened], notes: [...this.#notes], failure: this.#failure },
@@ -137,8 +135,11 @@ class SeedRun implements Stage {
         const late = new Error(
           `the condition was not true within ${formatDurationMs(withinMs)}: ${String(condition)}`,
         )
-        for (const endMs = simulation.nowMs + withinMs; !(await condition()); await sleep(100))
+        const endMs = simulation.nowMs + withinMs
+        while (!(await condition())) {
           if (simulation.nowMs >= endMs) throw late
+          await sleep(100)
+        }
       },
       heal: async (settle = 0) => {
         this.faults.heal()
@@ -148,6 +149,7 @@ class SeedRun implements Stage {
     }
   }
 
+  /** Implements `sim.run`: starts a process that ends once `main` has returned its result. */
   #job<Result>(
     name: string,
     main: () => Result | Promise<Result>,
@@ -169,12 +171,9 @@ class SeedRun implements Stage {
     const { host = name, faults = true } = options
     checkHostName('name', name)
     checkHostName('host', host)
+    const unique = "a name that no other process has; the scenario itself is named 'test'"
     if (this.simulation.processes.some((each) => each.name === name))
-      throw invalidArgument(
-        'name',
-        name,
-        "a name that no other process has; the scenario itself is named 'test'",
-      )
+      throw invalidArgument('name', name, unique)
     if (typeof main !== 'function') throw invalidArgument('main', main, 'a function that starts the service')
     if (typeof faults !== 'boolean') throw invalidArgument('faults', faults, 'true or false')
     const process = new ServiceProcess(this, name, main, faults)

@@ -101,12 +101,8 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
     try {
       const response = await handler(new Request(url, init))
       const body = response.body === null ? null : await response.arrayBuffer()
-      return {
-        status: response.status,
-        statusText: response.statusText,
-        headers: [...response.headers],
-        body,
-      }
+      const { status, statusText } = response
+      return { status, statusText, headers: [...response.headers], body }
     } catch (error) {
       // A server answers 500 and carries on. But an assertion that fails in a handler must fail the test.
       if (isMistake(error)) this.#stage.fail(this.name, error)
@@ -115,6 +111,7 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
     }
   }
 
+  /** Runs one life of the process: calls `main`, and then serves HTTP with the handler that it returns, if any. */
   async #live(world: World, main: () => unknown): Promise<void> {
     this.#heldLeases = []
     const life = this.#createLife(world)
@@ -203,12 +200,14 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
     })
   }
 
+  /** Returns a function that pauses the process beyond its leases, if it holds any and that fault is due. */
   #aimAtHolder(doing: string): (() => void) | undefined {
     const leaseMs = Math.max(0, ...this.#heldLeases.map(({ longestMs }) => longestMs))
     if (!this.#hasFaults || leaseMs === 0) return undefined
     return this.#stage.faults.aimAtHolder(this.#process, leaseMs, doing)
   }
 
+  /** Gives a fault the chance to strike the process here. `doing` describes the moment, for the report. */
   #expose(place: Place, doing: string): void {
     if (this.#hasFaults) this.#stage.faults.expose(this.#process, place, doing)
   }

@@ -25,9 +25,11 @@ export async function shorten(
     return undefined
   }
   let best = failing
-  for (let next: Outcome | undefined = failing; next !== undefined; next = await shorterThan(best))
-    best = next
-  return best
+  for (;;) {
+    const shorter = await shorterThan(best)
+    if (shorter === undefined) return best
+    best = shorter
+  }
 }
 
 function* smallerFaultSets(points: readonly string[]): Generator<readonly string[]> {

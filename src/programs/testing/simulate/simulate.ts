@@ -14,6 +14,7 @@ import { type Outcome, runSeed } from './seed-run.ts'
 import { shorten } from './shorten.ts'
 import { type Summary, summaryOf, Tally } from './tally.ts'
 
+/** How long a real `import()` that a failed run has begun gets to finish. */
 const importMs = 200
 
 /** The result of a simulation in which every seed passed. */
@@ -99,6 +100,7 @@ async function runSeeds(scenario: Scenario, url: string | undefined, plan: Plan,
   }
 }
 
+/** Builds the error for a failing seed. It runs the seed again, and shrinks its faults if it repeats exactly. */
 async function explain(scenario: Scenario, plan: Plan, found: Outcome, passedCount: number): Promise<Error> {
   const runWith = (points: readonly string[] | undefined): Promise<Outcome> =>
     runSeed(scenario, plan.settings, found.seed, points)

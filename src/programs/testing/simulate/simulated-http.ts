@@ -27,6 +27,7 @@ export interface HttpServer {
   answer(request: SentRequest, done: (answer?: SentAnswer) => void): void
 }
 
+/** One request on its way. `life` is the calling process, and `strike` is the fault that is due for it, if any. */
 interface Exchange {
   readonly life: Life
   readonly request: SentRequest
@@ -103,6 +104,9 @@ export class SimulatedHttp {
     })
   }
 
+  /**
+   * Sends the request to a random process that serves its host. If none does yet, it waits for one that is starting.
+   */
   #send(exchange: Exchange): void {
     const { life, host, label, strike } = exchange
     const servers = this.#servers.get(host) ?? []
@@ -155,6 +159,7 @@ export function labelOf({ method, url }: SentRequest): string {
   return `${method} ${url.replace(/^https?:\/\//, '').slice(0, 50)}`
 }
 
+/** The request that follows a redirect, by the rules of `fetch`, or `undefined` if the answer is no redirect. */
 function redirected(request: SentRequest, { status, headers }: SentAnswer): SentRequest | undefined {
   const location = headers.find(([name]) => name === 'location')?.[1]
   if (location === undefined || ![301, 302, 303, 307, 308].includes(status)) return undefined

@@ -17,6 +17,7 @@ interface Servers {
   readonly lossy: LossyServer | undefined
 }
 
+/** Describes the servers that a URL needs. */
 interface Wanted {
   readonly engine: string
   /** Two stores that have one of these keys in common share their servers. */
@@ -43,17 +44,19 @@ export class SimulatedServers {
     this.#setUps = setUps
   }
 
+  /** Opens a store for a simulated process. `openOwn` is Althing's ordinary `open`, which serves its own engines. */
   async open(
     life: Life,
     ...[url, options, openOwn]: Parameters<SimulatedPlace['openStore']>
   ): Promise<Store> {
     if (openOwn !== undefined && /^(memory|file):/.test(url)) return await openOwn(url)
-    const [, scheme = '', list = '', rest = ''] = /^(\w+):\/\/(?:[^/?#]*@)?([^/?#]+)(.*)$/.exec(url) ?? []
-    const hosts = list.split(',')
+    const [, scheme = '', hostList = '', pathAndQuery = ''] =
+      /^(\w+):\/\/(?:[^/?#]*@)?([^/?#]+)(.*)$/.exec(url) ?? []
+    const hosts = hostList.split(',')
     if (scheme === 'althing' && openOwn !== undefined) {
       const { clusterId } = options
       const { endpoints } = this.#find({ engine: 'node', keys: hosts, size: hosts.length, clusterId })
-      return await openOwn(`althing://${endpoints.join(',')}${rest}`)
+      return await openOwn(`althing://${endpoints.join(',')}${pathAndQuery}`)
     }
     const model = modelOf(scheme, this.#setUps)
     if (model === undefined)
@@ -62,7 +65,7 @@ export class SimulatedServers {
     const losesWrites = capabilities.durability === 'memory'
     const { nodes, endpoints, lossy } = this.#find({
       ...{ engine, losesWrites },
-      keys: hosts.map((host) => `${engine}://${host}${storeNameIn(rest)}`),
+      keys: hosts.map((host) => `${engine}://${host}${storeNameIn(pathAndQuery)}`),
       size: engine === 'etcd' ? hosts.length : 1,
     })
     const store = new ModelledStore(life.world, { endpoints, timeoutMs: options.timeoutMs }, model, {
@@ -105,7 +108,7 @@ export class SimulatedServers {
 }
 
 /** One server holds many stores, which differ by database, schema or prefix. */
-function storeNameIn(rest: string): string {
-  const { pathname, searchParams } = new URL(rest, 'http://host')
+function storeNameIn(pathAndQuery: string): string {
+  const { pathname, searchParams } = new URL(pathAndQuery, 'http://host')
   return `${pathname.replace(/^\/0?$/, '')}?${searchParams.get('schema') ?? searchParams.get('prefix') ?? 'althing'}`
 }

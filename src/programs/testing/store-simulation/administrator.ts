@@ -1,7 +1,6 @@
 import { asAlthingError } from '../../../core/contracts/errors.ts'
 import { canMove, namedProtocol } from '../../../cluster/node/cluster-protocol.ts'
 import { decodeJoinToken } from '../../../cluster/members/join-token.ts'
-import { type MemberRecord, memberKeys } from '../../../cluster/members/member-record.ts'
 import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import { membersOf } from '../../../protocols/raft/configuration.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
@@ -83,6 +82,7 @@ export class Administrator {
     }
   }
 
+  /** Makes one random change. Nodes that are "out" have lost their disk for good, and are mostly replaced first. */
   async #changeMembers(context: ClientContext): Promise<void> {
     const { cluster } = this.#options
     const { random } = context
@@ -122,7 +122,7 @@ export class Administrator {
 
   #mayWipe(id: NodeId): boolean {
     const { cluster, survival } = this.#options
-    const record = cluster.records.get<MemberRecord>(memberKeys.record(id))
+    const record = cluster.records.member(id)
     if (record?.storageId === undefined || cluster.isOut(id) || !survival.mayLose(id)) return false
     return cluster.isKnown(id, record.storageId)
   }
@@ -135,13 +135,13 @@ export class Administrator {
   async #remove(context: ClientContext): Promise<void> {
     const { cluster, survival } = this.#options
     const { voters } = cluster.own.configuration
-    const smallest = context.random.chance(0.2) ? 2 : 3
+    const minVoters = context.random.chance(0.2) ? 2 : 3
     const leader = cluster.nodes.find(({ host }) => host.group.role === 'leader')?.id
     const eligible = membersOf(cluster.own.configuration).filter((id) => survival.mayLeave(id))
     if (eligible.length === 0) return
     const isLeader = leader !== undefined && eligible.includes(leader) && context.random.chance(0.4)
     const id = isLeader ? leader : context.random.pick(eligible)
-    if (voters.includes(id) && voters.length <= smallest) return
+    if (voters.includes(id) && voters.length <= minVoters) return
     if ((await this.#change(context, 'member.remove', { id, waitMs })) === undefined) return
     context.counts.removals++
     if (id === leader) context.counts.leaderRemovals++
@@ -191,7 +191,7 @@ export class Administrator {
     argument: Plain,
     moreRefusals: readonly string[] = [],
   ): Promise<Plain | undefined> {
-    const settled = this.#options.survival.keepQuiet(callTimeoutMs + unsettledMs)
+    const allowDiskLoss = this.#options.survival.keepQuiet(callTimeoutMs + unsettledMs)
     return attempt(context, async () => {
       try {
         // Any node forwards the call to the leader.
@@ -199,10 +199,10 @@ export class Administrator {
         const answer = await atNode(context, address, callTimeoutMs, (client) =>
           client.operate(name, argument),
         )
-        settled()
+        allowDiskLoss()
         return answer
       } catch (error) {
-        if (asAlthingError(error).outcome === 'none') settled()
+        if (asAlthingError(error).outcome === 'none') allowDiskLoss()
         throw error
       }
     }, [...refusals, ...moreRefusals])

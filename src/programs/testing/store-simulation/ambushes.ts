@@ -21,21 +21,21 @@ export class Ambushes {
   readonly #injector: FaultInjector
   readonly #random: SeededRandom
   readonly #electionMs: number
-  readonly #armed: readonly (readonly [Ambush, number])[]
+  readonly #ambushChances: readonly (readonly [Ambush, number])[]
   #isOver = false
-  #quietUntilMs = 0
+  #noCommitAmbushUntilMs = 0
 
   constructor(cluster: StoreCluster, injector: FaultInjector, electionTimeoutMs: number) {
     this.#cluster = cluster
     this.#injector = injector
     this.#random = injector.simulation.random('ambushes')
     this.#electionMs = electionTimeoutMs
-    this.#armed = this.#ambushes().map((each) => [each, this.#random.pick(each.chances)])
+    this.#ambushChances = this.#ambushes().map((each) => [each, this.#random.pick(each.chances)])
   }
 
   stepped(step: MemberStep): void {
     if (this.#isOver) return
-    for (const [ambush, chance] of this.#armed)
+    for (const [ambush, chance] of this.#ambushChances)
       if (ambush.isDue(step) && this.#random.chance(chance)) this.#injector.soon(0, () => ambush.strike(step))
   }
 
@@ -46,7 +46,9 @@ export class Ambushes {
 
   #ambushes(): readonly Ambush[] {
     const commits = ({ before, after, timeMs }: MemberStep): boolean =>
-      after.role === 'leader' && after.commitIndex > (before?.commitIndex ?? 0) && timeMs > this.#quietUntilMs
+      after.role === 'leader' &&
+      after.commitIndex > (before?.commitIndex ?? 0) &&
+      timeMs > this.#noCommitAmbushUntilMs
     const wins = ({ before, after }: MemberStep): boolean =>
       after.role === 'leader' && before?.role !== 'leader'
     return [
@@ -96,9 +98,7 @@ export class Ambushes {
     ]
   }
 
-  /**
-   * Cuts the power right after an acknowledgement, and keeps the minority with the longest logs out of the election.
-   */
+  /** Cuts the power right after a commit, and keeps the minority with the longest logs out of the next election. */
   #loseTheNewest({ after }: MemberStep): void {
     const voters = votersOf(after.configuration)
     const lastDurableIndex = (id: NodeId): number =>
@@ -128,7 +128,7 @@ export class Ambushes {
     const durationMs = Math.ceil(this.#electionMs * this.#random.between(1.5, 4))
     this.#injector.note(isBothWays ? 'partition' : 'one-way', a.join(), `from ${b.join()}`)
     this.#injector.atHeal(undo, durationMs)
-    this.#quietUntilMs = simulation.nowMs + durationMs / 2
+    this.#noCommitAmbushUntilMs = simulation.nowMs + durationMs / 2
   }
 
   #cutPowerBriefly(ids: readonly NodeId[]): void {

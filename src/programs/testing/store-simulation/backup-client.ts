@@ -1,19 +1,16 @@
 import { pause } from '../../../core/contracts/waiting.ts'
 import { isSystemKey } from '../../../core/model/system-keys.ts'
 import type { ClusterNode } from '../../../cluster/node/cluster-node.ts'
-import { planRestore, type RestorePlan, restoreNode } from '../../backup/restore-backup.ts'
+import { planRestore, restoreNode } from '../../backup/restore-backup.ts'
 import { takeBackup } from '../../backup/take-backup.ts'
 import { verifyBackup } from '../../backup/verify-backup.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import type { StoreState } from '../../../core/model/snapshot.ts'
 import type { GroupId } from '../../../cluster/replication/group-id.ts'
 import type { Member } from '../../../cluster/transport/peer-transport.ts'
 import { openNodeStorage } from '../../../cluster/storage/node-storage.ts'
 import { sameKeyValue } from '../../../testing/checkers/event-log.ts'
-import type { SimulatedProcess } from '../../../testing/world/simulated-process.ts'
-import type { Simulation } from '../../../testing/world/simulation.ts'
-import { type MemberKeys, minMembers } from '../../../cluster/node/cluster-protocol.ts'
+import { minMembers } from '../../../cluster/node/cluster-protocol.ts'
 import { atNode, type ClientContext, type ClientProgram } from './client-process.ts'
 import type { StoreCluster } from '../../../testing/store-simulation/store-cluster.ts'
 import { simulatedKeys } from '../../../testing/store-simulation/simulated-keys.ts'
@@ -86,8 +83,18 @@ export class BackupClient {
     }))
     const plan = planRestore(backup, { members, protocol })
     const nodes = new Map<number, ClusterNode>()
-    const processes = members.map((member) =>
-      startRestored(context.simulation, { id: member.id, members, keys: keys.get(member.id) }, plan, nodes),
+    const processes = members.map(({ id }) =>
+      context.simulation.process(`restored${id}`, async (world) => {
+        const storage = await openNodeStorage(world, `node-${id}`, {
+          identity: { clusterId: restoredId, nodeId: id },
+        })
+        if (storage.created) await restoreNode(storage, id, plan)
+        await storage.close()
+        const node = await openClusterNode({ world, id, clusterId: restoredId, members, keys: keys.get(id) })
+        nodes.set(id, node)
+        const failure = await node.closed
+        if (failure !== undefined) throw failure
+      }),
     )
     await this.#compareRestored(context, members, backup)
     for (const { id, state } of plan.groups) {
@@ -114,7 +121,7 @@ export class BackupClient {
     await store.close()
     const state = groups.find(({ group }) => group === 1)?.state
     if (state === undefined) return
-    const problem = differenceOf(lastingOf(state), withoutLeased(kvs.map((kv) => [kv.key, kv])))
+    const problem = differenceOf(unleasedKeysOf(state), withoutLeased(kvs.map((kv) => [kv.key, kv])))
     if (problem !== undefined) observations.violated(invariant, `the restored cluster ${problem}`)
   }
 
@@ -124,37 +131,15 @@ export class BackupClient {
     group: GroupId,
     state: StoreState,
   ): void {
-    const copy = node.groups.get(group)?.model.freeze()
-    if (copy === undefined) return
-    const problem = differenceOf(lastingOf(state), lastingOf(copy))
+    const replica = node.groups.get(group)?.model.freeze()
+    if (replica === undefined) return
+    const problem = differenceOf(unleasedKeysOf(state), unleasedKeysOf(replica))
     if (problem !== undefined)
       observations.violated(invariant, `node ${node.id} of the restored cluster, group ${group}: ${problem}`)
   }
 }
 
-function startRestored(
-  simulation: Simulation,
-  {
-    id,
-    members,
-    keys,
-  }: { readonly id: number; readonly members: readonly Member[]; readonly keys: MemberKeys | undefined },
-  plan: RestorePlan,
-  nodes: Map<number, ClusterNode>,
-): SimulatedProcess {
-  const run = async (world: World): Promise<void> => {
-    const identity = { clusterId: restoredId, nodeId: id }
-    const storage = await openNodeStorage(world, `node-${id}`, { identity })
-    if (storage.created) await restoreNode(storage, id, plan)
-    await storage.close()
-    const node = await openClusterNode({ world, id, clusterId: restoredId, members, keys })
-    nodes.set(id, node)
-    const failure = await node.closed
-    if (failure !== undefined) throw failure
-  }
-  return simulation.process(`restored${id}`, run)
-}
-
+/** Reads all keys of clients, page by page. The cluster's own keys begin with a zero byte. */
 async function allOf(store: ReturnType<typeof openClusterStore>): Promise<readonly KeyValue[]> {
   const found: KeyValue[] = []
   for (let key = '\u0001'; ; ) {
@@ -166,7 +151,7 @@ async function allOf(store: ReturnType<typeof openClusterStore>): Promise<readon
   }
 }
 
-function lastingOf(state: StoreState): Map<string, KeyValue> {
+function unleasedKeysOf(state: StoreState): Map<string, KeyValue> {
   return withoutLeased(entriesOf(state))
 }
 

@@ -14,7 +14,7 @@ import { attempt, think } from '../../../testing/store-simulation/client-calls.t
 // A black-box simulation of the store: it checks only the clients' calls and answers, and nothing inside the nodes.
 const checkEveryMs = 250
 
-/** No refused write redirects a pure reader, so it stays with a deposed leader for as long as that one answers. */
+/** A client that only reads. No refused write redirects it, so it stays with a deposed leader while that answers. */
 const runReader: ClientProgram = async (context) => {
   const { name, random, configuration } = context
   const calls = recordedCalls(context, name, observedStore(context, name))

@@ -45,22 +45,18 @@ export interface ClientOptions {
 /** A simulated client of the store, on a machine of its own. After a crash, its program restarts under a new name. */
 export class ClientProcess {
   readonly process: SimulatedProcess
-  #isDone = false
+  /** True once its program has finished since the process last started. */
+  isDone = false
 
   constructor(options: ClientOptions, name: string, program: ClientProgram) {
     this.process = options.simulation.process(name, (world) => this.#run(options, name, program, world))
-  }
-
-  /** True once its program has finished since the process last started. */
-  get isDone(): boolean {
-    return this.#isDone
   }
 
   async #run(options: ClientOptions, name: string, program: ClientProgram, world: World): Promise<void> {
     const { simulation, configuration, endpoints, group, tokens } = options
     const uniqueName = `${name}.${this.process.startCount}`
     const random = simulation.random(`client/${uniqueName}`)
-    this.#isDone = false
+    this.isDone = false
     while (tokens !== undefined && tokens.reader === undefined) await pause(world, 20)
     const credentials = tokens?.root === undefined ? undefined : { token: tokens.root }
     const store = openClusterStore(world, {
@@ -72,7 +68,7 @@ export class ClientProcess {
     const nowMs = (): number => simulation.nowMs
     await program({ ...options, world, store, name: uniqueName, random, credentials, nowMs })
     await store.close()
-    this.#isDone = true
+    this.isDone = true
   }
 }
 
@@ -84,9 +80,5 @@ export async function atNode<T>(
   ask: (client: NodeClient) => Promise<T>,
 ): Promise<T> {
   const client = await NodeClient.open(world, address, { timeoutMs, credentials })
-  try {
-    return await ask(client)
-  } finally {
-    client.close()
-  }
+  return await ask(client).finally(() => client.close())
 }

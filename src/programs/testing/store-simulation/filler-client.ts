@@ -5,7 +5,9 @@ import { attempt, think } from '../../../testing/store-simulation/client-calls.t
 
 /** The size of each value. A few of them fill the smallest allowed quota. */
 const fillBytes = 1_000_000
-const maxFillKeys = 2 * Math.ceil(minQuotaBytes / fillBytes)
+/** The keys are overwritten in turn, since older revisions count against the quota too. */
+const fillKeys = 24
+const maxPuts = 2 * Math.ceil(minQuotaBytes / fillBytes)
 
 /** A client that fills the store until writes are refused, then frees space, and tries to write again. */
 export const runFiller: ClientProgram = async (context) => {
@@ -22,8 +24,8 @@ export const runFiller: ClientProgram = async (context) => {
 
 /** Resolves with whether the store has refused a write for lack of space. */
 async function fill(context: ClientContext): Promise<boolean> {
-  for (let i = 0; i < maxFillKeys && !context.isStopping(); i++) {
-    const answer = await put(context, `f/${i % 24}`)
+  for (let i = 0; i < maxPuts && !context.isStopping(); i++) {
+    const answer = await put(context, `f/${i % fillKeys}`)
     if (answer === 'refused') return true
   }
   return false

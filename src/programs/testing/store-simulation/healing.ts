@@ -118,18 +118,20 @@ function isTidy({ cluster }: StoreRun): boolean {
 
 /**
  * Whether every group has all the replicas that it wants and can have, all of them voters, and every former holder
- * has confirmed its deletion. A group that waits for a node which is out for good is exempt.
+ * has confirmed its deletion. A group is exempt if it waits for a node that has lost its disk ("is out").
  */
 function areWhole({ cluster }: StoreRun): boolean {
   const members = cluster.own.configuration.voters.filter((id) => cluster.isInvited(id))
-  const isAble = (id: NodeId): boolean => members.includes(id) && !cluster.isOut(id)
+  const isLiveVoter = (id: NodeId): boolean => members.includes(id) && !cluster.isOut(id)
   return cluster.records.groups.every((group) => {
     const holders = [...new Set([...group.members, ...group.placed])]
     if (holders.some((id) => cluster.isOut(id))) return true
-    const able = members.filter(isAble)
-    const replicas = group.members.filter(isAble).length
+    const liveVoters = members.filter(isLiveVoter)
+    const replicas = group.members.filter(isLiveVoter).length
     return (
-      replicas === Math.min(group.replicas, able.length) && isSettled(group) && !group.former.some(isAble)
+      replicas === Math.min(group.replicas, liveVoters.length) &&
+      isSettled(group) &&
+      !group.former.some(isLiveVoter)
     )
   })
 }

@@ -68,9 +68,7 @@ export function judgeHistories(observations: Observations, clock: Pick<Clock, 'm
 function completed({ observations, log }: GroupUnderTest): readonly LiveWatch[] {
   return observations.watches.map((watch) => {
     const request = clientRange(watch.request)
-    return watch.isLive
-      ? { ...watch, request, completeUntil: lastRevisionOf(log.events, request) }
-      : { ...watch, request }
+    return { ...watch, request, ...(watch.isLive && { completeUntil: lastRevisionOf(log.events, request) }) }
   })
 }
 

@@ -29,6 +29,7 @@ async function runSession(context: ClientContext, name: string): Promise<void> {
   }
 }
 
+/** Makes one random call. Only those through `calls` enter the history that is checked for linearizability. */
 async function callOnce(
   context: ClientContext,
   store: Pick<Store, 'range'>,

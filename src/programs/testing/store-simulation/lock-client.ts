@@ -1,4 +1,5 @@
 import { bytesFromText } from '../../../core/base/bytes.ts'
+import type { TxnRequest } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { fencedTxn } from '../../../core/block/fencing.ts'
 import { LockService } from '../../../blocks/locks/lock.ts'
@@ -33,23 +34,19 @@ async function holdOnce(context: ClientContext, service: LockService): Promise<v
   const endAt = context.nowMs() + random.exponential(3_000)
   let writes = 0
   while (context.nowMs() < endAt && lock.isHeld && !context.isStopping()) {
-    await write(context, lock, ++writes)
+    const txn = guardedPut(context, lock, `${++writes}`)
+    await attempt(context, () => lock.txn(txn), ['lost', 'stale-token'])
     await pause(context.world, random.exponential(300))
   }
-  if (random.chance(0.3)) await writeLate(context, lock)
+  // Writes like a process that does not know of its loss, so only the store's fencing can refuse it.
+  const writeLate = () => fencedTxn(context.store, lock.fence, guardedPut(context, lock, 'late'))
+  if (random.chance(0.3)) await attempt(context, writeLate, ['stale-token'])
   observations.locks.look(context.nowMs())
   await attempt(context, () => lock.release(), ['lost', 'stale-token'])
 }
 
-async function write(context: ClientContext, lock: Lock, number: number): Promise<void> {
-  const value = bytesFromText(`${lock.token}:${context.name}-${number}`)
-  const then = [{ op: 'put' as const, key: guardedKey(lock.name), value }]
-  await attempt(context, () => lock.txn({ then }), ['lost', 'stale-token'])
-}
-
-/** Writes like a process that does not know of its loss, so only the store's fencing can refuse it. */
-async function writeLate(context: ClientContext, lock: Lock): Promise<void> {
-  const value = bytesFromText(`${lock.token}:${context.name}-late`)
-  const then = [{ op: 'put' as const, key: guardedKey(lock.name), value }]
-  await attempt(context, () => fencedTxn(context.store, lock.fence, { then }), ['stale-token'])
+/** Puts the key that the lock guards. The value begins with the fencing token, which `checkFencedWrites` reads. */
+function guardedPut({ name }: ClientContext, lock: Lock, label: string): TxnRequest {
+  const value = bytesFromText(`${lock.token}:${name}-${label}`)
+  return { then: [{ op: 'put', key: guardedKey(lock.name), value }] }
 }

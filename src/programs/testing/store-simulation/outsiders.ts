@@ -83,6 +83,7 @@ export const runOutsider: ClientProgram = async (context) => {
     const value = bytesFromText('an outsider was here')
     const write = (): Promise<unknown> => store.txn({ then: [{ op: 'put', key, value }] })
     const read = (range: KeyRange) => () => store.range(range)
+    // A stranger may do nothing. The reader may neither write, nor read outside its range.
     const tries =
       credentials === undefined
         ? [read({ key }), write]

@@ -1,12 +1,11 @@
+import { sum } from '../../../core/base/sum.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import type { GroupUnderTest } from '../../../testing/store-simulation/group-under-test.ts'
 import type { StoreRun } from './simulate-store.ts'
 import type { StoreCluster } from '../../../testing/store-simulation/store-cluster.ts'
 
 export function sumOver({ groups }: StoreCluster, count: (group: GroupUnderTest) => number): number {
-  let sum = 0
-  for (const group of groups.values()) sum += count(group)
-  return sum
+  return sum([...groups.values()].map(count))
 }
 
 /** The counters that the clients keep, all at zero. */
@@ -71,13 +70,8 @@ export function reachedIn({ observations, cluster, log, clientOptions }: StoreRu
 
 /** Commands that are in the log more than once: retries whose first attempt had arrived. */
 function countRepeats(log: CommittedLog): number {
-  const seen = new Set<string>()
-  let count = 0
-  for (const { command } of log.commands) {
-    if (!('session' in command) || command.session === 0) continue
-    const stamp = `${command.session}/${command.sequence}`
-    if (seen.has(stamp)) count++
-    seen.add(stamp)
-  }
-  return count
+  const stamps = log.commands.flatMap(({ command }) =>
+    'session' in command && command.session !== 0 ? `${command.session}/${command.sequence}` : [],
+  )
+  return stamps.length - new Set(stamps).size
 }

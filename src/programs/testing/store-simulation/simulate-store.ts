@@ -62,9 +62,9 @@ const clientFaultKinds = [
  * nothing. Violations are reported, not thrown.
  */
 export async function simulateStore(options: StoreSimulationOptions, hooks: RunHooks): Promise<SeedReport> {
-  const watchers = hooks.stepped === undefined ? [] : [hooks.stepped]
+  const stepListeners = hooks.stepped === undefined ? [] : [hooks.stepped]
   const run = setUp(options, (step) => {
-    for (const watch of watchers) watch(step)
+    for (const watch of stepListeners) watch(step)
   })
   const { simulation, cluster, faulty } = run
   const { faultPlan, ...configuration } = run.clientOptions.configuration
@@ -82,7 +82,7 @@ export async function simulateStore(options: StoreSimulationOptions, hooks: RunH
       intervalMsMean: configuration.clientFaultMsMean,
       crashed: (process) => run.observations.died(simulation.nowMs, process.name),
     })
-    if (options.judge === 'clients') return playByClients(run, watchers, hooks.clock)
+    if (options.judge === 'clients') return playByClients(run, stepListeners, hooks.clock)
     keepLooking(simulation, sampleEveryMs, () => sample(run))
     await simulation.runUntil(faultsFromMs + configuration.seconds * 1000)
     await heal(run)
@@ -129,13 +129,13 @@ function setUp(options: StoreSimulationOptions, stepped: RunHooks['stepped']) {
       clients.push(new ClientProcess(groupOptions, `${group}-keys`, runKeyClient))
       if (configuration.sync !== undefined)
         clients.push(...startSome(groupOptions, `${group}-keys`, 2, runKeyClient))
-      watchers.push(new ClientProcess(groupOptions, `${group}-watches`, runWatchClient))
+      watchClients.push(new ClientProcess(groupOptions, `${group}-watches`, runWatchClient))
     },
   })
   /** This list grows, since a new group gets clients of its own. */
   const clients = startClients(clientOptions, cluster, administrator)
-  const watchers = startSome(clientOptions, 'watches', configuration.watchClients, runWatchClient)
-  const processes = [...clients, ...watchers].map(({ process }) => process)
+  const watchClients = startSome(clientOptions, 'watches', configuration.watchClients, runWatchClient)
+  const processes = [...clients, ...watchClients].map(({ process }) => process)
   faulty.clientHosts.push(...processes.map(({ host }) => host))
   const stop = (): void => {
     phase.isStopping = true
@@ -149,7 +149,7 @@ function startClients(
   administrator: Administrator,
 ): ClientProcess[] {
   const { configuration: drawn, tokens } = options
-  const start = (kind: string, count: number, program: ClientProgram): ClientProcess[] =>
+  const start = (kind: string, count: number, program: ClientProgram) =>
     startSome(options, kind, count, program)
   return [
     ...start('keys', drawn.keyClients, runKeyClient),

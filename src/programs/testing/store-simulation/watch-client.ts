@@ -15,12 +15,13 @@ export const runWatchClient: ClientProgram = async (context) => {
   await Promise.all([watchOn(context, 1), watchOn(context, 2)])
 }
 
+/** Opens one watch after another on a random range, and records what each receives. */
 async function watchOn(context: ClientContext, number: number): Promise<void> {
   const { random } = context
   const range = random.pick([keyRange, txnRange, everything, { key: 'k1' }])
-  let toldUntil: number | undefined
+  let lastRevision: number | undefined
   for (let turn = 1; !context.isStopping(); turn++) {
-    const fromRevision = chooseRevision(context, toldUntil)
+    const fromRevision = chooseRevision(context, lastRevision)
     const request: WatchRequest = {
       ...range,
       fromRevision,
@@ -36,20 +37,16 @@ async function watchOn(context: ClientContext, number: number): Promise<void> {
       isLive: true,
     }
     context.observations.watches.push(observation)
-    await listen(
-      context,
-      request,
-      observation,
-      random.chance(0.5) ? random.exponential(4_000) : Number.POSITIVE_INFINITY,
-    )
-    toldUntil = observation.toldUntil
+    const listenMs = random.chance(0.5) ? random.exponential(4_000) : Number.POSITIVE_INFINITY
+    await listen(context, request, observation, listenMs)
+    lastRevision = observation.toldUntil
   }
 }
 
 /** Starts where the last watch ended or somewhat before. A first watch starts now, or at revision 1. */
-function chooseRevision({ random }: ClientContext, toldUntil: number | undefined): number | undefined {
-  if (toldUntil === undefined) return random.chance(0.5) ? undefined : 1
-  return random.chance(0.7) ? toldUntil + 1 : Math.max(1, toldUntil - random.integer(0, 20))
+function chooseRevision({ random }: ClientContext, lastRevision: number | undefined): number | undefined {
+  if (lastRevision === undefined) return random.chance(0.5) ? undefined : 1
+  return random.chance(0.7) ? lastRevision + 1 : Math.max(1, lastRevision - random.integer(0, 20))
 }
 
 /** Records the watch's batches for `forMs`, or until the watch ends. */

@@ -21,12 +21,14 @@ export interface Access {
   readonly writes: ReadonlyMap<string, CanonicalValue>
 }
 
+/** An operation with the values that it read (`seen`) and wrote, before its reads are traced to their writers. */
 interface Decoded {
   readonly operation: Operation
   readonly seen: readonly (readonly [key: string, value: CanonicalValue])[]
   readonly writes: ReadonlyMap<string, CanonicalValue>
 }
 
+/** The model name that error messages give. */
 const model = 'unique-values'
 
 /**
@@ -45,11 +47,11 @@ export function traceAccesses(
     .map((operation) => decode(operation, findings))
   const writers = writersOf(decoded)
   const sources = new Map(decoded.map((each) => [each, sourcesOf(each, writers, findings)]))
-  const read = new Set([...sources.values()].flatMap((each) => [...each.values()]))
+  const readWriters = new Set([...sources.values()].flatMap((each) => [...each.values()]))
   const accesses = new Map<Decoded, Access & { readonly reads: Map<string, Access | undefined> }>()
   for (const each of decoded) {
     const { operation, writes } = each
-    if (operation.outcome !== 'ok' && !read.has(each)) continue
+    if (operation.outcome !== 'ok' && !readWriters.has(each)) continue
     const session = sessionOf(operation)
     accesses.set(each, { id: accesses.size, operation, session, reads: new Map(), writes })
   }
@@ -107,6 +109,7 @@ function decode(operation: Operation, findings: FindingsCollector): Decoded {
   return { operation, seen: [...seen], writes }
 }
 
+/** Maps each written `[key, value]`, as JSON, to the operation that wrote it. */
 function writersOf(decoded: readonly Decoded[]): Map<string, Decoded> {
   const writers = new Map<string, Decoded>()
   for (const each of decoded)
@@ -119,6 +122,7 @@ function writersOf(decoded: readonly Decoded[]): Map<string, Decoded> {
   return writers
 }
 
+/** Finds the writer of each value that `reader` saw. A key that had no value maps to `undefined`. */
 function sourcesOf(
   reader: Decoded,
   writers: ReadonlyMap<string, Decoded>,

@@ -21,16 +21,19 @@ export class OrderGraph<Reason> {
     return this.#into[node] ?? []
   }
 
-  /** Sorts the nodes topologically, or returns a cycle if that is impossible. */
+  /** Sorts the nodes topologically, by a depth-first search against the edges. Returns a cycle if there is one. */
   sort(): { readonly order: readonly number[] } | { readonly cycle: readonly Edge<Reason>[] } {
     const order: number[] = []
     const edgesVisited = new Int32Array(this.#into.length)
+    // A node is `open` while it is on the search path, so an edge from an open node closes a cycle.
     const states = new Array<'open' | 'done' | undefined>(this.#into.length)
     for (let root = 0; root < states.length; root++) {
       const path = states[root] === undefined ? [root] : []
       for (let node = path.at(-1); node !== undefined; node = path.at(-1)) {
         states[node] = 'open'
-        const edge = this.into(node)[(edgesVisited[node] as number)++]
+        const visited = edgesVisited[node] as number
+        edgesVisited[node] = visited + 1
+        const edge = this.into(node)[visited]
         if (edge === undefined) {
           states[node] = 'done'
           order.push(path.pop() as number)

@@ -14,6 +14,7 @@ export class Precedence {
   readonly accesses: readonly Access[]
   readonly chains: Access[][] = []
   readonly #graph: OrderGraph<string>
+  /** For each access, by id: its chain, and its index in that chain. */
   readonly #places: { readonly chain: number; readonly place: number }[] = []
   /** For each key, the writers of each chain. */
   readonly #writers = new Map<string, Access[][]>()
@@ -24,8 +25,10 @@ export class Precedence {
     this.#graph = new OrderGraph(accesses.length)
     for (const [before, access] of inSessionOrder(accesses)) {
       const continues = before !== undefined && access.operation.outcome === 'ok'
-      const chain = continues ? this.chainOf(before) : this.chains.push([]) - 1
-      this.#places.push({ chain, place: (this.chains[chain] as Access[]).push(access) - 1 })
+      const chain = continues ? this.chainOf(before) : this.chains.length
+      const members = (this.chains[chain] ??= [])
+      this.#places.push({ chain, place: members.length })
+      members.push(access)
       if (before !== undefined) this.add(before, access, sessionOrder)
       for (const writer of access.reads.values())
         if (writer !== undefined) this.add(writer, access, 'is read by')
@@ -61,6 +64,7 @@ export class Precedence {
     if ('cycle' in sorted) {
       const { cycle } = sorted
       const steps = cycle
+        // A run of steps within one session is shown as one step.
         .filter(({ reason }, i) => reason !== sessionOrder || cycle[i + 1]?.reason !== sessionOrder)
         .map(({ reason, to }) => `${reason} ${this.#describe(to)}`)
       const shown = steps.length > maxStepsShown ? [...steps.slice(0, maxStepsShown), '…'] : steps
@@ -86,6 +90,7 @@ export class Precedence {
     )
   }
 
+  /** Adds the access `from`, and all of its past, to the past of the access `id`. */
   #inherit(id: number, from: number): void {
     const past = this.#pasts[id] as Int32Array
     const { chain, place } = this.#places[from] as { chain: number; place: number }

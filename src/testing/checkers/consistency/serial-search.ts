@@ -27,6 +27,7 @@ export class SerialSearch {
     this.#count(this.#keysRead.get(undefined) ?? [], 1)
   }
 
+  /** Searches depth first. `path` holds the placed accesses, each with the alternatives that are still untried. */
   run(maxSteps: number): Verdict {
     const visited = new Set<string>()
     const path: { readonly access: Access; readonly others: Access[] }[] = []
@@ -59,6 +60,7 @@ export class SerialSearch {
     return harmless === undefined ? ready.sort((a, b) => a.id - b.id) : [harmless]
   }
 
+  /** Whether the access's whole past is placed, and no other access has yet to read a value that it overwrites. */
   #isReady(access: Access): boolean {
     if (this.#order.pastOf(access).some((count, i) => count > (this.#placed[i] as number))) return false
     const { reads, writes } = access

@@ -59,6 +59,7 @@ function contradictionIn(touches: readonly Touch[]): (readonly [Touch, Touch])[]
     const { access, kind, version } = touch
     const before = last.get(access.session)
     if (access.operation.outcome === 'ok') last.set(access.session, touch)
+    // Anything may follow the initial version, and a version may be read again. A return to the initial one may not.
     if (before?.version === undefined || (before.version === version && kind === 'read')) continue
     if (version === undefined) return [[before, touch]]
     graph.add(versions.get(before.version) as number, versions.get(version) as number, [before, touch])

@@ -57,6 +57,7 @@ export function* missedWrites(
   accesses: readonly Access[],
   { versionOf }: WriteOrderOptions,
 ): Generator<{ readonly reader: Access; readonly missed: Access }> {
+  // A write has certainly taken effect once it has returned, or once a read of its value has.
   const knownAt = new Map(accesses.map((access) => [access, access.operation.returnedAt]))
   for (const { operation, reads } of accesses)
     for (const writer of reads.values())
@@ -66,14 +67,15 @@ export function* missedWrites(
   for (const reader of accesses)
     for (const [key, source] of reader.reads) {
       const writes = writesOf.get(key) ?? []
-      const seen =
+      const rankSeen =
         source === undefined ? -Infinity : (versionOf?.(source.operation) ?? (knownAt.get(source) as number))
-      const missed = writes[firstWhere(writes.length, (i) => (writes[i] as Write).rank > seen)]?.first
+      const missed = writes[firstWhere(writes.length, (i) => (writes[i] as Write).rank > rankSeen)]?.first
       if (missed !== undefined && missed.operation.returnedAt < reader.operation.calledAt)
         yield { reader, missed }
     }
 }
 
+/** A write of one key. `rank` orders the writes: it is their version, or else the time of their call. */
 interface Write {
   readonly key: string
   readonly rank: number
@@ -81,6 +83,7 @@ interface Write {
   first: Access
 }
 
+/** Returns the writes of each key, in order of rank. */
 function acknowledgedWrites(
   accesses: readonly Access[],
   rankOf: (write: Operation) => number,

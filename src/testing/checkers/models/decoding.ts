@@ -37,6 +37,23 @@ export function booleanResult(model: string, operation: Operation): boolean | un
   )
 }
 
+/** The list of steps that a `txn` was called with. */
+export function stepsOf(model: string, operation: Operation): readonly JsonValue[] {
+  const { input } = operation
+  if (Array.isArray(input)) return input
+  const problem = `the value of the call is ${shown(input)}, but must be a list of steps`
+  throw malformedOperation(model, operation, problem)
+}
+
+/** The results of the `count` steps of a `txn`, or none if its outcome is unknown. */
+export function resultsOf(model: string, operation: Operation, count: number): readonly JsonValue[] {
+  const { output, outcome } = operation
+  if (outcome !== 'ok') return []
+  if (Array.isArray(output) && output.length === count) return output
+  const problem = `the result is ${shown(output)}, but must be a list of ${count} results`
+  throw malformedOperation(model, operation, problem)
+}
+
 export function shown(value: JsonValue | undefined): string {
   return value === undefined ? 'absent' : shorten(JSON.stringify(value))
 }

@@ -13,7 +13,7 @@ import {
   stepCell,
   unobservedCellChange,
 } from './cell.ts'
-import { malformedOperation, shown, unknownOperation } from './decoding.ts'
+import { malformedOperation, resultsOf, shown, stepsOf, unknownOperation } from './decoding.ts'
 
 /** The state of the key-value model. Keys that have the initial value are omitted. */
 export type KvState = ReadonlyMap<string, CanonicalValue>
@@ -74,36 +74,20 @@ function decode(operation: Operation, options: CellOptions): KvOp {
 }
 
 function decodeTxn(operation: Operation, options: CellOptions): KvOp {
-  const { input, output, outcome } = operation
   const steps = txnSteps(operation)
-  if (outcome === 'ok' && !(Array.isArray(output) && output.length === steps.length)) {
-    const given = `the result is ${shown(output)}, but must be a list of ${steps.length} results`
-    throw malformedOperation(name, operation, given)
-  }
+  const results = resultsOf(name, operation, steps.length)
   return steps.map(([verb, key, value], i) => {
     if ((verb === 'put' || verb === 'append') && value !== undefined)
       return { key, cell: { type: verb === 'put' ? 'write' : verb, value: canonicalValue(value) } }
     if (verb === 'delete') return { key, cell: { type: 'delete', existed: undefined } }
-    const seen = outcome === 'ok' ? (output as readonly JsonValue[])[i] : undefined
-    if (verb === 'get') return { key, cell: decodeRead(operation, seen, options) }
-    throw malformedOperation(
-      name,
-      operation,
-      `step ${i + 1} of ${shown(input)} is not a get, put, append or delete`,
-    )
+    if (verb === 'get') return { key, cell: decodeRead(operation, results[i], options) }
+    const problem = `step ${i + 1} of ${shown(operation.input)} is not a get, put, append or delete`
+    throw malformedOperation(name, operation, problem)
   })
 }
 
-function txnSteps(operation: Operation): readonly (readonly [JsonValue, string, JsonValue | undefined])[] {
-  const { input } = operation
-  if (!Array.isArray(input)) {
-    throw malformedOperation(
-      name,
-      operation,
-      `the value of the call is ${shown(input)}, but must be a list of steps`,
-    )
-  }
-  return input.map((step: JsonValue) => {
+function txnSteps(operation: Operation): (readonly [verb: JsonValue, key: string, value?: JsonValue])[] {
+  return stepsOf(name, operation).map((step) => {
     if (Array.isArray(step) && typeof step[1] === 'string') {
       return [step[0] as JsonValue, step[1], step[2] as JsonValue | undefined] as const
     }
@@ -111,6 +95,9 @@ function txnSteps(operation: Operation): readonly (readonly [JsonValue, string, 
   })
 }
 
+/**
+ * Applies the steps in order, and copies the state at the first change. Returns `undefined` for an impossible result.
+ */
 function step(state: KvState, op: KvOp, initial: CanonicalValue): KvState | undefined {
   let after: Map<string, CanonicalValue> | undefined
   for (const { key, cell } of op) {

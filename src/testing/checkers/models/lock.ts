@@ -51,8 +51,9 @@ function decode(operation: Operation): LockOp {
     return { type: op, token: tokenOf(operation, output) }
   }
   if (op !== 'release' && op !== 'expire') throw unknownOperation(name, operation, operations)
-  const ended = outcome !== 'ok' || typeof output === 'boolean' ? output : true
-  return { type: op, token: tokenOf(operation, input), ended: typeof ended === 'boolean' ? ended : undefined }
+  const token = tokenOf(operation, input)
+  if (typeof output === 'boolean') return { type: op, token, ended: output }
+  return { type: op, token, ended: outcome === 'ok' ? true : undefined }
 }
 
 function tokenOf(operation: Operation, value: JsonValue | undefined): number {
@@ -68,6 +69,10 @@ function acquire(state: LockState, token: number | 'refused' | undefined): LockS
   return token > state.token ? { isHeld: true, token, isExact: true } : undefined
 }
 
+/**
+ * Applies a release or an expiry. If the held token is inexact, any token from its lower bound up may be the
+ * holder's.
+ */
 function end(state: LockState, op: LockOp & { type: 'release' | 'expire' }): LockState | undefined {
   const canHold = state.isHeld && (state.isExact ? op.token === state.token : op.token >= state.token)
   if (op.ended === false) return canHold && state.isExact ? undefined : state

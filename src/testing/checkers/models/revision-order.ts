@@ -4,8 +4,10 @@ import { canonicalNull } from '../canonical-value.ts'
 import type { DecodedOperation, WholeHistoryFault } from '../sequential-model.ts'
 import type { VersionedOp } from './versioned-kv.ts'
 
-/** Replays one key's operations in this order. Returns the index of the first whose result is impossible, if any. */
-export type KeyReplay = (ops: readonly VersionedOp[]) => number | undefined
+/** Replays one key's operations in this order. Returns the first whose result is impossible, if any. */
+export type KeyReplay = (
+  ofKey: readonly DecodedOperation<VersionedOp>[],
+) => DecodedOperation<VersionedOp> | undefined
 
 /** The inclusive range of store revisions at which an operation can have taken effect. */
 interface Span {
@@ -85,8 +87,10 @@ function replayByRevision(
   const known = operations.filter(({ op }) => op.storeRevision !== undefined)
   for (const [key, ofKey] of grouped(known, ({ op }) => op.key)) {
     if (keysWithUnknownRevision.has(key)) continue
-    ofKey.sort((a, b) => (a.op.storeRevision ?? 0) - (b.op.storeRevision ?? 0) || made(b) - made(a))
-    const wrong = ofKey[replay(ofKey.map(({ op }) => op)) ?? -1]
+    ofKey.sort(
+      (a, b) => (a.op.storeRevision ?? 0) - (b.op.storeRevision ?? 0) || changesFirst(b) - changesFirst(a),
+    )
+    const wrong = replay(ofKey)
     if (wrong === undefined) continue
     const message = `at store revision ${wrong.op.storeRevision} the key cannot have given this result`
     return { message, operations: [wrong.operation] }
@@ -95,7 +99,7 @@ function replayByRevision(
 }
 
 /** A sort key: an applied change (1) comes before the reads at its revision (0). */
-function made({ op }: DecodedOperation<VersionedOp>): number {
+function changesFirst({ op }: DecodedOperation<VersionedOp>): number {
   return op.type === 'change' && op.applied === true ? 1 : 0
 }
 
@@ -145,23 +149,23 @@ function isChange({ decoded: { op } }: Span): boolean {
 function findStepBack(spans: readonly Span[]): WholeHistoryFault | undefined {
   const byCall = [...spans].sort((a, b) => a.decoded.operation.calledAt - b.decoded.operation.calledAt)
   const byReturn = [...spans].sort((a, b) => a.decoded.operation.returnedAt - b.decoded.operation.returnedAt)
-  let passed: { readonly revision: number; readonly by: Span } | undefined
+  let reached: { readonly revision: number; readonly by: Span } | undefined
   let returned = 0
   for (const span of byCall) {
     const { operation } = span.decoded
     for (; returned < byReturn.length; returned++) {
       const earlier = byReturn[returned] as Span
       if (earlier.decoded.operation.returnedAt >= operation.calledAt) break
-      if (passed === undefined || earlier.min > passed.revision)
-        passed = { revision: earlier.min, by: earlier }
+      if (reached === undefined || earlier.min > reached.revision)
+        reached = { revision: earlier.min, by: earlier }
     }
     // A change creates a new revision, so that must be above every one that has been reached.
     const limit = isChange(span) ? span.max - 1 : span.max
-    if (passed !== undefined && passed.revision > limit) {
+    if (reached !== undefined && reached.revision > limit) {
       const seen = `took effect at revision ${span.max} at the latest`
       return {
-        message: `an operation ${seen}, but was called after another had returned from revision ${passed.revision}`,
-        operations: [passed.by.decoded.operation, operation],
+        message: `an operation ${seen}, but was called after another had returned from revision ${reached.revision}`,
+        operations: [reached.by.decoded.operation, operation],
       }
     }
   }

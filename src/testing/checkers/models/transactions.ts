@@ -2,7 +2,7 @@ import type { JsonValue } from '../../../core/base/json-value.ts'
 import type { Operation } from '../../history/operation.ts'
 import { canonicalNull, type CanonicalValue, canonicalValue } from '../canonical-value.ts'
 import type { SequentialModel } from '../sequential-model.ts'
-import { malformedOperation, shown, unknownOperation } from './decoding.ts'
+import { malformedOperation, resultsOf, shown, stepsOf, unknownOperation } from './decoding.ts'
 import { kvModel, type KvState } from './kv.ts'
 
 /** One step of a transaction. `seen` is the value that it read, and is absent if the outcome is unknown. */
@@ -46,49 +46,36 @@ export function transactionsModel(): SequentialModel<KvState, TransactionOp> {
 
 function decode(operation: Operation): TransactionOp {
   if (operation.op !== 'txn') throw unknownOperation(name, operation, ['txn'])
-  const { input, output, outcome } = operation
-  if (!Array.isArray(input))
-    throw malformedOperation(
-      name,
-      operation,
-      `the value of the call is ${shown(input)}, but must be a list of steps`,
-    )
-  if (outcome === 'ok' && !(Array.isArray(output) && output.length === input.length))
-    throw malformedOperation(
-      name,
-      operation,
-      `the result is ${shown(output)}, but must be a list of ${input.length} results`,
-    )
-  return input.map((givenStep: JsonValue, i) => {
-    const decoded = decodeStep(givenStep, outcome === 'ok' ? (output as readonly JsonValue[])[i] : undefined)
+  const steps = stepsOf(name, operation)
+  const results = resultsOf(name, operation, steps.length)
+  return steps.map((givenStep, i) => {
+    const decoded = decodeStep(givenStep, results[i])
     if (decoded !== undefined) return decoded
-    throw malformedOperation(
-      name,
-      operation,
-      `${shown(givenStep)} must be one of ${forms}; a range returns an object`,
-    )
+    const problem = `${shown(givenStep)} must be one of ${forms}; a range returns an object`
+    throw malformedOperation(name, operation, problem)
   })
 }
 
 function decodeStep(givenStep: JsonValue, result: JsonValue | undefined): Step | undefined {
-  const [verb, key, more] = Array.isArray(givenStep) ? (givenStep as readonly JsonValue[]) : []
+  const [verb, key, third] = Array.isArray(givenStep) ? (givenStep as readonly JsonValue[]) : []
   if (typeof key !== 'string') return undefined
   const seen = result === undefined ? undefined : canonicalValue(result)
   if (verb === 'get') return { verb, key, seen }
   if (verb === 'delete') return { verb: 'put', key, value: canonicalNull }
-  if (more === undefined) return undefined
-  if (verb === 'if') return { verb, key, seen, value: canonicalValue(more) }
-  if (verb === 'put') return { verb, key, value: canonicalValue(more) }
-  if (verb !== 'range' || typeof more !== 'string') return undefined
-  if (result === undefined) return { verb, key, end: more }
+  if (third === undefined) return undefined
+  if (verb === 'if') return { verb, key, seen, value: canonicalValue(third) }
+  if (verb === 'put') return { verb, key, value: canonicalValue(third) }
+  if (verb !== 'range' || typeof third !== 'string') return undefined
+  if (result === undefined) return { verb, key, end: third }
   if (typeof result !== 'object' || result === null || Array.isArray(result)) return undefined
   const entries = Object.entries(result).map(([each, value]) => [each, canonicalValue(value)] as const)
-  return { verb, key, end: more, seen: new Map(entries) }
+  return { verb, key, end: third, seen: new Map(entries) }
 }
 
+/** Applies a transaction. Returns `undefined` if one of its reads saw anything other than the state at that step. */
 function step(state: KvState, op: TransactionOp): KvState | undefined {
   let after: Map<string, CanonicalValue> | undefined
-  let holds = true
+  let conditionsHold = true
   for (const each of op) {
     const now = after ?? state
     const value = now.get(each.key) ?? canonicalNull
@@ -96,8 +83,8 @@ function step(state: KvState, op: TransactionOp): KvState | undefined {
       if (each.seen !== undefined && !isRange(now, each.key, each.end, each.seen)) return undefined
     } else if (each.verb !== 'put') {
       if (each.seen !== undefined && each.seen !== value) return undefined
-      if (each.verb === 'if' && each.value !== value) holds = false
-    } else if (holds && each.value !== value) {
+      if (each.verb === 'if' && each.value !== value) conditionsHold = false
+    } else if (conditionsHold && each.value !== value) {
       after ??= new Map(state)
       if (each.value === canonicalNull) after.delete(each.key)
       else after.set(each.key, each.value)

@@ -3,7 +3,7 @@ import type { Operation } from '../../history/operation.ts'
 import { canonicalNull, type CanonicalValue, canonicalValue, hashText, mixHash } from '../canonical-value.ts'
 import { partitionByKey, type SequentialModel } from '../sequential-model.ts'
 import { malformedOperation, memberOf, shown, unknownOperation } from './decoding.ts'
-import { findRevisionFault } from './revision-order.ts'
+import { findRevisionFault, type KeyReplay } from './revision-order.ts'
 
 export interface VersionedState {
   /** `null` while the key does not exist. */
@@ -137,11 +137,11 @@ function step(state: VersionedState, op: VersionedOp): VersionedState | undefine
   return op.type === 'get' ? get(state, op) : change(state, op)
 }
 
-function replayKey(ops: readonly VersionedOp[]): number | undefined {
+const replayKey: KeyReplay = (ofKey) => {
   let state = initial
-  for (const [i, op] of ops.entries()) {
-    const after = step(state, op)
-    if (after === undefined) return i
+  for (const decoded of ofKey) {
+    const after = step(state, decoded.op)
+    if (after === undefined) return decoded
     state = after
   }
   return undefined
@@ -160,6 +160,7 @@ function pinRevision(state: VersionedState, revision: number): VersionedState | 
   return revision >= state.revision ? { ...state, revision, isExact: true } : undefined
 }
 
+/** Applies a put or a delete (no `expected`), or a compare-and-set. Returns `undefined` if its result is impossible. */
 function change(state: VersionedState, op: VersionedOp & { type: 'change' }): VersionedState | undefined {
   const exists = state.value !== canonicalNull
   if (op.expected === undefined) {

@@ -3,7 +3,7 @@ import { createDeferred } from '../../../core/base/deferred.ts'
 import { blobLimits, type Blobs } from '../../../core/contracts/blobs.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { type BlobCases, type BlobScene, checkBytes, joined, patterned, streamOf } from '../blob-scene.ts'
-import { refused, refusedChange } from '../refusals.ts'
+import { invalidChange, oversizedChange, refused, refusedChange, staleChange } from '../refusals.ts'
 import { raise } from './conditions.ts'
 import { timeless } from './contents.ts'
 
@@ -26,6 +26,7 @@ async function stuckPut(
   return { put }
 }
 
+/** Conformance cases for a blob engine, by title. Each gets a `scene`: a client, and a key prefix of its own. */
 export const argumentCases: BlobCases = {
   async 'wrong arguments are refused, and change nothing'(scene) {
     const { blobs } = scene
@@ -48,8 +49,7 @@ export const argumentCases: BlobCases = {
       () => blobs.delete(''),
       () => blobs.beginUpload(''),
     ]
-    for (const [i, change] of changes.entries())
-      await refusedChange(change(), 'invalid-argument', `invalid write number ${i}`)
+    for (const [i, change] of changes.entries()) await invalidChange(change(), `invalid write number ${i}`)
     check.deepEqual([await scene.names(), await blobs.listParts(upload)], [[], []])
     await scene.put('a', 'a')
     const reads = [
@@ -61,13 +61,12 @@ export const argumentCases: BlobCases = {
       await refused(read(), 'invalid-argument', `invalid read number ${i}`)
   },
   async 'keys and attributes have a limit in bytes'(scene) {
-    await refusedChange(
+    await oversizedChange(
       scene.put('é'.repeat(blobLimits.keyBytesMax / 2), ''),
-      'too-large',
       'a put with an oversized key',
     )
     const a = 'x'.repeat(blobLimits.maxAttributeBytes)
-    await refusedChange(scene.put('a', '', { metadata: { a } }), 'too-large', 'a put with oversized metadata')
+    await oversizedChange(scene.put('a', '', { metadata: { a } }), 'a put with oversized metadata')
     const metadata = { a: a.slice(100) }
     await scene.put('a', '', { metadata })
     check.deepEqual((await scene.blobs.head(scene.key()))?.metadata, metadata)
@@ -145,9 +144,8 @@ export const faultCases: BlobCases = {
       await scene.blobs.completeUpload(upload, [part])
       check.equal(await scene.text('parts'), 'x')
       if (scene.blobs.raiseFence === undefined) return
-      await refusedChange(
+      await staleChange(
         scene.put('a', 'no', { fence: { name, token: 1 } }),
-        'stale-token',
         'a put with a stale fencing token',
       )
     },

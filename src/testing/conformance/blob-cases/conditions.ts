@@ -1,10 +1,11 @@
 import { strict as check } from 'node:assert'
 import type { BlobConditions, BlobFence } from '../../../core/contracts/blobs.ts'
 import type { BlobCases, BlobScene } from '../blob-scene.ts'
-import { failureOf, refusedChange } from '../refusals.ts'
+import { conflictingChange, failureOf, staleChange } from '../refusals.ts'
 
 const proves = 'conditional-writes'
 
+/** Races six puts under the same conditions, and checks that exactly one succeeds. */
 async function oneWins(scene: BlobScene, conditions: BlobConditions, round: string): Promise<void> {
   const texts = ['1', '2', '3', '4', '5', '6'].map((each) => round + each)
   const failures = await Promise.all(texts.map((text) => failureOf(scene.put('a', text, conditions))))
@@ -25,35 +26,29 @@ export function raise(scene: BlobScene, fence: BlobFence): Promise<void> {
   return Promise.resolve(scene.blobs.raiseFence?.(fence))
 }
 
+/** Conformance cases for conditional writes of blobs. `proves` names the declared guarantee that a case checks. */
 export const conditionCases: BlobCases = {
   'a put and a delete happen only if their condition holds': {
     proves,
     async play(scene) {
       const old = await scene.put('a', 'old', { ifAbsent: true })
-      await refusedChange(
+      await conflictingChange(
         scene.put('a', 'no', { ifAbsent: true }),
-        'conflict',
         'a put with ifAbsent on an existing blob',
       )
       const { etag } = await scene.put('a', 'new', { ifMatch: old.etag })
       for (const ifMatch of [old.etag, '*', `x", "${etag}`, 'é\n']) {
-        await refusedChange(scene.put('a', 'no', { ifMatch }), 'conflict', `a put with ifMatch ${ifMatch}`)
-        await refusedChange(
+        await conflictingChange(scene.put('a', 'no', { ifMatch }), `a put with ifMatch ${ifMatch}`)
+        await conflictingChange(
           scene.blobs.delete(scene.key(), { ifMatch }),
-          'conflict',
           `a delete with ifMatch ${ifMatch}`,
         )
       }
       check.equal(await scene.text('a'), 'new')
       await scene.blobs.delete(scene.key(), { ifMatch: etag })
-      await refusedChange(
-        scene.put('a', 'no', { ifMatch: etag }),
-        'conflict',
-        'a put with ifMatch on a missing blob',
-      )
-      await refusedChange(
+      await conflictingChange(scene.put('a', 'no', { ifMatch: etag }), 'a put with ifMatch on a missing blob')
+      await conflictingChange(
         scene.blobs.delete(scene.key(), { ifMatch: etag }),
-        'conflict',
         'a delete with ifMatch on a missing blob',
       )
       await scene.put('a', 'again', { ifAbsent: true })
@@ -70,9 +65,8 @@ export const conditionCases: BlobCases = {
     proves,
     async play(scene) {
       const body = interrupted('slow', () => scene.put('a', 'quick'))
-      await refusedChange(
+      await conflictingChange(
         scene.blobs.put(scene.key(), body, { ifAbsent: true }),
-        'conflict',
         'the slower of two puts with ifAbsent',
       )
       check.equal(await scene.text('a'), 'quick')
@@ -85,7 +79,7 @@ export const conditionCases: BlobCases = {
       const parts = [await scene.blobs.putPart(upload, 1, Buffer.from('parts'))]
       const { etag } = await scene.put('a', 'whole')
       for (const conditions of [{ ifAbsent: true }, { ifMatch: 'other' }])
-        await refusedChange(scene.blobs.completeUpload(upload, parts, conditions), 'conflict', 'completing')
+        await conflictingChange(scene.blobs.completeUpload(upload, parts, conditions), 'completing')
       check.equal(await scene.text('a'), 'whole')
       await scene.blobs.completeUpload(upload, parts, { ifMatch: etag })
       check.equal(await scene.text('a'), 'parts')
@@ -93,6 +87,7 @@ export const conditionCases: BlobCases = {
   },
 }
 
+/** Cases for fencing tokens, which run only if the engine has the ability that `needs` names. */
 export const fenceCases: BlobCases = {
   'a fence refuses lower tokens of its name, and no others': {
     needs: 'fences',
@@ -100,10 +95,9 @@ export const fenceCases: BlobCases = {
       const name = scene.key('writer')
       await scene.put('a', 'before', { fence: { name, token: 1 } })
       for (let i = 0; i < 2; i++) await raise(scene, { name, token: 5 })
-      await refusedChange(raise(scene, { name, token: 4 }), 'stale-token', 'raiseFence() with a lower token')
-      await refusedChange(
+      await staleChange(raise(scene, { name, token: 4 }), 'raiseFence() with a lower token')
+      await staleChange(
         scene.put('a', 'no', { fence: { name, token: 4 } }),
-        'stale-token',
         'a put with a stale fencing token',
       )
       check.equal(await scene.text('a'), 'before')
@@ -118,7 +112,7 @@ export const fenceCases: BlobCases = {
       const other = await scene.open()
       const body = interrupted('paused', async () => await other.raiseFence?.({ name, token: 2 }))
       const put = scene.blobs.put(scene.key(), body, { fence: { name, token: 1 } })
-      await refusedChange(put, 'stale-token', 'a put that began before the fence was raised')
+      await staleChange(put, 'a put that began before the fence was raised')
       check.deepEqual(await scene.names(), [])
     },
   },

@@ -12,6 +12,7 @@ export function timeless(info: BlobInfo | undefined): Omit<BlobInfo, 'modifiedMs
   return rest
 }
 
+/** Conformance cases for what a blob engine stores. Each gets a `scene`: a client, and a key prefix of its own. */
 export const contentCases: BlobCases = {
   async 'a blob of any size comes back as it was put'(scene) {
     for (const size of [0, 1, 65_535, 65_536, 65_537, 131_072, 2 ** 20, 2 ** 20 + 1]) {

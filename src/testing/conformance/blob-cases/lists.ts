@@ -40,6 +40,7 @@ export const keyCases: BlobCases = {
   },
 }
 
+/** Conformance cases for listing blobs. `scene.names` and `scene.pages` show a common prefix in brackets. */
 export const listCases: BlobCases = {
   async 'a list tells key, size and etag of the blobs with its prefix'(scene) {
     await putAll(scene, 'a c')

@@ -2,11 +2,12 @@ import { strict as check } from 'node:assert'
 import { createHash } from 'node:crypto'
 import type { PartName, UploadName } from '../../../core/contracts/blobs.ts'
 import { type BlobCases, type BlobScene, checkBytes, patterned, streamOf } from '../blob-scene.ts'
-import { refused, refusedChange } from '../refusals.ts'
+import { invalidChange, refused, refusedChange } from '../refusals.ts'
 import { timeless } from './contents.ts'
 
 const md5 = (bytes: Uint8Array): Buffer => createHash('md5').update(bytes).digest()
 
+/** Checks that every call on an upload fails with `not-found`. */
 async function checkEnded({ blobs }: BlobScene, upload: UploadName, part: PartName): Promise<void> {
   await refusedChange(
     blobs.putPart(upload, 1, Buffer.from('late')),
@@ -22,6 +23,7 @@ async function checkEnded({ blobs }: BlobScene, upload: UploadName, part: PartNa
   await refusedChange(blobs.abortUpload(upload), 'not-found', 'abortUpload() on a missing upload')
 }
 
+/** Conformance cases for multipart uploads. Each gets a `scene`: a client, and a key prefix of its own. */
 export const uploadCases: BlobCases = {
   async 'parts from several clients, in any order, make one blob'(scene) {
     const { blobs } = scene
@@ -81,8 +83,7 @@ export const uploadCases: BlobCases = {
     const two = await blobs.putPart(upload, 2, Buffer.from('2'))
     const wrong = [[], [two, one], [one, one], [{ ...one, number: 3 }], [{ ...one, etag: two.etag }]]
     if (scene.options.capabilities.partBytesMin > 1) wrong.push([one, two])
-    for (const parts of wrong)
-      await refusedChange(blobs.completeUpload(upload, parts), 'invalid-argument', JSON.stringify(parts))
+    for (const parts of wrong) await invalidChange(blobs.completeUpload(upload, parts), JSON.stringify(parts))
     await blobs.completeUpload(upload, [two])
     check.equal(await scene.text('a'), '2')
   },

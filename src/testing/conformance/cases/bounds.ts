@@ -2,7 +2,7 @@ import { strict as check } from 'node:assert'
 import type { ByteString } from '../../../core/base/bytes.ts'
 import type { Compare, Operation, RangeRequest, WatchRequest } from '../../../core/contracts/store.ts'
 import type { Cases } from '../conformance-case.ts'
-import { refused, refusedChange } from '../refusals.ts'
+import { invalidChange, oversizedChange, refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
 /** A key of exactly this many bytes, with the case's prefix. */
@@ -14,6 +14,7 @@ const put = (key: ByteString, value: Uint8Array): Operation => ({ op: 'put', key
 /** An argument that the types forbid. */
 const wrong = (value: unknown): never => value as never
 
+/** Runs `body`, and checks that it changes neither the store's revision nor the case's keys. */
 async function unchanged(scene: Scene, body: () => Promise<void>): Promise<void> {
   await scene.put('before', '1')
   const before = [await scene.revision(), JSON.stringify(await scene.list())]
@@ -32,19 +33,15 @@ export const boundCases: Cases = {
     await scene.txn({ op: 'delete', key: longest })
     await unchanged(scene, async () => {
       const longer = keyOf(scene, keyBytesMax + 1)
-      await refusedChange(scene.txn(put(longer, value)), 'too-large', 'a put of an oversized key')
-      await refusedChange(
-        scene.txn({ op: 'delete', key: longer }),
-        'too-large',
-        'a delete of an oversized key',
-      )
+      await oversizedChange(scene.txn(put(longer, value)), 'a put of an oversized key')
+      await oversizedChange(scene.txn({ op: 'delete', key: longer }), 'a delete of an oversized key')
       await refused(scene.store.range({ key: longer }), 'too-large', 'a read of an oversized key')
       await refused(
         scene.store.range({ key: 'a', end: longer }),
         'too-large',
         'a range read that ends at an oversized key',
       )
-      await refusedChange(scene.txn(put('', value)), 'invalid-argument', 'a put of the empty key')
+      await invalidChange(scene.txn(put('', value)), 'a put of the empty key')
     })
   },
   async 'values: the largest is taken, a larger one is not'(scene) {
@@ -55,9 +52,9 @@ export const boundCases: Cases = {
     await scene.delete('a')
     await unchanged(scene, async () => {
       const larger = new Uint8Array(valueBytesMax + 1)
-      await refusedChange(scene.txn(put(scene.key('a'), larger)), 'too-large', 'a put of an oversized value')
+      await oversizedChange(scene.txn(put(scene.key('a'), larger)), 'a put of an oversized value')
       const compare: Compare[] = [{ target: 'value', key: scene.key('a'), op: '=', value: larger }]
-      await refusedChange(scene.store.txn({ compare }), 'too-large', 'a comparison with an oversized value')
+      await oversizedChange(scene.store.txn({ compare }), 'a comparison with an oversized value')
     })
   },
   async 'transactions: as many operations and comparisons as the bound, and no more'(scene) {
@@ -70,21 +67,12 @@ export const boundCases: Cases = {
     const reply = await scene.store.txn({ compare: compares.slice(1), ...most })
     check.deepEqual([reply.succeeded, reply.replies.length], [true, txnOperationsMax])
     await unchanged(scene, async () => {
-      await refusedChange(
-        scene.store.txn({ then: puts }),
-        'too-large',
-        'a transaction with too many operations',
-      )
-      await refusedChange(
+      await oversizedChange(scene.store.txn({ then: puts }), 'a transaction with too many operations')
+      await oversizedChange(
         scene.store.txn({ else: puts }),
-        'too-large',
         'a transaction with too many operations in its else branch',
       )
-      await refusedChange(
-        scene.store.txn({ compare: compares }),
-        'too-large',
-        'a transaction with too many comparisons',
-      )
+      await oversizedChange(scene.store.txn({ compare: compares }), 'a transaction with too many comparisons')
     })
   },
   async 'transactions: no more bytes than the bound in all'(scene) {
@@ -96,22 +84,18 @@ export const boundCases: Cases = {
     await scene.txn(...puts.slice(0, -2))
     await scene.txn({ op: 'delete', ...scene.range })
     await unchanged(scene, async () => {
-      await refusedChange(scene.txn(...puts), 'too-large', 'a transaction that is too large')
+      await oversizedChange(scene.txn(...puts), 'a transaction that is too large')
     })
   },
   'keys and values that are none are refused': (scene) =>
     unchanged(scene, async () => {
       const value = new Uint8Array(1)
       for (const key of ['caf\u0119', wrong(5), wrong(undefined), wrong(null), wrong(value)]) {
-        await refusedChange(scene.txn(put(key, value)), 'invalid-argument', `a put of the key ${key}`)
+        await invalidChange(scene.txn(put(key, value)), `a put of the key ${key}`)
         await refused(scene.store.range({ key }), 'invalid-argument', `a read of the key ${key}`)
       }
       for (const bad of [wrong('text'), wrong(undefined), wrong([1, 2]), wrong(5)]) {
-        await refusedChange(
-          scene.txn(put(scene.key('a'), bad)),
-          'invalid-argument',
-          `a put of the invalid value ${bad}`,
-        )
+        await invalidChange(scene.txn(put(scene.key('a'), bad)), `a put of the invalid value ${bad}`)
       }
     }),
   'reads: limits, revisions and orders that are none are refused': (scene) =>
@@ -129,7 +113,7 @@ export const boundCases: Cases = {
         const request = { ...scene.range, ...part }
         const what = `a range with ${JSON.stringify(part)}`
         await refused(scene.store.range(request), 'invalid-argument', what)
-        await refusedChange(scene.txn({ op: 'range', ...request }), 'invalid-argument', `${what} in a txn`)
+        await invalidChange(scene.txn({ op: 'range', ...request }), `${what} in a txn`)
       }
     }),
   'transactions: comparisons and operations that are none are refused': (scene) =>
@@ -145,17 +129,13 @@ export const boundCases: Cases = {
       ]
       for (const part of bad) {
         const what = `the comparison ${JSON.stringify(part)}`
-        await refusedChange(scene.store.txn({ compare: [wrong(part)] }), 'invalid-argument', what)
+        await invalidChange(scene.store.txn({ compare: [wrong(part)] }), what)
       }
       for (const part of [null, { op: 'move', key: 'a' }, { ...scene.putting('a', '1'), lease: -1 }]) {
         const what = `the operation ${JSON.stringify(part)}`
-        await refusedChange(scene.txn(wrong(part)), 'invalid-argument', what)
+        await invalidChange(scene.txn(wrong(part)), what)
       }
-      await refusedChange(
-        scene.store.txn({ then: wrong('all') }),
-        'invalid-argument',
-        'a transaction whose branch is not a list',
-      )
+      await invalidChange(scene.store.txn({ then: wrong('all') }), 'a transaction whose branch is not a list')
     }),
   async 'leases: a time within the bounds is granted, another refused'(scene) {
     const { leaseTtlMsMin, leaseTtlMsMax } = scene.limits
@@ -164,16 +144,12 @@ export const boundCases: Cases = {
     check.ok(longest.ttlMs >= leaseTtlMsMax && longest.ttlMs < leaseTtlMsMax + step, `${longest.ttlMs} ms`)
     const bad = [leaseTtlMsMin - 1, leaseTtlMsMax + 1, 0, -1, leaseTtlMsMin + 0.5, Number.NaN, wrong('1s')]
     for (const ttlMs of bad) {
-      await refusedChange(scene.store.grantLease({ ttlMs }), 'invalid-argument', `a lease of ${ttlMs} ms`)
+      await invalidChange(scene.store.grantLease({ ttlMs }), `a lease of ${ttlMs} ms`)
     }
   },
   async 'leases: ids that are none are refused'(scene) {
     for (const lease of [0, -1, 1.5, 2 ** 53, wrong('1')]) {
-      await refusedChange(
-        scene.store.revokeLease(lease),
-        'invalid-argument',
-        `revoking the invalid lease id ${lease}`,
-      )
+      await invalidChange(scene.store.revokeLease(lease), `revoking the invalid lease id ${lease}`)
       await refused(scene.store.keepLeaseAlive(lease), 'invalid-argument', `a renewal of lease ${lease}`)
     }
   },
@@ -191,11 +167,7 @@ export const boundCases: Cases = {
   async 'compaction: only to a revision that there is'(scene) {
     const revision = await scene.put('a', '1')
     for (const bad of [0, -1, 1.5, Number.NaN]) {
-      await refusedChange(
-        scene.store.compact(bad),
-        'invalid-argument',
-        `a compaction to the invalid revision ${bad}`,
-      )
+      await invalidChange(scene.store.compact(bad), `a compaction to the invalid revision ${bad}`)
     }
     await refusedChange(
       scene.store.compact(revision + 1),
@@ -217,8 +189,11 @@ export const boundCases: Cases = {
     for (const part of bad) {
       const watch = scene.watch(part)
       await watch.ended()
-      const code = (watch.error as { code?: unknown } | undefined)?.code
-      check.equal(code, 'invalid-argument', `a watch with ${JSON.stringify(part)} ends with the reason`)
+      check.equal(
+        watch.errorCode,
+        'invalid-argument',
+        `a watch with ${JSON.stringify(part)} ends with the reason`,
+      )
       check.equal(watch.batches.length, 0)
     }
   },

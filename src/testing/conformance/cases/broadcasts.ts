@@ -3,7 +3,7 @@ import type { Broadcast, Store } from '../../../core/contracts/store.ts'
 import type { ConformanceAbility } from '../bed.ts'
 import type { Cases, CaseDefinition } from '../conformance-case.ts'
 import { bytesOf } from '../plain.ts'
-import { failureOf, refusedChange } from '../refusals.ts'
+import { failureOf, oversizedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
 function broadcastOf(store: Store): Broadcast {
@@ -42,11 +42,13 @@ async function reached(scene: Scene, sender: Store, store: Store): Promise<void>
   })
 }
 
+/** Makes a case that runs only if the engine has broadcasts, and these further abilities. */
 const needing = (play: CaseDefinition['play'], ...needs: readonly ConformanceAbility[]) => ({
   needs: ['broadcast', ...needs] as const,
   play,
 })
 
+/** Conformance cases for a store's broadcasts, which are messages that it passes on without storing them. */
 export const broadcastCases: Cases = {
   'a message reaches all who listen, the sender too, once each and in order': needing(async (scene) => {
     const { store } = scene
@@ -91,9 +93,8 @@ export const broadcastCases: Cases = {
       await scene.eventually('all broadcast messages arrive', async () => heard.length >= contents.length)
       for (const [i, content] of contents.entries())
         check.ok(Buffer.from(content).equals(heard[i] as Uint8Array), `message ${i} is as it was sent`)
-      await refusedChange(
+      await oversizedChange(
         send(scene, store, Buffer.concat([largest, bytes])),
-        'too-large',
         'broadcasting an oversized message',
       )
     },

@@ -4,21 +4,19 @@ import type { Cases } from '../conformance-case.ts'
 import { failureOf, refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
-/** One invocation of each method of the store. */
-function everyCall(
-  scene: Scene,
-  store: Store,
-  lease: number,
-): readonly [name: string, isMutation: boolean, call: (options: CallOptions) => Promise<unknown>][] {
+type Call = [name: string, refusal: typeof refused, call: (options: CallOptions) => Promise<unknown>]
+
+/** One invocation of each method of the store, with the check that its refusal must pass. */
+function everyCall(scene: Scene, store: Store, lease: number): readonly Call[] {
   return [
-    ['range', false, (options) => store.range(scene.range, options)],
-    ['txn', true, (options) => store.txn({ then: [scene.putting('a', 'changed')] }, options)],
-    ['txn that reads', false, (options) => store.txn({ then: [{ op: 'range', ...scene.range }] }, options)],
-    ['grantLease', true, (options) => store.grantLease({ ttlMs: 600_000 }, options)],
-    ['keepLeaseAlive', false, (options) => store.keepLeaseAlive(lease, options)],
-    ['revokeLease', true, (options) => store.revokeLease(lease, options)],
-    ['leases', false, (options) => store.leases(options)],
-    ['compact', true, (options) => store.compact(1, options)],
+    ['range', refused, (options) => store.range(scene.range, options)],
+    ['txn', refusedChange, (options) => store.txn({ then: [scene.putting('a', 'changed')] }, options)],
+    ['txn that reads', refused, (options) => store.txn({ then: [{ op: 'range', ...scene.range }] }, options)],
+    ['grantLease', refusedChange, (options) => store.grantLease({ ttlMs: 600_000 }, options)],
+    ['keepLeaseAlive', refused, (options) => store.keepLeaseAlive(lease, options)],
+    ['revokeLease', refusedChange, (options) => store.revokeLease(lease, options)],
+    ['leases', refused, (options) => store.leases(options)],
+    ['compact', refusedChange, (options) => store.compact(1, options)],
   ]
 }
 
@@ -69,10 +67,8 @@ export const callCases: Cases = {
     const { lease } = await scene.grant()
     const revision = await scene.put('a', '1')
     const signal = AbortSignal.abort()
-    for (const [name, isMutation, call] of everyCall(scene, scene.store, lease)) {
-      const refusal = isMutation ? refusedChange : refused
+    for (const [name, refusal, call] of everyCall(scene, scene.store, lease))
       await refusal(call({ signal }), 'aborted', `${name} with an aborted signal`)
-    }
     check.equal(await scene.revision(), revision)
     check.deepEqual((await scene.store.keepLeaseAlive(lease)).lease, lease, 'the lease still exists')
   },
@@ -113,13 +109,11 @@ export const callCases: Cases = {
     const { store } = scene
     await Promise.all([store.close(), store.close()])
     await store.close()
-    for (const [name, isMutation, call] of everyCall(scene, store, lease)) {
-      const refusal = isMutation ? refusedChange : refused
+    for (const [name, refusal, call] of everyCall(scene, store, lease))
       await refusal(call({}), 'closed', `${name} after close`)
-    }
     const late = scene.watch({}, store)
     await late.ended()
-    check.equal((late.error as { code?: unknown } | undefined)?.code, 'closed', 'a watch after close')
+    check.equal(late.errorCode, 'closed', 'a watch after close')
   },
   async 'close ends the watches and the calls under way'(scene) {
     const { store } = scene
@@ -139,7 +133,7 @@ export const callCases: Cases = {
       check.ok(error === undefined || error.outcome !== undefined, 'a failed put reports its outcome')
     }
     await watch.ended()
-    check.equal((watch.error as { code?: unknown } | undefined)?.code, 'closed')
+    check.equal(watch.errorCode, 'closed')
   },
   'the end of one client does not concern another': {
     needs: ['clients'],

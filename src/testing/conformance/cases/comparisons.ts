@@ -19,6 +19,16 @@ async function operatorsThatHold(scene: Scene, compareWith: (op: CompareOp) => C
 
 type NumberTarget = Exclude<Compare['target'], 'value'>
 
+function valueOperators(scene: Scene, name: string, text: string): Promise<string> {
+  return operatorsThatHold(scene, (op) => ({
+    target: 'value',
+    key: scene.key(name),
+    op,
+    value: bytesOf(text),
+  }))
+}
+
+/** Compares a numeric field of a key with its `actual` value, and with the numbers on both sides of that. */
 async function checkNumber(scene: Scene, target: NumberTarget, name: string, actual: number): Promise<void> {
   const sides = { below: actual - 1, equal: actual, above: actual + 1 } as const
   for (const side of ['below', 'equal', 'above'] as const) {
@@ -64,26 +74,12 @@ export const comparisonCases: Cases = {
       ['above', 'm\u00ff'],
       ['above', 'n'],
     ] as const) {
-      const compareWith = (op: CompareOp): Compare => ({
-        target: 'value',
-        key: scene.key('a'),
-        op,
-        value: bytesOf(value),
-      })
-      const found = await operatorsThatHold(scene, compareWith)
+      const found = await valueOperators(scene, 'a', value)
       check.equal(found, holding[side], `operators that hold between the value and ${JSON.stringify(value)}`)
     }
   },
   async 'no comparison of the value of a missing key holds, != neither'(scene) {
-    for (const value of ['', 'x']) {
-      const compareWith = (op: CompareOp): Compare => ({
-        target: 'value',
-        key: scene.key('missing'),
-        op,
-        value: bytesOf(value),
-      })
-      check.equal(await operatorsThatHold(scene, compareWith), '')
-    }
+    for (const value of ['', 'x']) check.equal(await valueOperators(scene, 'missing', value), '')
   },
   async 'a deleted key is a missing one'(scene) {
     await scene.put('a', '1')

@@ -30,6 +30,7 @@ async function putsAround(scene: Scene, fault: () => Promise<void>, writers = 4)
   return puts
 }
 
+/** Checks that two watches deliver every put once and in order, although `fault` happens meanwhile. */
 async function watchThrough(scene: Scene, fault: () => Promise<void>): Promise<void> {
   const start = await scene.revision()
   const watch = scene.watch({ previous: true })

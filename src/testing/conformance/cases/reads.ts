@@ -1,5 +1,4 @@
 import { strict as check } from 'node:assert'
-import { prefixEnd } from '../../../core/base/bytes.ts'
 import type { Cases } from '../conformance-case.ts'
 import { bytesOf, plainKeyValue } from '../plain.ts'
 import { refused } from '../refusals.ts'
@@ -139,9 +138,9 @@ async function readInPages(scene: Scene): Promise<void> {
     await scene.txn({ op: 'put', key: scene.key(nameOf(i)), value })
   }
   const seen: string[] = []
-  let { key, end } = scene.range
+  let { key } = scene.range
   for (let page = 1; ; page++) {
-    const reply = await scene.store.range({ key, ...(end === undefined ? {} : { end }) })
+    const reply = await scene.store.range({ ...scene.range, key })
     const total = reply.kvs.reduce((sum, kv) => sum + kv.value.byteLength, 0)
     check.ok(total <= rangeReplyBytesMax, `page ${page} has ${total} bytes of values`)
     check.ok(reply.kvs.length > 0, `page ${page} is not empty`)
@@ -150,7 +149,6 @@ async function readInPages(scene: Scene): Promise<void> {
     check.equal(reply.more, seen.length < keys, `whether there is more after page ${page}`)
     if (!reply.more) break
     key = `${reply.kvs.at(-1)?.key}\u0000`
-    end = prefixEnd(scene.prefix) ?? null
   }
   check.deepEqual(
     seen,

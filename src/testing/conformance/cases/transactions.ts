@@ -1,7 +1,7 @@
 import { strict as check } from 'node:assert'
 import type { Compare, Operation, OperationReply, TxnReply } from '../../../core/contracts/store.ts'
 import type { Cases } from '../conformance-case.ts'
-import { refused, refusedChange } from '../refusals.ts'
+import { invalidChange, refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
 /** Formats a reply, such as `[a=1 b=2] of 2`, `put after a=1` or `deleted 2 (a=1 b=2)`. */
@@ -149,9 +149,8 @@ export const transactionCases: Cases = {
     )
     await scene.store.txn({ then }, { consistency: 'serializable' })
     const writing = { then: [...then, scene.putting('a', '2')] }
-    await refusedChange(
+    await invalidChange(
       scene.store.txn(writing, { consistency: 'serializable' }),
-      'invalid-argument',
       'a serializable transaction that writes',
     )
     check.equal(await scene.valueOf('a'), '1')
@@ -168,17 +167,9 @@ export const transactionCases: Cases = {
       [range, { op: 'delete', key: scene.key('a'), end: null }],
     ]
     for (const [i, operations] of twice.entries()) {
-      await refusedChange(
-        scene.txn(...operations),
-        'invalid-argument',
-        `a transaction that writes a key twice (case ${i})`,
-      )
+      await invalidChange(scene.txn(...operations), `a transaction that writes a key twice (case ${i})`)
       const other = scene.store.txn({ then: [scene.putting('a', '2')], else: operations })
-      await refusedChange(
-        other,
-        'invalid-argument',
-        `a transaction that writes a key twice in the branch not taken (case ${i})`,
-      )
+      await invalidChange(other, `a transaction that writes a key twice in the branch not taken (case ${i})`)
     }
     check.equal(await scene.revision(), revision, 'nothing was changed')
     const apart: Operation[] = [range, scene.putting('c', '1'), { op: 'range', ...scene.range }]

@@ -1,5 +1,6 @@
 import { strict as check } from 'node:assert'
 import type { WatchBatch } from '../../../core/contracts/store.ts'
+import { eventRevision } from '../../checkers/event-log.ts'
 import { type Cases, proving } from '../conformance-case.ts'
 import { type PlainKeyValue, withoutPrefix } from '../plain.ts'
 import type { Scene } from '../scene.ts'
@@ -27,9 +28,7 @@ export function checkOrder(watch: WatchedBatches): void {
   let last = 0
   for (const batch of watch.batches) {
     if (batch.kind !== 'events') continue
-    const revisions = batch.events.map((event) =>
-      event.type === 'put' ? event.kv.modRevision : event.modRevision,
-    )
+    const revisions = batch.events.map(eventRevision)
     check.ok(revisions.length > 0, 'a batch of events has events')
     for (const [i, revision] of revisions.entries()) {
       const before = i === 0 ? last : (revisions[i - 1] as number)
@@ -195,10 +194,7 @@ export const watchCases: Cases = {
       await scene.list(),
       "a watcher that applies every batch ends with the store's contents",
     )
-    const events = batches.reduce(
-      (sum, batch) => sum + (batch.kind === 'events' ? batch.events.length : 0),
-      0,
-    )
+    const events = batches.flatMap((batch) => (batch.kind === 'events' ? batch.events : [])).length
     const isResynced = batches.some(({ kind }) => kind === 'resync')
     check.ok(isResynced || events === 400, `all 400 events came, not ${events}`)
   },

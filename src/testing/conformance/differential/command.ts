@@ -6,12 +6,7 @@ import type { CompareOp } from '../../../core/contracts/store.ts'
  * when earlier commands are removed.
  */
 export type DrawnCommand = { readonly via: number } & (
-  | {
-      readonly type: 'txn'
-      readonly compare: readonly DrawnCompare[]
-      readonly then: readonly DrawnOperation[]
-      readonly else: readonly DrawnOperation[]
-    }
+  | ({ readonly type: 'txn' } & DrawnTxn)
   | ({ readonly type: 'range' } & DrawnRange)
   | { readonly type: 'grant'; readonly ttlMs: number }
   | { readonly type: 'renew'; readonly lease: LeaseReference }
@@ -19,12 +14,7 @@ export type DrawnCommand = { readonly via: number } & (
   | { readonly type: 'revoke'; readonly lease: LeaseReference }
   | { readonly type: 'leases' }
   | { readonly type: 'compact'; readonly at: RevisionReference }
-  | {
-      readonly type: 'watch'
-      readonly keys: DrawnKeys
-      readonly from?: RevisionReference
-      readonly previous: boolean
-    }
+  | ({ readonly type: 'watch' } & DrawnWatch)
   /** Cancels an earlier watch, counting back from the latest. */
   | { readonly type: 'closeWatch'; readonly ago: number }
   /** Grants a lease, attaches the keys to it, and waits for it to expire. */
@@ -36,6 +26,18 @@ export type RevisionReference = { readonly back: number }
 
 /** The lease granted `ago` grants earlier, or `'unknown'` for one that was never granted. */
 export type LeaseReference = { readonly ago: number } | 'unknown'
+
+export interface DrawnTxn {
+  readonly compare: readonly DrawnCompare[]
+  readonly then: readonly DrawnOperation[]
+  readonly else: readonly DrawnOperation[]
+}
+
+export interface DrawnWatch {
+  readonly keys: DrawnKeys
+  readonly from?: RevisionReference
+  readonly previous: boolean
+}
 
 export interface DrawnKeys {
   readonly key: ByteString

@@ -6,6 +6,8 @@ import type {
   DrawnKeys,
   DrawnOperation,
   DrawnRange,
+  DrawnTxn,
+  DrawnWatch,
   LeaseReference,
   RevisionReference,
 } from './command.ts'
@@ -50,11 +52,7 @@ function drawCommand(random: SeededRandom): DrawnCommand {
   return { type: 'closeWatch', via, ago: random.integer(0, 5) }
 }
 
-function drawTxn(random: SeededRandom): {
-  readonly compare: readonly DrawnCompare[]
-  readonly then: readonly DrawnOperation[]
-  readonly else: readonly DrawnOperation[]
-} {
+function drawTxn(random: SeededRandom): DrawnTxn {
   const draw = random.float()
   if (draw < 0.35) return { compare: [], then: [drawPut(random)], else: [] }
   if (draw < 0.45) return { compare: [], then: [drawDelete(random)], else: [] }
@@ -107,8 +105,8 @@ function drawRange(random: SeededRandom): DrawnRange {
   }
 }
 
-function drawKeys(random: SeededRandom, single: number): DrawnKeys {
-  if (random.chance(single)) return { key: random.pick(names) }
+function drawKeys(random: SeededRandom, singleKeyChance: number): DrawnKeys {
+  if (random.chance(singleKeyChance)) return { key: random.pick(names) }
   return { key: random.pick(bounds), end: random.chance(0.4) ? null : random.pick(bounds) }
 }
 
@@ -141,11 +139,7 @@ function drawLease(random: SeededRandom): LeaseReference {
   return random.chance(0.03) ? 'unknown' : { ago: random.integer(0, random.integer(0, 4)) }
 }
 
-function drawWatch(random: SeededRandom): {
-  readonly keys: DrawnKeys
-  readonly from?: RevisionReference
-  readonly previous: boolean
-} {
+function drawWatch(random: SeededRandom): DrawnWatch {
   const previous = random.chance(0.4)
   const keys = drawKeys(random, 0.3)
   return random.chance(0.3) ? { keys, previous } : { keys, previous, from: { back: random.integer(-4, 40) } }

@@ -79,16 +79,16 @@ export async function play(
   commands: readonly DrawnCommand[],
   options: PlayOptions,
 ): Promise<Difference | undefined> {
-  const playing = await Playing.begin(options)
+  const run = await Playing.begin(options)
   let at = 0
-  let isAlike = false
+  let hasMatched = false
   try {
     for (const command of commands) {
-      await playing.step(command)
+      await run.step(command)
       at++
     }
-    await playing.finish()
-    isAlike = true
+    await run.finish()
+    hasMatched = true
     return undefined
   } catch (error) {
     const command = commands[at]
@@ -96,10 +96,11 @@ export async function play(
     if (error instanceof Differs) return { ...place, expected: error.expected, actual: error.actual }
     return { ...place, expected: 'an answer', actual: textOf(error) }
   } finally {
-    await playing.tidy(isAlike)
+    await run.tidy(hasMatched)
   }
 }
 
+/** One run of the commands, against the engine and the model in step. A mismatch throws {@link Differs}. */
 class Playing {
   readonly #stores: readonly Store[]
   readonly #world: PlayOptions['world']
@@ -162,7 +163,7 @@ class Playing {
 
   async finish(): Promise<void> {
     const [store] = this.#stores as [Store]
-    await this.#settle()
+    await this.#awaitWatches()
     for (const back of [0, 1, 2, 5, 10, 20]) {
       const revision = Math.max(1, this.#model.revision - back)
       await this.#compareAll(store, revision)
@@ -177,13 +178,13 @@ class Playing {
   }
 
   /** Removes the run's keys and leases, even after a mismatch. A leftover lease would expire during a later run. */
-  async tidy(isAlike: boolean): Promise<void> {
+  async tidy(hasMatched: boolean): Promise<void> {
     for (const watch of this.#open) watch.close()
     const [store] = this.#stores as [Store]
     const { prefix, end } = this.#terms
     // A failure here has been reported already, or will be by the next run.
     await store.txn({ then: [{ op: 'delete', key: prefix, end }] }).catch(() => undefined)
-    const left = isAlike ? this.#granted.filter((lease) => this.#isInModel(lease)) : this.#granted
+    const left = hasMatched ? this.#granted.filter((lease) => this.#isInModel(lease)) : this.#granted
     for (const lease of left) await store.revokeLease(lease).catch(() => undefined)
   }
 
@@ -202,16 +203,16 @@ class Playing {
 
   async #txn(command: Command<'txn'>): Promise<void> {
     const moment = this.#moment
-    const asked = resolveTxn(command, moment, modelTerms)
-    const expected = this.#apply({ type: 'txn', ...asked })
+    const modelRequest = resolveTxn(command, moment, modelTerms)
+    const expected = this.#apply({ type: 'txn', ...modelRequest })
     const request = resolveTxn(command, moment, this.#terms)
     const call = this.#storeFor(command).txn(request)
     const actual = await answerOf(call.then((reply) => this.#terms.modelTxn(reply)))
     // The error of a read-only transaction has no outcome.
-    const withOutcome = !isReadOnly({ type: 'txn', ...asked })
-    if (isAlthingError(expected) && isAlthingError(actual) && this.#mayRefuse(asked, actual.code)) {
-      if (withOutcome) compare(expected.outcome, actual.outcome)
-    } else compareAnswers(isAlthingError(expected) ? expected : expected.reply, actual, withOutcome, shownTxn)
+    const hasOutcome = !isReadOnly({ type: 'txn', ...modelRequest })
+    if (isAlthingError(expected) && isAlthingError(actual) && this.#mayRefuse(modelRequest, actual.code)) {
+      if (hasOutcome) compare(expected.outcome, actual.outcome)
+    } else compareAnswers(isAlthingError(expected) ? expected : expected.reply, actual, hasOutcome, shownTxn)
   }
 
   /** Whether any operation of the chosen branch fails with this code. If several fail, the engine may report any. */
@@ -307,7 +308,7 @@ class Playing {
 
   /** All watches catch up first, since a lagging one may or may not be told of the compaction. */
   async #compact(command: Command<'compact'>): Promise<void> {
-    await this.#settle()
+    await this.#awaitWatches()
     const revision = resolveRevision(command.at, this.#moment)
     const expected = this.#apply({ type: 'compact', revision })
     const call = this.#storeFor(command).compact(this.#terms.revision(revision))
@@ -320,6 +321,7 @@ class Playing {
     const { keys, from, previous } = command
     const moment = this.#moment
     const fromRevision = from === undefined ? undefined : resolveRevision(from, moment)
+    const isCompacted = fromRevision !== undefined && fromRevision <= this.#model.compactRevision
     const watch = new FollowedWatch({
       world: this.#world,
       watch: this.#storeFor(command).watch({
@@ -332,10 +334,7 @@ class Playing {
         previous,
         fromRevision: fromRevision ?? moment.revision + 1,
       },
-      resyncsAt:
-        fromRevision !== undefined && fromRevision <= this.#model.compactRevision
-          ? moment.revision
-          : undefined,
+      resyncsAt: isCompacted ? moment.revision : undefined,
     })
     this.#open.push(watch)
     await watch.created()
@@ -351,7 +350,7 @@ class Playing {
     this.#closed.push(watch)
   }
 
-  async #settle(): Promise<void> {
+  async #awaitWatches(): Promise<void> {
     for (const watch of this.#open) await watch.settle(this.#terms, this.#changes)
   }
 
@@ -362,22 +361,16 @@ class Playing {
     const ofEngine = this.#terms.lease(lease)
     const putting = (key: ByteString, id: number) =>
       ({ op: 'put', key, value: bytesOf('!'), lease: id }) as const
-    const bound = await answerOf(
+    const attached = await answerOf(
       store.txn({ then: command.keys.map((key) => putting(this.#terms.key(key), ofEngine)) }),
     )
     // On a stalled machine, the lease may have expired before its keys were attached.
-    const isGone = isAlthingError(bound) && bound.code === 'lease-not-found'
-    if (isAlthingError(bound) && !isGone) throw bound
-    if (!isGone) {
-      this.#apply({
-        type: 'txn',
-        compare: [],
-        then: command.keys.map((key) => putting(key, lease)),
-        else: [],
-      })
-    }
+    const isGone = isAlthingError(attached) && attached.code === 'lease-not-found'
+    if (isAlthingError(attached) && !isGone) throw attached
+    const then = command.keys.map((key) => putting(key, lease))
+    if (!isGone) this.#apply({ type: 'txn', compare: [], then, else: [] })
     await this.#untilEnded(store, ofEngine)
-    this.#expire(lease)
+    this.#recordChange(this.#model.applyWithChange({ type: 'expireLeases', leases: [lease] }).change)
     await this.#compareAll(store, this.#model.revision)
   }
 
@@ -389,19 +382,15 @@ class Playing {
       throw new Differs('the lease expires', `lease ${lease} is still alive`)
   }
 
-  #expire(lease: number): void {
-    this.#note(this.#model.applyWithChange({ type: 'expireLeases', leases: [lease] }).change)
-  }
-
   #apply<Type extends StoreMutation['type']>(
     mutation: StoreMutation & { readonly type: Type },
   ): Extract<StoreReply, { ok: true; type: Type }> | AlthingError {
     const { reply, change } = this.#model.applyWithChange({ ...stamp, ...mutation })
-    this.#note(change)
+    this.#recordChange(change)
     return reply.ok ? (reply as Extract<StoreReply, { ok: true; type: Type }>) : errorFromJson(reply.error)
   }
 
-  #note(change: RevisionEvents | undefined): void {
+  #recordChange(change: RevisionEvents | undefined): void {
     if (change !== undefined && change.events.length > 0) {
       this.#changes.push({ revision: change.revision, events: change.events })
     }
@@ -436,16 +425,16 @@ function compare(expected: unknown, actual: unknown): void {
 function compareAnswers<T>(
   expected: T | AlthingError,
   actual: T | AlthingError,
-  withOutcome: boolean,
+  hasOutcome: boolean,
   show: (answer: T) => unknown = (answer) => answer,
 ): void {
   const shown = (answer: T | AlthingError): unknown =>
-    isAlthingError(answer) ? shownError(answer, withOutcome) : show(answer)
+    isAlthingError(answer) ? shownError(answer, hasOutcome) : show(answer)
   compare(shown(expected), shown(actual))
 }
 
-function shownError({ code, outcome }: AlthingError, withOutcome: boolean): unknown {
-  return withOutcome ? { refused: code, outcome } : { refused: code }
+function shownError({ code, outcome }: AlthingError, hasOutcome: boolean): unknown {
+  return hasOutcome ? { refused: code, outcome } : { refused: code }
 }
 
 function shownTxn({ revision, succeeded, replies }: TxnReply): unknown {

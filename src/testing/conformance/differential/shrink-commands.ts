@@ -4,9 +4,10 @@ export async function shrinkCommands<T>(
   fails: (shorter: readonly T[]) => Promise<boolean>,
   maxAttempts: number,
 ): Promise<readonly T[]> {
+  const half = (size: number): number => Math.max(1, Math.floor(size / 2))
   let kept = commands
   let attempts = 0
-  for (let size = Math.max(1, kept.length >>> 1); ; size = Math.max(1, size >>> 1)) {
+  for (let size = half(kept.length); ; size = half(size)) {
     const before = kept.length
     for (let start = 0; start < kept.length && attempts < maxAttempts; ) {
       const shorter = [...kept.slice(0, start), ...kept.slice(start + size)]

@@ -18,6 +18,7 @@ import type {
   DrawnKeys,
   DrawnOperation,
   DrawnRange,
+  DrawnTxn,
   LeaseReference,
   RevisionReference,
 } from './command.ts'
@@ -25,10 +26,7 @@ import type {
 /** Far from any id that a store has granted. */
 const unknownLease = 2 ** 52 + 4_321
 
-/**
- * Translates keys, revisions and leases for the engine or the model. The model has no prefix, and starts at revision
- * 1.
- */
+/** Translates keys, revisions and leases for one side. The model has no key prefix, and starts at revision 1. */
 export interface Terms {
   key(name: ByteString): ByteString
   /** The end of the range of all the run's keys. */
@@ -176,15 +174,7 @@ export function resolveLease(lease: LeaseReference, { leases }: Moment): number 
   return lease === 'unknown' ? unknownLease : (leases.at(-1 - lease.ago) ?? unknownLease)
 }
 
-export function resolveTxn(
-  txn: {
-    readonly compare: readonly DrawnCompare[]
-    readonly then: readonly DrawnOperation[]
-    readonly else: readonly DrawnOperation[]
-  },
-  moment: Moment,
-  terms: Terms,
-): Required<TxnRequest> {
+export function resolveTxn(txn: DrawnTxn, moment: Moment, terms: Terms): Required<TxnRequest> {
   const operations = (drawn: readonly DrawnOperation[]): Operation[] =>
     drawn.map((operation) => resolveOperation(operation, moment, terms))
   return {

@@ -4,7 +4,7 @@ import { type Log, logLimits, type Partition } from '../../../core/contracts/log
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { type LogCases, type LogScene, recordsOf, textOf } from '../log-scene.ts'
 import { bytesOf } from '../plain.ts'
-import { failureOf, refused, refusedChange } from '../refusals.ts'
+import { failureOf, invalidChange, refused, refusedChange } from '../refusals.ts'
 
 type Call = [name: string, refusal: typeof refused, call: (options: CallOptions) => Promise<unknown>]
 
@@ -47,7 +47,7 @@ export class CountedAppends {
       const stored = values.filter((value) => value === String(n)).length / 2
       check.ok(error === undefined || allowed.includes(error.code), `an append fails with ${error}`)
       check.ok(error === undefined || error.outcome !== undefined, `an append states its outcome: ${error}`)
-      const possible = error === undefined ? [1] : error.outcome === 'none' ? [0] : [0, 1]
+      const possible = { done: [1], none: [0], unknown: [0, 1] }[error?.outcome ?? 'done']
       check.ok(
         possible.includes(stored),
         `an append is stored ${stored} times, and ended with ${error?.outcome}`,
@@ -65,6 +65,7 @@ async function endOfWait(log: Log, of: Partition, options: CallOptions = {}): Pr
   }
 }
 
+/** Conformance cases for aborting, timing out and closing the calls of a log engine. */
 export const callCases: LogCases = {
   async 'a call whose signal has fired already is not made'(scene) {
     const at = await scene.topic()
@@ -139,9 +140,9 @@ export const argumentCases: LogCases = {
     ] as object[]
     for (const each of wrong) {
       const call = scene.log.create({ name: `${scene.prefix}a`, partitions: 1, ...each })
-      await refusedChange(call, 'invalid-argument', JSON.stringify(each))
+      await invalidChange(call, JSON.stringify(each))
     }
-    await refusedChange(scene.log.remove('a*'), 'invalid-argument', 'remove')
+    await invalidChange(scene.log.remove('a*'), 'remove')
     check.deepEqual(await scene.topics(), [])
   },
   async 'an append outside its bounds stores nothing'(scene) {
@@ -152,13 +153,8 @@ export const argumentCases: LogCases = {
       ...stamps.map((stamp) => ({ producer: { id: 'p', epoch: 0, sequence: 0, ...stamp } })),
       ...[{ acks: 'all' }, { compression: 'zip' }],
     ] as object[]
-    for (const each of wrong)
-      await refusedChange(scene.append(to, 'a', each), 'invalid-argument', JSON.stringify(each))
-    await refusedChange(
-      scene.append({ ...to, partition: -1 }, 'a'),
-      'invalid-argument',
-      'an append to partition -1',
-    )
+    for (const each of wrong) await invalidChange(scene.append(to, 'a', each), JSON.stringify(each))
+    await invalidChange(scene.append({ ...to, partition: -1 }, 'a'), 'an append to partition -1')
     check.deepEqual(await scene.span(to), [0, 0])
   },
   async 'offsets, times and bounds of a read are whole numbers'(scene) {
@@ -173,7 +169,7 @@ export const argumentCases: LogCases = {
         'invalid-argument',
         `state() with the invalid partition ${wrong}`,
       )
-      await refusedChange(log.trim(at, wrong), 'invalid-argument', `trim() with the invalid offset ${wrong}`)
+      await invalidChange(log.trim(at, wrong), `trim() with the invalid offset ${wrong}`)
     }
     await refused(
       log.read(at, { offset: 0, bytesMax: logLimits.maxReadBytes + 1 }),

@@ -2,7 +2,7 @@ import { strict as check } from 'node:assert'
 import type { LogCases, LogScene } from '../log-scene.ts'
 import { textOf } from '../log-scene.ts'
 import { bytesOf } from '../plain.ts'
-import { refusedChange } from '../refusals.ts'
+import { staleChange } from '../refusals.ts'
 import { CountedAppends } from './calls.ts'
 import { stamped } from './stamps.ts'
 import { MarkingProducer } from './transactions.ts'
@@ -55,6 +55,7 @@ async function cuts(scene: LogScene): Promise<void> {
   }
 }
 
+/** Conformance cases for a log engine under faults. A stamp is a producer's id, epoch and sequence on an append. */
 export const faultCases: LogCases = {
   'topics, records, starts, stamps and transactions survive a restart': {
     proves: 'durable',
@@ -76,11 +77,7 @@ export const faultCases: LogCases = {
       check.deepEqual([await scene.topics(), await scene.records(to)], before)
       if (fencing) {
         check.equal(await scene.append(to, 'abc', stamped('p', 1, 1)), 0)
-        await refusedChange(
-          scene.append(to, 'x', stamped('p', 0, 2)),
-          'stale-token',
-          'an append with an older producer epoch',
-        )
+        await staleChange(scene.append(to, 'x', stamped('p', 0, 2)), 'an append with an older producer epoch')
       }
       check.equal(await scene.append(to, 'd'), 3)
       check.equal(await scene.values(second), '')

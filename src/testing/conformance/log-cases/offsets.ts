@@ -2,7 +2,7 @@ import { strict as check } from 'node:assert'
 import type { Partition } from '../../../core/contracts/log.ts'
 import { type LogCases, type LogScene, textOf } from '../log-scene.ts'
 import { bytesOf } from '../plain.ts'
-import { refused, refusedChange } from '../refusals.ts'
+import { conflictingChange, invalidChange, refused, refusedChange } from '../refusals.ts'
 
 /** How far the server's clock may differ from the test's. */
 const maxSkewMs = 600_000
@@ -12,6 +12,7 @@ async function compactedAt(scene: LogScene, of: Partition, offset: number, start
   check.equal(details?.['start'], start)
 }
 
+/** Conformance cases for a log's offsets. `scene.append` writes a record for each letter; `span` is `[start, end]`. */
 export const offsetCases: LogCases = {
   async 'an offset by time gives all records of that time or later, and no earlier one'(scene) {
     const to = await scene.topic()
@@ -73,7 +74,7 @@ export const offsetCases: LogCases = {
       check.equal(await scene.append(to, 'c', { original: { offset: 12, timeMs: 2_000 } }), 12)
       check.equal(await scene.append(to, 'd', { original: { offset: far, timeMs: 3_000 } }), far)
       const again = scene.append(to, 'x', { original: { offset: far, timeMs: 3_000 } })
-      await refusedChange(again, 'conflict', 'restoring a record at an offset that is already in use')
+      await conflictingChange(again, 'restoring a record at an offset that is already in use')
       const read = (await scene.records(to)).map(({ offset, timeMs }) => `${offset}@${timeMs}`)
       check.deepEqual(read, ['10@1000', '11@1000', '12@2000', `${far}@3000`])
       check.equal(await scene.append(to, 'e'), far + 1)
@@ -118,9 +119,8 @@ export const retentionCases: LogCases = {
       const to = await scene.topic({ compact: true })
       check.deepEqual(await scene.topics(), [{ name: to.topic, partitions: 1, compact: true }])
       const records = [{ key: bytesOf('k') }, { value: bytesOf('v') }]
-      await refusedChange(
+      await invalidChange(
         scene.log.append(to, { records }),
-        'invalid-argument',
         'writing a record without a key to a compacted topic',
       )
       check.deepEqual(await scene.span(to), [0, 0])

@@ -2,7 +2,7 @@ import { strict as check } from 'node:assert'
 import { logLimits, type NewRecord, type Partition, type ReadReply } from '../../../core/contracts/log.ts'
 import { type LogCases, type LogScene, recordsOf, textOf, valuesOf } from '../log-scene.ts'
 import { bytesOf } from '../plain.ts'
-import { refused, refusedChange } from '../refusals.ts'
+import { invalidChange, oversizedChange, refused } from '../refusals.ts'
 
 const everyByte = Uint8Array.from({ length: 256 }, (_, n) => n)
 const empty = new Uint8Array(0)
@@ -12,6 +12,7 @@ function plain({ key, value, headers = {} }: NewRecord): unknown {
   return [textOf(key), textOf(value), Object.entries(headers).toSorted(([a], [b]) => (a < b ? -1 : 1))]
 }
 
+/** Checks that the records are read back as they were appended, with and without compression. */
 async function comeBack(scene: LogScene, records: readonly NewRecord[]): Promise<void> {
   const to = await scene.topic()
   await scene.log.append(to, { records })
@@ -19,6 +20,7 @@ async function comeBack(scene: LogScene, records: readonly NewRecord[]): Promise
   check.deepEqual((await scene.records(to)).map(plain), [...records, ...records].map(plain))
 }
 
+/** Conformance cases for a log's records. `scene.append` writes a record for each letter; `span` is `[start, end]`. */
 export const recordCases: LogCases = {
   async 'records get consecutive offsets from 0, and are read in that order'(scene) {
     const to = await scene.topic()
@@ -56,11 +58,7 @@ export const recordCases: LogCases = {
     const to = await scene.topic()
     const room = logLimits.maxBatchBytes - logLimits.recordOverheadBytes
     const value = scene.world.random.bytes(room)
-    await refusedChange(
-      scene.log.append(to, { records: [{ key: bytesOf('k'), value }] }),
-      'too-large',
-      'append',
-    )
+    await oversizedChange(scene.log.append(to, { records: [{ key: bytesOf('k'), value }] }), 'append')
     await scene.log.append(to, { records: [{ value }], compression: 'gzip' })
     const [record] = await scene.records(to)
     check.ok(Buffer.from(value).equals(record?.value ?? empty), 'the value comes back')
@@ -72,9 +70,8 @@ export const recordCases: LogCases = {
   async 'an append with one bad record stores none'(scene) {
     const to = await scene.topic()
     const records = [...recordsOf('ab'), { value: 'text' } as unknown as NewRecord]
-    await refusedChange(
+    await invalidChange(
       scene.log.append(to, { records }),
-      'invalid-argument',
       'an append whose value is a string instead of bytes',
     )
     check.deepEqual(await scene.span(to), [0, 0])

@@ -1,12 +1,14 @@
 import { strict as check } from 'node:assert'
 import type { AppendRequest } from '../../../core/contracts/log.ts'
 import type { LogCases } from '../log-scene.ts'
-import { refusedChange } from '../refusals.ts'
+import { staleChange } from '../refusals.ts'
 
+/** A stamp names an append's producer, epoch and sequence, so that a log can refuse repeats and stale writers. */
 export function stamped(id: string, epoch: number, sequence: number): Pick<AppendRequest, 'producer'> {
   return { producer: { id, epoch, sequence } }
 }
 
+/** Conformance cases for stamps. `scene.append` writes a record for each letter, and returns the first offset. */
 export const stampCases: LogCases = {
   'an append that is repeated is stored once, and answered as the first time': {
     proves: 'idempotence',
@@ -43,24 +45,15 @@ export const stampCases: LogCases = {
       const to = await scene.topic()
       const other = await scene.open()
       await scene.append(to, 'a', stamped('p', 1, 5))
-      await refusedChange(
-        scene.append(to, 'x', stamped('p', 1, 4)),
-        'stale-token',
-        'an append with an older sequence number',
-      )
-      await refusedChange(
+      await staleChange(scene.append(to, 'x', stamped('p', 1, 4)), 'an append with an older sequence number')
+      await staleChange(
         scene.append(to, 'x', stamped('p', 0, 9), other),
-        'stale-token',
         'an append with an older producer epoch',
       )
       check.equal(await scene.append(to, 'a', stamped('p', 1, 5), other), 0, 'a repeat by another log')
       await scene.append(to, 'b', stamped('p', 2, 0), other)
       await scene.append(to, 'c', stamped('q', 0, 0))
-      await refusedChange(
-        scene.append(to, 'x', stamped('p', 1, 6)),
-        'stale-token',
-        'an append with an older producer epoch',
-      )
+      await staleChange(scene.append(to, 'x', stamped('p', 1, 6)), 'an append with an older producer epoch')
       check.equal(await scene.values(to), 'abc')
     },
   },

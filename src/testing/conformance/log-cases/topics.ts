@@ -1,7 +1,8 @@
 import { strict as check } from 'node:assert'
 import type { LogCases } from '../log-scene.ts'
-import { refused, refusedChange } from '../refusals.ts'
+import { conflictingChange, refused, refusedChange } from '../refusals.ts'
 
+/** Conformance cases for a log's topics. `scene.append` writes a record for each letter; `span` is `[start, end]`. */
 export const topicCases: LogCases = {
   async 'topics are listed with their settings, in the order of their names'(scene) {
     await scene.topic({ name: 'b', partitions: 3, retentionMs: 3_600_000 })
@@ -37,9 +38,8 @@ export const topicCases: LogCases = {
   async 'another number of partitions is a conflict'(scene) {
     const { topic } = await scene.topic({ partitions: 2 })
     for (const partitions of [1, 3])
-      await refusedChange(
+      await conflictingChange(
         scene.topic({ partitions, retentionMs: 5_000 }),
-        'conflict',
         `recreating a topic of 2 partitions with ${partitions}`,
       )
     check.deepEqual(await scene.topics(), [{ name: topic, partitions: 2 }])
@@ -61,9 +61,8 @@ export const topicCases: LogCases = {
     for (const [n, of] of topics.entries()) check.equal(await scene.values(of), String(n), of.topic)
     check.equal((await scene.topics()).length, names.length)
     if (scene.capabilities.similarNames === false)
-      await refusedChange(
+      await conflictingChange(
         scene.topic({ name: 'a_0' }),
-        'conflict',
         'creating topic a_0, which this engine cannot tell from a.0,',
       )
   },

@@ -1,7 +1,7 @@
 import { strict as check } from 'node:assert'
 import type { NativeWriter, Partition, TransactionMarker } from '../../../core/contracts/log.ts'
 import { type LogCases, type LogScene, recordsOf, valuesOf } from '../log-scene.ts'
-import { failureOf, refusedChange } from '../refusals.ts'
+import { conflictingChange, failureOf, invalidChange, refusedChange, staleChange } from '../refusals.ts'
 import { stamped } from './stamps.ts'
 
 /** A producer that appends to one partition in transactions. */
@@ -38,6 +38,7 @@ function marking(
   }
 }
 
+/** Conformance cases for transactions that a commit or abort marker in the partition ends. A letter is a record. */
 export const markerCases: LogCases = {
   'readers wait at an open transaction until its marker': marking(async (scene, to, p) => {
     await scene.append(to, 'a')
@@ -78,7 +79,7 @@ export const markerCases: LogCases = {
     await p.append('a', 1)
     await p.end(1, 'commit')
     await p.end(1, 'abort')
-    await refusedChange(p.append('x', 1), 'stale-token', 'an append to a transaction that has ended')
+    await staleChange(p.append('x', 1), 'an append to a transaction that has ended')
     await p.append('x', 2)
     await p.end(1, 'commit')
     check.equal(await scene.values(to), 'a', 'the marker of an earlier transaction ends no later one')
@@ -88,43 +89,35 @@ export const markerCases: LogCases = {
   }),
   'a marker that comes before its records refuses them': marking(async (scene, to, p) => {
     await p.end(1, 'abort')
-    await refusedChange(p.append('x', 1), 'stale-token', 'an append to a transaction that has ended')
+    await staleChange(p.append('x', 1), 'an append to a transaction that has ended')
     await p.append('a')
     check.equal(await scene.values(to), 'a')
   }),
   'a producer with an open transaction appends nothing else': marking(async (scene, to, p) => {
     await p.append('a', 1)
-    await refusedChange(p.append('x'), 'conflict', 'a plain append by a producer with an open transaction')
-    await refusedChange(
-      p.append('x', 2),
-      'conflict',
-      'an append to a new transaction while the previous one is open',
-    )
+    await conflictingChange(p.append('x'), 'a plain append by a producer with an open transaction')
+    await conflictingChange(p.append('x', 2), 'an append to a new transaction while the previous one is open')
     await p.end(1, 'commit')
     check.equal(await scene.values(to), 'a')
   }),
   'a marker wakes a read that waits': marking(async (scene, to, p) => {
     await p.append('a', 1)
     const ended = scene.sleep(20).then(() => p.end(1, 'commit'))
-    for (let values = ''; values !== 'a'; )
+    let values = ''
+    while (values !== 'a')
       values = valuesOf((await scene.log.read(to, { offset: 0, waitMs: 600_000 })).records)
     await ended
   }),
   'a transaction needs a producer and a quorum, and a marker its bounds': marking(async (scene, to, p) => {
-    await refusedChange(
+    await invalidChange(
       scene.append(to, 'x', { transaction: 1 }),
-      'invalid-argument',
       'a transactional append without a producer',
     )
     const hasty = scene.append(to, 'x', { ...stamped('p', 0, 0), transaction: 1, acks: 'leader' })
-    await refusedChange(hasty, 'invalid-argument', "a transactional append with acks 'leader'")
-    await refusedChange(p.append('x', 0), 'invalid-argument', 'an append with transaction number 0')
-    await refusedChange(p.end(0, 'commit'), 'invalid-argument', 'ending transaction number 0')
-    await refusedChange(
-      p.end(1, 'maybe' as 'commit'),
-      'invalid-argument',
-      'ending a transaction with an invalid outcome',
-    )
+    await invalidChange(hasty, "a transactional append with acks 'leader'")
+    await invalidChange(p.append('x', 0), 'an append with transaction number 0')
+    await invalidChange(p.end(0, 'commit'), 'ending transaction number 0')
+    await invalidChange(p.end(1, 'maybe' as 'commit'), 'ending a transaction with an invalid outcome')
     const elsewhere = new MarkingProducer(scene, { ...to, partition: 1 })
     await refusedChange(
       elsewhere.end(1, 'abort'),
@@ -140,6 +133,7 @@ async function writerOf(scene: LogScene, of: Partition, group = 'g'): Promise<Na
   return await native.writer(scene.prefix + group, of)
 }
 
+/** Cases for an engine's own transactions, which append records and move a consumer group's offset atomically. */
 export const nativeCases: LogCases = {
   'a commit appends to all partitions and moves the offset of its group alone': {
     proves: 'native-transactions',
@@ -169,17 +163,12 @@ export const nativeCases: LogCases = {
       await former.commit([{ ...to, records: recordsOf('a') }], 1)
       const writer = await writerOf(scene, to)
       check.equal(writer.committed, 1)
-      await refusedChange(
+      await staleChange(
         former.commit([{ ...to, records: recordsOf('x') }], 2),
-        'stale-token',
         'a commit by a writer that was replaced',
       )
       await writer.commit([{ ...to, records: recordsOf('b') }], 3)
-      await refusedChange(
-        former.commit([], 4),
-        'stale-token',
-        'a second commit by a writer that was replaced',
-      )
+      await staleChange(former.commit([], 4), 'a second commit by a writer that was replaced')
       await scene.eventually('the records are read', async () => (await scene.values(to)) === 'ab')
       check.equal((await writerOf(scene, to)).committed, 3)
     },
@@ -215,11 +204,7 @@ export const nativeCases: LogCases = {
       const keyed = await scene.topic({ name: 'keyed', compact: true })
       const writer = await writerOf(scene, to)
       const appends = [to, keyed].map((each) => ({ ...each, records: recordsOf('x') }))
-      await refusedChange(
-        writer.commit(appends, 9),
-        'invalid-argument',
-        'writing a record without a key to a compacted topic',
-      )
+      await invalidChange(writer.commit(appends, 9), 'writing a record without a key to a compacted topic')
       await scene.append(to, 'a')
       await scene.eventually('only the later record is read', async () => (await scene.values(to)) === 'a')
       await writer.commit([{ ...to, records: recordsOf('b') }], 2)

@@ -3,31 +3,30 @@ import { decodeRoute } from '../../../protocols/chain/route-codec.ts'
 import type { GroupView, MachineEffect } from '../../../protocols/machine.ts'
 import { createSyncInvariants } from '../../invariants/raft-invariants.ts'
 import type { Bench } from '../bed.ts'
-import type { Description } from '../lab-network.ts'
+import { chainMaster, type Description } from '../lab-network.ts'
 import type { NodeView } from '../lab-run.ts'
 import { heartbeatMs } from './group-bed.ts'
 import { LogBed, type LogKind } from './log-bed.ts'
 import { judged, raftDescriber } from './majority-kinds.ts'
 
 const minInSync = 2
-const master = 0
 
 /** Chain replication in the lab. A real cluster keeps the chain's view in group 1; here a simulated master does. */
 export class ChainBed extends LogBed {
   readonly #master: { view: GroupView }
   /** The revision of the view that each running node has received. */
-  readonly #shown = new Map<number, number>()
+  readonly #knownRevisions = new Map<number, number>()
 
   constructor(bench: Bench) {
     const { ids } = bench
-    const kept = {
+    const master = {
       view: { revision: 1, members: ids, holders: ids, minInSync, sync: { epoch: 1, inSync: ids } },
     }
     super(
       bench,
-      chainKind(() => kept.view),
+      chainKind(() => master.view),
     )
-    this.#master = kept
+    this.#master = master
     this.group.watchers.push(({ id, effects }) => {
       for (const effect of effects) if (effect.type === 'changeView') this.#claim(id, effect)
     })
@@ -43,7 +42,7 @@ export class ChainBed extends LogBed {
   }
 
   override revive(id: number): void {
-    this.#shown.set(id, 0)
+    this.#knownRevisions.set(id, 0)
     super.revive(id)
   }
 
@@ -55,7 +54,7 @@ export class ChainBed extends LogBed {
     }
   }
 
-  /** The tail comes last. Nodes that are not in the chain have no role. */
+  /** Lists the chain's running nodes from head to tail. Nodes that are not in the chain have no role. */
   override lineUp(): readonly number[] {
     const chain = this.#master.view.sync.inSync.filter((id) => !this.bench.network.down.has(id))
     return chain.length > 0 ? chain : super.lineUp()
@@ -63,7 +62,7 @@ export class ChainBed extends LogBed {
 
   /** Asks the master to change the view, by compare-and-set. */
   #claim(from: number, { revision, sync }: Extract<MachineEffect, { type: 'changeView' }>): void {
-    this.bench.network.send(from, master, described('changeView', { revision, sync }), () => {
+    this.bench.network.send(from, chainMaster, described('changeView', { revision, sync }), () => {
       const { view } = this.#master
       if (revision !== view.revision) return
       this.#master.view = { ...view, sync, revision: revision + 1 }
@@ -73,11 +72,11 @@ export class ChainBed extends LogBed {
 
   #announce(): void {
     const { view } = this.#master
-    const lacks = (id: number): boolean => (this.#shown.get(id) ?? 0) < view.revision
+    const lacks = (id: number): boolean => (this.#knownRevisions.get(id) ?? 0) < view.revision
     for (const id of this.bench.network.running.filter(lacks)) {
-      this.bench.network.send(master, id, described('view', view), () => {
+      this.bench.network.send(chainMaster, id, described('view', view), () => {
         if (!lacks(id)) return
-        this.#shown.set(id, view.revision)
+        this.#knownRevisions.set(id, view.revision)
         this.life(id).step({ type: 'view', view })
       })
     }

@@ -16,14 +16,14 @@ const options = {
   tries: 2,
 }
 const rejoinMs = 500
-const upkeep = new Set(['getNeighbours', 'neighbours', 'notify', 'ping', 'pong'])
+const upkeepMessages = new Set(['getNeighbours', 'neighbours', 'notify', 'ping', 'pong'])
 
 /** Chord in the lab. The nodes have no disks, and are on the ring in order. The one key is just before node 1. */
 export class ChordBed implements Bed {
   readonly time: VirtualTime
   readonly #bench: Bench
   readonly #ring: ChordRing
-  /** The distance between two nodes. */
+  /** The distance between two nodes on the ring. The lab's node `id` has the Chord id `id * gap`, its "place". */
   readonly #gap: number
   readonly #calls = new Map<number, Call>()
 
@@ -109,9 +109,8 @@ export class ChordBed implements Bed {
     const isWrong = (id: number, i: number): boolean => {
       const node = this.#ring.node(this.#placeOf(id))
       const next = running[(i + 1) % running.length] ?? id
-      return (
-        node?.isIn !== true || (node.place.successors[0]?.id ?? this.#placeOf(id)) !== this.#placeOf(next)
-      )
+      const successor = node?.place.successors[0]?.id ?? this.#placeOf(id)
+      return node?.isIn !== true || successor !== this.#placeOf(next)
     }
     return noQuorum(network, 1) ?? notConverged(running.filter(isWrong))
   }
@@ -145,6 +144,6 @@ export class ChordBed implements Bed {
       ...('owners' in message && { owners: this.#listOf(message.owners) }),
       ...('isStored' in message && { isStored: message.isStored }),
     }
-    return { kind: message.type, details, isHeartbeat: upkeep.has(message.type) }
+    return { kind: message.type, details, isHeartbeat: upkeepMessages.has(message.type) }
   }
 }

@@ -69,7 +69,7 @@ export class CommitBed implements Bed {
 
   revive(id: number): void {
     for (const transaction of this.#transactions) {
-      if (id !== coordinator) this.#standIn(transaction, id)
+      if (id !== coordinator) this.#terminateIfInDoubt(transaction, id)
       // Presumed abort: the votes were only in memory.
       else if (transaction.phase === 'prepare') this.#enter(transaction, 'abort')
       else this.#drive(transaction)
@@ -159,7 +159,7 @@ export class CommitBed implements Bed {
   }
 
   /** Skeen's termination: a party in doubt decides with those that answer. */
-  #standIn(transaction: Transaction, party: number): void {
+  #terminateIfInDoubt(transaction: Transaction, party: number): void {
     if (!this.#hasThreePhases) return
     const others = this.#parties.filter((id) => id !== party)
     const tell = (alive: readonly number[], request: Request, then = (): void => {}): void => {
@@ -175,36 +175,36 @@ export class CommitBed implements Bed {
     const ask = (): void => {
       if (isInDoubt(stateOf(transaction, party))) this.#gather(transaction, party, others, 'state', decide)
     }
-    this.time.after(terminationTimeoutMs, this.#inThisLife(party, ask))
+    this.time.after(terminationTimeoutMs, this.#unlessCrashed(party, ask))
   }
 
   /** Sends the request to each of `asked`, and continues once all have answered or the time is up. */
   #gather(
     transaction: Transaction,
     from: number,
-    asked: readonly number[],
+    recipients: readonly number[],
     request: Request,
     then: (replies: ReadonlyMap<number, Reply>) => void,
   ): void {
     const { network } = this.#bench
     const replies = new Map<number, Reply>()
     let isOver = false
-    const finish = this.#inThisLife(from, () => {
+    const finish = this.#unlessCrashed(from, () => {
       if (isOver) return
       isOver = true
       then(new Map(replies))
     })
     const details = { transaction: transaction.number }
-    for (const to of asked) {
+    for (const to of recipients) {
       network.send(from, to, { kind: request, details, isHeartbeat: false }, () => {
         const reply = this.#serve(transaction, to, request)
         const answer = { ...details, yes: reply.isDone, state: reply.state }
         network.send(to, from, { kind: replyKinds[request], details: answer, isHeartbeat: false }, () => {
-          if (replies.set(to, reply).size === asked.length) finish()
+          if (replies.set(to, reply).size === recipients.length) finish()
         })
       })
     }
-    this.time.after(asked.length === 0 ? 0 : timeoutMs, finish)
+    this.time.after(recipients.length === 0 ? 0 : timeoutMs, finish)
   }
 
   #serve(transaction: Transaction, party: number, request: Request): Reply {
@@ -215,15 +215,15 @@ export class CommitBed implements Bed {
       return { isDone: false, state: before }
     transaction.branches.set(party, state)
     if (state !== before) this.#changed(transaction, party)
-    if (work === 'prepare') this.#standIn(transaction, party)
+    if (work === 'prepare') this.#terminateIfInDoubt(transaction, party)
     return { isDone: true, state }
   }
 
   #changed(transaction: Transaction, id: number): void {
     if (stateOf(transaction, id) === 'committed') this.#values.set(id, transaction.write.value)
-    const those = (state: BranchState): string =>
+    const nodesIn = (state: BranchState): string =>
       this.#bench.ids.filter((each) => stateOf(transaction, each) === state).join(', ')
-    const parameters = { committed: those('committed'), aborted: those('aborted') }
+    const parameters = { committed: nodesIn('committed'), aborted: nodesIn('aborted') }
     if (parameters.committed !== '' && parameters.aborted !== '')
       this.#bench.violated({ kind: 'violation', code: 'split-decision', parameters })
   }
@@ -232,7 +232,7 @@ export class CommitBed implements Bed {
     return this.#transactions.some((each) => isInDoubt(stateOf(each, id)))
   }
 
-  #inThisLife(id: number, action: () => void): () => void {
+  #unlessCrashed(id: number, action: () => void): () => void {
     const crashes = this.#crashes.get(id)
     return () => {
       if (this.#crashes.get(id) === crashes) action()

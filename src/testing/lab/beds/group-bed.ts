@@ -65,7 +65,7 @@ export class GroupBed {
     for (const id of this.bench.ids) this.revive(id)
   }
 
-  /** The others notice only that it is silent. */
+  /** Crashes a node. The others notice only that it is silent. */
   kill(id: number): void {
     this.group.crash(this.member(id), false)
   }

@@ -80,12 +80,12 @@ export class LogBed extends GroupBed implements Bed {
 
   /** If two nodes believe that they lead, the one with the later term comes first. */
   lineUp(): readonly number[] {
-    const weightOf = (id: number): number => {
+    const leadingTerm = (id: number): number => {
       const { role, term } = this.life(id).machine.status()
       return role === 'leader' ? term : 0
     }
     const { running } = this.bench.network
-    const leader = running.toSorted((a, b) => weightOf(b) - weightOf(a)).slice(0, 1)
+    const leader = running.toSorted((a, b) => leadingTerm(b) - leadingTerm(a)).slice(0, 1)
     return [...new Set([...leader, ...running])]
   }
 
@@ -125,8 +125,8 @@ export class LogBed extends GroupBed implements Bed {
   }
 
   /**
-   * Clients do not trust a Byzantine node. Its reads are never answered, and its writes once an honest node applies
-   * them.
+   * Applies committed entries, and answers the calls that are ready. Clients do not trust a Byzantine node: its reads
+   * are never answered, and its writes only once an honest node applies them.
    */
   #stepped({ id, event, effects }: MachineStep): void {
     const replica = this.#replica(id)
@@ -159,6 +159,7 @@ function commandIn({ kind, data }: Entry): Uint8Array | undefined {
   return kind === 'command' ? data : undefined
 }
 
+/** Advances the client's call that an effect refers to. A leader that steps down cannot tell its writes' outcome. */
 function answer(replica: Replica, effect: MachineEffect): void {
   if (effect.type === 'stateChanged' && effect.role !== 'leader')
     for (const call of replica.proposed.splice(0)) call.end('unknown')

@@ -33,7 +33,7 @@ export function paxosKind(): LogKind {
     commandOf: (entry) => (entry.kind === 'command' ? restoredVote(entry).value.data : undefined),
     describe(message) {
       const body = message.type === 'protocol' ? decodeMessage(message.data, message.term) : undefined
-      if (body === undefined) return plainly(message)
+      if (body === undefined) return plainDescription(message)
       const isHeartbeat =
         body.kind === 'accept' ? body.values.length === 0 : 'count' in body && body.count === 0
       return { kind: body.kind, details: { ballot: message.term, ...detailsOf(body) }, isHeartbeat }
@@ -49,7 +49,7 @@ export function zabKind(): LogKind {
     setUp: zabSubject.setUp,
     describe(message) {
       const frame = message.type === 'protocol' ? decodeFrame(message.data) : undefined
-      if (frame === undefined) return plainly(message)
+      if (frame === undefined) return plainDescription(message)
       const details = {
         epoch: message.term,
         ...detailsOf(frame),
@@ -75,11 +75,11 @@ export function judged(make: MakeMachine, ids: readonly number[], invariants: Ra
   }
 }
 
-/** A reply is a heartbeat if it confirms no more than the one before it. */
+/** Describes Raft's messages for the diagram. A reply is a heartbeat if it confirms no more than the one before it. */
 export function raftDescriber(): (message: Message) => Description {
   const confirmed = new Map<string, number>()
   return (message) => {
-    const plain = plainly(message)
+    const plain = plainDescription(message)
     if (message.type === 'appendEntries') return { ...plain, isHeartbeat: message.entries.length === 0 }
     if (message.type === 'requestVote' && message.preVote) return { ...plain, kind: 'preVote' }
     if (message.type === 'requestVoteReply' && message.preVote) return { ...plain, kind: 'preVoteReply' }
@@ -91,6 +91,6 @@ export function raftDescriber(): (message: Message) => Description {
   }
 }
 
-function plainly(message: Message): Description {
+function plainDescription(message: Message): Description {
   return { kind: message.type, details: detailsOf(message), isHeartbeat: false }
 }

@@ -44,6 +44,7 @@ class Turncoat implements GroupMachine {
     return this.#honest.configuration
   }
 
+  /** Turns Byzantine. The liar takes over the honest replica, and gets a twin in the same state if it needs one. */
   join(plot: Plot): void {
     const unused = [this.#honest]
     const lies = plot.canSplit ? [] : (['equivocating'] as const)
@@ -90,8 +91,8 @@ class Conspiracy {
     return {
       make: (given, restored, _, nowMs) => {
         const options = { ...given, keyring: cheapKeyring(given.id, setting.founders), checkpointInterval }
-        const own = (): typeof setting.random => setting.random.fork(`${given.id} ${nowMs}`)
-        const replica = new Turncoat(() => new RecordedPbft(options, restored, own(), nowMs))
+        const replicaRandom = (): typeof setting.random => setting.random.fork(`${given.id} ${nowMs}`)
+        const replica = new Turncoat(() => new RecordedPbft(options, restored, replicaRandom(), nowMs))
         this.#replicas.set(given.id, replica)
         if (this.#plot?.liars.includes(given.id) === true) replica.join(this.#plot)
         return replica

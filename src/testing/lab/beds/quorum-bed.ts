@@ -79,15 +79,8 @@ export class QuorumBed extends GroupBed implements Bed {
     const wallMs = wallMsAtStart + Math.floor(this.time.nowMs)
     const terms = { key, end: `${key}\0`, floor: noStamps, wallMs, n, r: needed, w: needed }
     const common = { ...terms, onPartition: 'read-only' } as const
-    if (value === undefined)
-      return {
-        ...common,
-        op: 'read',
-        limit: 1,
-        isDescending: false,
-        keysOnly: false,
-        maxStalenessMs: undefined,
-      }
+    const read = { op: 'read', limit: 1, isDescending: false, keysOnly: false } as const
+    if (value === undefined) return { ...common, ...read, maxStalenessMs: undefined }
     const data = bytesFromText(String(value))
     return { ...common, op: 'write', value: data, keepsSiblings: false, after: [], replaces: undefined }
   }

@@ -13,6 +13,7 @@ import {
 import { type CreateWorkload, Workload } from '../../../../testing/recipe-simulation/workload.ts'
 
 const prefix = 'leases/'
+/** The key of the takeover test. It disappears when its holder is killed. */
 const mortalKey = `${prefix}mortal`
 const losses = ['lease-not-found', 'lost']
 
