@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { bytesFromText, jsonBytes } from '../../core/base/bytes.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
+import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
 import { currentKey, emptyVersion, globalScope } from '../../blocks/config/config-record.ts'
