@@ -118,7 +118,7 @@ export const topicMutations: readonly Mutation[] = [
   {
     name: 'unanswered-commit-taken-for-failed',
     file: 'blocks/topics/transaction-writer.ts',
-    find: 'isRefused ? undefined : await this.#settle(error)',
+    find: 'isRefused ? undefined : await this.#findOutcome(error)',
     replace: 'undefined',
     source: 'a commit whose answer was lost may have happened',
     test: 'blocks/topics/transactions.test.ts',
@@ -126,7 +126,7 @@ export const topicMutations: readonly Mutation[] = [
   {
     name: 'commit-passes-the-message-at-work',
     file: 'blocks/topics/owned-partition.ts',
-    find: 'this.#finished < this.#handed ? this.#finished : this.#reader.position',
+    find: 'this.#finishedEnd < this.#handedOutEnd ? this.#finishedEnd : this.#reader.position',
     replace: 'this.#reader.position',
     source: 'an automatic commit must cover only what is finished',
     expected: ['at-least-once', 'exactly-once'],

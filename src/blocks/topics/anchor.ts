@@ -1,4 +1,5 @@
-// An offset is meaningless once its partition was rewound or recreated, so a position also names an earlier message.
+// Lets a reader notice that its partition was rewound or recreated, which makes offsets meaningless. For that, its
+// position also names the last message that it read: the anchor.
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Log, Partition } from '../../core/contracts/log.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -10,7 +11,7 @@ export type Anchor = readonly [offset: number, timeMs: number]
 export interface Divergence {
   /** The first offset that the reader has not seen, going by the messages' times. */
   readonly offset: number
-  /** The position is past the end, and the log still has its anchor or only newer messages. */
+  /** False if the log may be an unrelated one. True if it has the anchor, or is shorter and has only newer messages. */
   readonly isCertain: boolean
 }
 

@@ -47,16 +47,14 @@ const rejoiningMessage = 'the consumer lost its group membership; rejoining'
  * committed.
  */
 export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data>>, AsyncDisposable {
-  /**
-   * Resolves when the consumer has left the group, with the error that stopped it, if any. It never rejects.
-   */
+  /** Resolves when the consumer has left the group, with the error that stopped it, if any. It never rejects. */
   readonly closed: Promise<unknown>
   readonly #parts: ConsumerParts<Data>
   readonly #feed: Feed<GroupMessage<Data>>
   readonly #handlers: OwnedParts<Data>['feed'] | undefined
   readonly #leaving = sharedAbortController()
   readonly #ready = createDeferred<void>()
-  #settled = createDeferred<void>()
+  #nextSettled = createDeferred<void>()
   #member: GroupMember<Data> | undefined
   #hasLoop: boolean
   #failure: unknown
@@ -164,7 +162,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     const { signal } = limit
     const within = <T>(step: Promise<T>): Promise<T> => untilAborted(step, signal, ({ reason }) => reason)
     try {
-      while (this.#member?.isSettled !== true) await within(this.#settled.promise)
+      while (this.#member?.isSettled !== true) await within(this.#nextSettled.promise)
       const { owned } = this.#member
       const log = await catalog.log()
       const position = 'time' in to ? to : { offsets: { [to.partition]: to.offset } }
@@ -181,9 +179,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     }
   }
 
-  /**
-   * Ends the loop after the current message, commits, and leaves the group. Do not await it inside the loop.
-   */
+  /** Ends the loop after the current message, commits, and leaves the group. Do not await it inside the loop. */
   async drain(): Promise<void> {
     this.#leave()
     await keepingAlive(this.#parts.world, this.closed)
@@ -191,15 +187,15 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
 
   /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
-    const owned = [...(this.#member?.owned.values() ?? [])]
+    const owned = [...this.#owned]
     return budget.wait(this.drain(), () => [
       { block: 'topics', name: this.name, ids: owned.flatMap((each) => each.unfinished ?? []) },
     ])
   }
 
   /**
-   * Commits finished messages and leaves the group. It waits for the current message,
-   * so inside the loop, use `break` instead. Idempotent.
+   * Commits finished messages and leaves the group. It waits for the current message, so inside the loop, use `break`
+   * instead. Idempotent.
    */
   close(): Promise<void> {
     return warningIfSlow(this.#parts.world, { topic: this.name }, this.drain())
@@ -212,11 +208,11 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
   /** Leaves without waiting for the current message. `althing.close()` calls this for you. */
   async [interrupt](): Promise<void> {
     this.#leave()
-    for (const owned of this.#member?.owned.values() ?? []) void owned.leaveNow()
+    for (const owned of this.#owned) void owned.leaveNow()
     await keepingAlive(this.#parts.world, this.closed)
   }
 
-  /** Stops the consumer. With handlers there is no loop to throw the error from, so it is logged. */
+  /** Stops the consumer for an error. With handlers there is no loop to throw it from, so it is logged. */
   #fail(error: unknown): void {
     if (this.#leaving.signal.aborted) return
     const { world, keys } = this.#parts
@@ -225,8 +221,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
       world.logger.log('error', 'a topic worker has stopped; fix the error, and start it again', fields)
     this.#failure = error
     this.#leave(error)
-    if (this.#handlers !== undefined)
-      for (const owned of this.#member?.owned.values() ?? []) void owned.leaveNow()
+    if (this.#handlers !== undefined) for (const owned of this.#owned) void owned.leaveNow()
   }
 
   #leave(error?: unknown): void {
@@ -236,6 +231,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     this.#leaving.abort(reason)
   }
 
+  /** Joins the group again after each outage or lost lease. Resolves with the error that stopped the consumer. */
   async #run(): Promise<unknown> {
     const { world, catalog, keys } = this.#parts
     const { signal } = this.#leaving
@@ -270,8 +266,8 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     const onSettled = (): void => {
       onSuccess()
       this.#ready.resolve()
-      this.#settled.resolve()
-      this.#settled = createDeferred()
+      this.#nextSettled.resolve()
+      this.#nextSettled = createDeferred()
     }
     this.#member = new GroupMember({
       ...this.#parts,
@@ -283,6 +279,10 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
       onSettled,
     })
     await this.#member.run()
+  }
+
+  get #owned(): Iterable<OwnedPartition<Data>> {
+    return this.#member?.owned.values() ?? []
   }
 
   #beginLoop(): void {

@@ -40,13 +40,13 @@ export class DeadLetters {
     includesMessage = true,
   ): Operation {
     const record = { partition, offset, timeMs, ...failure }
-    const whole = jsonBytes({
+    const withMessage = jsonBytes({
       ...record,
       copy: { key, headers, value: data && Buffer.from(data).toString('base64') },
     })
     const fits =
-      includesMessage && whole.length <= limitsOf(this.#store.capabilities).valueBytesMax - spareBytes
-    return { op: 'put', key: this.#key('dead', idOf(record)), value: fits ? whole : jsonBytes(record) }
+      includesMessage && withMessage.length <= limitsOf(this.#store.capabilities).valueBytesMax - spareBytes
+    return { op: 'put', key: this.#key('dead', idOf(record)), value: fits ? withMessage : jsonBytes(record) }
   }
 
   /** Returns one page of dead letters, ordered by partition and offset. */

@@ -19,13 +19,13 @@ export interface Source<Message> {
 /** After this many messages from one partition, the next partition has its turn. */
 const turnLength = 100
 /** Buffered messages need no I/O, so a busy loop would starve timers and sockets. It yields to them this often. */
-const yieldEveryMs = 20
+export const yieldEveryMs = 20
 
 /** Merges several partitions into one loop. Not an async generator, which costs several promises per message. */
 export class Feed<Message> {
   readonly #world: World
   readonly #close: () => Promise<void> | void
-  /** The sources that may have messages, in the order of their turns. */
+  /** The partitions that may have messages, in the order of their turns. */
   readonly #offered = new Set<Source<Message>>()
   #current: Source<Message> | undefined
   #turnLeft = 0
@@ -126,7 +126,7 @@ export class Feed<Message> {
     }
   }
 
-  /** Enters the span when `for await` reads `value`, right before its body. `next()` may run in the caller. */
+  /** Wraps a result so that the loop's body runs in the message's span. `for await` reads `value` just before that. */
   #inSpan<Item>(span: Operation, item: Item): IteratorResult<Item> {
     const enter = (): void => {
       if (hasOwnContext() && currentOperation() !== span) this.#leaveSpan = enterOperation(span)

@@ -1,9 +1,9 @@
+import type { ConsumerParts } from './consumer.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
-import type { StoreParts } from '../../core/block/store-parts.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
-import { isAbsent, putJson, writtenAt } from '../../core/block/key-operations.ts'
+import { isAbsent, kvsOf, putJson, writtenAt } from '../../core/block/key-operations.ts'
 import { untilOlderProcessesLeave } from '../../core/block/older-processes.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import { lostError } from '../../core/leases/loss-cause.ts'
@@ -16,21 +16,12 @@ import { type GroupView, readGroup } from './group-view.ts'
 import { throughOutages } from './outages.ts'
 import { OwnedPartition, type OwnedParts } from './owned-partition.ts'
 import { allPartitions, offsetOf } from './positions.ts'
-import type { TopicCatalog } from './topic-catalog.ts'
-import type { GroupKeys, MemberRecord, OffsetRecord, OwnerRecord, PlanRecord } from './topic-keys.ts'
-import type { ConsumeSettings } from './topic-options.ts'
-import type { Transactions } from './transactions.ts'
+import type { MemberRecord, OffsetRecord, OwnerRecord, PlanRecord } from './topic-keys.ts'
 import { version } from '../../core/base/version.ts'
 
-export interface MemberParts<Data> extends StoreParts {
+export interface MemberParts<Data> extends Omit<ConsumerParts<Data>, 'keeper' | 'wanted' | 'signal'> {
   readonly log: Log
-  readonly catalog: TopicCatalog
   readonly topic: TopicSettings
-  readonly keys: GroupKeys
-  readonly program: string
-  readonly format: OwnedParts<Data>['format']
-  readonly settings: ConsumeSettings
-  readonly transactions: Transactions
   readonly feed: OwnedParts<Data>['feed']
   readonly lease: KeptLease
   /** Fires when the member should leave the group. */
@@ -43,11 +34,9 @@ export interface MemberParts<Data> extends StoreParts {
 const lastCommitMs = 5_000
 const releaseMs = 1_000
 
-/**
- * One membership in a consumer group, for the life of one lease. There is no coordinator: on each change, every
- * member
- * reads the group, updates the plan if it is stale, releases the partitions it has lost, and claims its free ones.
- */
+// One membership in a consumer group, for the life of one lease. There is no coordinator: on each change, every
+// member reads the group, updates the plan if it is stale, releases the partitions it has lost, and claims its free
+// ones.
 export class GroupMember<Data> {
   readonly owned = new Map<number, OwnedPartition<Data>>()
   readonly #parts: MemberParts<Data>
@@ -107,7 +96,7 @@ export class GroupMember<Data> {
     await store.txn({ then: [putJson(keys.of('members', this.#id), record, lease.id)] }, { signal })
   }
 
-  /** Watches two ranges to leave out the offsets, which sort between them and change too often. */
+  /** Watches the group's members, owners and plan. It takes two ranges: the offsets sort between, and change often. */
   #watch(): void {
     const { store, world, keys } = this.#parts
     const { signal } = this.#ended
@@ -118,6 +107,7 @@ export class GroupMember<Data> {
       )
   }
 
+  /** Releases the partitions that the plan has given to others, and claims the free ones that it gives this member. */
   async #reconcile(): Promise<void> {
     const { lease } = this.#parts
     const { view, plan } = await this.#agreedView()
@@ -179,13 +169,14 @@ export class GroupMember<Data> {
     await store.txn({ compare: then.map(({ key }) => isAbsent(key)), then }, call)
   }
 
+  /** Takes a partition's owner key, unless it exists or the plan has changed, and starts to read at its offset. */
   async #claim(partition: number, view: GroupView): Promise<void> {
     const { store, keys, lease } = this.#parts
     const topic = this.#topic
     const { signal } = this.#ended
     const key = keys.of('owners', partition)
     const reads = [key, keys.of('offsets', partition)].map((each) => ({ op: 'range', key: each }) as const)
-    const { replies } = await store.txn(
+    const reply = await store.txn(
       {
         compare: [isAbsent(key), writtenAt(keys.plan, view.planRevision)],
         then: [putJson(key, { member: this.#id } satisfies OwnerRecord, lease.id), ...reads],
@@ -193,9 +184,8 @@ export class GroupMember<Data> {
       },
       { signal },
     )
-    const [owner, stored] = replies
-      .slice(-2)
-      .map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
+    const [owner] = kvsOf(reply, -2)
+    const [stored] = kvsOf(reply, -1)
     if (owner?.lease !== lease.id) return
     const parts = { ...this.#parts, of: { topic: topic.name, partition }, token: owner.createRevision }
     const offset = new GroupOffset(parts, stored)

@@ -15,9 +15,11 @@ export interface GroupOffsetParts {
   readonly transactions: Transactions
   readonly keys: GroupKeys
   readonly of: Partition
-  /** The create revision of the owner key. */
+  /** The fencing token of this ownership: the create revision of the partition's owner key. */
   readonly token: number
 }
+
+type Native = { readonly writer: NativeWriter; offset: number }
 
 /** The offsets of the first and last message of a transaction. */
 export interface Span {
@@ -26,21 +28,19 @@ export interface Span {
   readonly anchor?: Anchor | undefined
 }
 
-/**
- * Writes a group's offset in one partition, for its owner. Writes run one at a time, and each compares the owner's
- * token
- * and the previous write's revision, so one that timed out cannot arrive later and move the offset back.
- * Methods reject with `stale-token` once the partition has another owner.
- */
+// Writes a group's offset in one partition, for its owner. Writes run one at a time, and each compares the owner's
+// token and the previous write's revision, so one that timed out cannot arrive later and move the offset back.
+// Methods reject with `stale-token` once the partition has another owner.
 export class GroupOffset {
   readonly #parts: GroupOffsetParts
   readonly #key: string
   readonly #ownerKey: string
   #stored: OffsetRecord = { offset: 0 }
   #revision = 0
-  /** The last message that the application has finished. */
+  /** The offset and time of the last message that the application has finished. */
   finished: Anchor | undefined
-  #native: { readonly writer: NativeWriter; offset: number } | undefined
+  /** Set once the log's own transactions, such as Kafka's, commit the offset too. */
+  #native: Native | undefined
   readonly #writes = new InOrder()
 
   constructor(parts: GroupOffsetParts, stored: KeyValue | undefined) {
@@ -62,7 +62,7 @@ export class GroupOffset {
     return this.#stored.begun
   }
 
-  /** Call before reading. With the log's native transactions, it fences the previous owner and reads its offset. */
+  /** Call before reading. If the log's own transactions commit this offset, it fences the last owner and reads it. */
   async takeOver(call: CallOptions): Promise<void> {
     const { log, keys, of } = this.#parts
     if (this.#stored.isNative !== true || log.native === undefined) return
@@ -75,7 +75,7 @@ export class GroupOffset {
     return this.#writes.run(async () => {
       const wanted = offset()
       const anchor = this.finished !== undefined && this.finished[0] < wanted ? this.finished : this.anchor
-      // The crash count is dropped once the offset has passed its message.
+      // `begun` counts the crashes at one message. It is dropped once the offset has passed that message.
       const begun = this.begun !== undefined && this.begun.offset >= wanted ? this.begun : undefined
       while (wanted > this.#stored.offset)
         await this.#tryWrite({ ...this.#stored, offset: wanted, anchor, begun }, call)
@@ -137,8 +137,7 @@ export class GroupOffset {
 
   /** Frees the partition. */
   release(call: CallOptions): Promise<void> {
-    const [isOwner] = this.#guard()
-    const request = { compare: [isOwner], then: [deleteKey(this.#ownerKey)] }
+    const request = { compare: [this.#isOwner], then: [deleteKey(this.#ownerKey)] }
     return this.#writes.run(async () => void (await this.#parts.store.txn(request, call)))
   }
 
@@ -147,10 +146,7 @@ export class GroupOffset {
   }
 
   /** Switches to native transactions. `isNative` is stored first, so that every later owner asks the log too. */
-  async #switchToNative(
-    transactions: NativeTransactions,
-    call: CallOptions,
-  ): Promise<{ readonly writer: NativeWriter; offset: number }> {
+  async #switchToNative(transactions: NativeTransactions, call: CallOptions): Promise<Native> {
     const writer = await transactions.writer(this.#parts.keys.group, this.#parts.of, call)
     const native = { writer, offset: 0 }
     this.#native = native
@@ -165,7 +161,7 @@ export class GroupOffset {
     return native
   }
 
-  /** Retries until the write succeeds. Each failure refreshes the stored record, which `recordOf` may build on. */
+  /** Writes until the comparisons hold. Each failure reads the stored record again, which `recordOf` may build on. */
   async #write(recordOf: () => OffsetRecord, call: CallOptions, also?: readonly Operation[]): Promise<void> {
     let isWritten = false
     while (!isWritten) isWritten = await this.#tryWrite(recordOf(), call, also)
@@ -189,15 +185,13 @@ export class GroupOffset {
     if (owner?.createRevision !== token) throw notOwned(keys, of.partition)
     if ((stored?.modRevision ?? 0) >= this.#revision) return this.#rememberStored(stored)
     // A failover lost commits, along with what their handlers stored. The next owner repeats those messages.
-    await store.txn({ compare: [this.#guard()[0]], then: [deleteKey(this.#ownerKey)] }, call)
+    await store.txn({ compare: [this.#isOwner], then: [deleteKey(this.#ownerKey)] }, call)
     throw notOwned(keys, of.partition)
   }
 
   #rememberStored(stored: KeyValue | undefined): void {
-    this.#remember(
-      stored === undefined ? { offset: 0 } : recordIn<OffsetRecord>(stored),
-      stored?.modRevision ?? 0,
-    )
+    if (stored === undefined) this.#remember({ offset: 0 }, 0)
+    else this.#remember(recordIn<OffsetRecord>(stored), stored.modRevision)
   }
 
   #remember(record: OffsetRecord, revision: number): void {
@@ -207,11 +201,12 @@ export class GroupOffset {
     log.shared?.showOffset(keys.group, of, record.offset)
   }
 
-  #guard(): [Compare, Compare] {
-    return [
-      fenceCompare({ key: this.#ownerKey, token: this.#parts.token }),
-      writtenAt(this.#key, this.#revision),
-    ]
+  get #isOwner(): Compare {
+    return fenceCompare({ key: this.#ownerKey, token: this.#parts.token })
+  }
+
+  #guard(): Compare[] {
+    return [this.#isOwner, writtenAt(this.#key, this.#revision)]
   }
 }
 

@@ -46,11 +46,14 @@ export async function describeGroups(open: OpenTopic): Promise<GroupDescription[
   const partitions = views.length === 0 ? [] : await describePartitions(open)
   return views.map(([name, view]) => {
     const lag = lagOf(view, partitions)
-    const members = view.members.map(({ id, program }) => {
-      const owned = lag.partitions.filter(({ owner }) => owner === id)
-      return { id, program, partitions: owned.map(({ partition }) => partition) }
-    })
-    return { name, assignment: view.members[0]?.assignment, members, lag }
+    return { name, assignment: view.members[0]?.assignment, members: membersOf(view, lag.partitions), lag }
+  })
+}
+
+export function membersOf(view: GroupView, owned: readonly { partition: number; owner?: string }[]) {
+  return view.members.map(({ id, program }) => {
+    const partitions = owned.filter(({ owner }) => owner === id).map(({ partition }) => partition)
+    return { id, program, partitions }
   })
 }
 

@@ -8,7 +8,7 @@ import type { Store } from '../../core/contracts/store.ts'
 import { writersPrefix } from './topic-keys.ts'
 
 interface Mark {
-  /** The owner's incarnation. Empty for an original. */
+  /** The owning store's incarnation: an id that tells its restored or cloned copies apart. Empty for an original. */
   readonly copy: string
   /** The log's latest addresses and server names. A log with none of them is a clone that inherited the mark. */
   readonly names: readonly string[]
@@ -21,7 +21,7 @@ export const logRemedy = 'Give a clone a log of its own. If the original is gone
 const maxNames = { servers: 8, all: 16, length: 200 }
 
 const addressKeyOf = (place = ''): string => `${writersPrefix}logs/${encodeURIComponent(place).slice(0, 400)}`
-const copyOf = async (store: Store): Promise<string> => (await store.control?.incarnation?.())?.copy ?? ''
+export const copyOf = async (store: Store) => (await store.control?.incarnation?.())?.copy ?? ''
 
 /** Records in the store that this copy uses the log at `place`. The record protects a log that has no mark. */
 export async function noteAddress(store: Store, place: string): Promise<void> {
@@ -34,12 +34,12 @@ export async function checkOwner(
   log: Log,
   onUnreadable: (error: unknown) => void,
 ): Promise<boolean> {
-  const [copy, [id, noted]] = await Promise.all([
+  const [copy, [id, addressRecord]] = await Promise.all([
     copyOf(store),
     readKeys(store, [notesKey, addressKeyOf(log.place)]),
   ])
-  if (copy === '') return noted !== undefined
-  const isNoted = noted !== undefined && recordIn(noted) === copy
+  if (copy === '') return addressRecord !== undefined
+  const isNoted = addressRecord !== undefined && recordIn(addressRecord) === copy
   const found =
     id &&
     (await readMark(log, recordIn(id)).catch((error: unknown) => {
@@ -48,9 +48,10 @@ export async function checkOwner(
       onUnreadable(error)
       return undefined
     }))
+  // A mark decides, if it names this log. Without one, a log with topics belongs to the copy that recorded it.
   const isTaken = found?.mark
     ? found.mark.copy !== copy && found.mark.names.some((name) => found.names.includes(name))
-    : noted !== undefined && !isNoted && (await log.topics()).length > 0
+    : addressRecord !== undefined && !isNoted && (await log.topics()).length > 0
   if (isTaken) throw diverged(`the log at ${log.place} belongs to another copy of this store. ${logRemedy}`)
   return isNoted
 }

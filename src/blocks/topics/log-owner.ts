@@ -12,12 +12,12 @@ import { recordKey } from './unmoved-topic.ts'
 
 /** Returns the log with ownership checks. If another copy of the store owns it, closes it and throws `conflict`. */
 export async function ownedLog(store: Store, world: World, log: Log): Promise<Log> {
-  const hasCopies = store.control?.incarnation !== undefined
+  const canTellCopiesApart = store.control?.incarnation !== undefined
   const isPaired = store.control?.serverRuns !== undefined && log.shared !== undefined
-  if (log.place === undefined || !(hasCopies || isPaired)) return log
+  if (log.place === undefined || !(canTellCopiesApart || isPaired)) return log
   const pairing = new LogPairing(store, world, log)
   try {
-    if (hasCopies && !(await checkOwner(store, log, (error) => pairing.failed(error))))
+    if (canTellCopiesApart && !(await checkOwner(store, log, (error) => pairing.failed(error))))
       // Not awaited, so that a read-only role is not held up by this write.
       void noteAddress(store, log.place).catch((error: unknown) =>
         reportFailure(world, 'could not record which log this store uses', error),
@@ -39,7 +39,7 @@ export async function adoptLog(store: Store, place: string): Promise<void> {
 
 /** Throws if the topics were migrated without the store, whose offsets then refer to the new log. */
 export async function assertNotMoved(store: Store, call: CallOptions): Promise<void> {
-  // A cluster's nodes reject such readers themselves, and would audit each denied read of the seal.
+  // A migration leaves a seal. A cluster's nodes check it themselves, and would audit each denied read of it.
   if (store.hasRole !== undefined) return
   const seals = await readSeals(store, { ...call, consistency: 'serializable' })
   if (seals.log !== undefined && seals.log !== seals.store) throw sealedError(seals.log)

@@ -18,7 +18,8 @@ import { writersPrefix } from './topic-keys.ts'
 const renewalRounds = 16
 const pairKey = `${writersPrefix}logs/@pair`
 
-/** Keeps a log marked with its owner. On Kafka, it also locks out a physical copy of the store. */
+// Keeps a separate log marked with the store that owns it, in a note that the log keeps. On Kafka (`log.shared`), it
+// also locks out a physical copy of the store: `Pairing` advances a generation on both sides, so a copy falls behind.
 export class LogPairing {
   readonly #store: Store
   readonly #world: World
@@ -47,7 +48,7 @@ export class LogPairing {
     if (this.#notes !== undefined) await this.#pairing.check()
   }
 
-  /** Renews the pairing from the log's first use until it closes. Appends and reads fail while it is refused. */
+  /** Returns the log, wrapped to renew the pairing from its first use. Appends and reads fail while that is refused. */
   async guarded(): Promise<Log> {
     // Publishing must work without access to the notes.
     await this.check().catch((error: unknown) => this.failed(error))
@@ -79,6 +80,7 @@ export class LogPairing {
     }
   }
 
+  /** Renews the pairing and the mark when that is due, or sooner if another copy has claimed the log. */
   async #renew(isDue: boolean): Promise<void> {
     if (!isDue && (await this.#readLogSide()).record?.claimedAtMs === undefined) return
     const [id] = await readKeys(this.#store, [notesKey])

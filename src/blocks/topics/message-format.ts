@@ -41,7 +41,7 @@ interface Reading<Data> {
   readonly result: SchemaResult<Data>
 }
 
-/** Marks a schema's output that the schema would convert again on reading. See `reconversion.ts`. */
+/** Marks a value that its schema would convert again on reading, such as euros to cents. See `reconversion.ts`. */
 const convertedHeader = 'althing-converted'
 /** The value of that header if the schema rejects its own output. */
 const refusedMark = '1'
@@ -97,7 +97,7 @@ export class MessageFormat<Data> {
     return outgoing(message, undefined)
   }
 
-  /** Decodes a value. The result is wrapped, because the data itself may be a promise. */
+  /** Decodes and validates a value, undoing a second conversion. The result is wrapped, as data may be a promise. */
   decode(value: Uint8Array | undefined, headers?: NewRecord['headers']): Soon<{ readonly data: Data }> {
     if (value === undefined) return { data: undefined as Data }
     const { schema } = this.#options

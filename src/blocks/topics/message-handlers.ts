@@ -1,3 +1,4 @@
+import { yieldEveryMs } from './feed.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { failureText } from '../../core/base/failure-text.ts'
 import { crashReason, maxCrashes } from '../../core/block/interrupted-work.ts'
@@ -33,29 +34,29 @@ export interface HandlerParts<Data> extends StoreParts {
   fail(this: void, error: unknown): void
 }
 
-/** Buffered messages need no I/O, so a busy loop would starve timers and sockets. It yields to them this often. */
-const yieldEveryMs = 20
-/** After a crash, the start of this many messages is recorded one by one, to find the one that caused it. */
+/** How the attempts at a message ended. `'lost'` means that this consumer lost the partition first. */
+type Ending = 'handled' | 'lost' | Failure
+/** Recording a message's start in the store counts crashes. After one, this many are recorded, to find its cause. */
 const recordedAfterCrash = 1_000
 
 /** Calls the handler of `topic.process`. Each partition has its own loop, so a retry holds up no other. */
 export class MessageHandlers<Data> {
   readonly #parts: HandlerParts<Data>
-  readonly #letters: DeadLetters
+  readonly #deadLetters: DeadLetters
   readonly #refusals: RefusalLog
   readonly #owned = new Map<number, Owned>()
   readonly #busy = new WeakSet<Owned>()
   /** How many more messages are recorded in the store before they start. Usually only a new owner's first is. */
   readonly #leftToRecord = new WeakMap<Owned, number>()
-  /** By partition, then by key. */
+  /** The dead letters that an operator has queued again, by partition and then by store key. */
   readonly #replays = new Map<number, Map<string, KeyValue>>()
 
   constructor(parts: HandlerParts<Data>) {
     const { store, world, keys, leaving: signal } = parts
     this.#parts = parts
-    this.#letters = new DeadLetters(store, keys)
+    this.#deadLetters = new DeadLetters(store, keys)
     this.#refusals = new RefusalLog(world)
-    const range = this.#letters.range('replays')
+    const range = this.#deadLetters.range('replays')
     const onState = (state: RangeState) => this.#updateReplays(state)
     followRange({ store, world, range, signal, onState, survivesDenial: true }).catch(parts.fail)
   }
@@ -101,13 +102,14 @@ export class MessageHandlers<Data> {
   async #handleNext(owned: Owned): Promise<boolean> {
     const message = owned.take()
     const isRecorded = (this.#leftToRecord.get(owned) ?? 1) > 0
-    const failure = await (isRecorded
+    const ending = await (isRecorded
       ? this.#recordedAttempts(owned, message)
       : this.#attempts(owned, message))
-    if (typeof failure === 'boolean') return failure
-    return await owned.write([this.#letters.put(message, failure)], message)
+    if (typeof ending === 'string') return ending === 'handled'
+    return await owned.write([this.#deadLetters.put(message, ending)], message)
   }
 
+  /** Handles a dead letter again. Returns false if the partition was lost. */
   async #replay(owned: Owned, kv: KeyValue): Promise<boolean> {
     const record = recordIn<DeadRecord>(kv)
     const { partition, offset, timeMs, copy } = record
@@ -118,24 +120,26 @@ export class MessageHandlers<Data> {
     const message = copy === undefined ? await owned.reread(stored) : stored
     const error = 'the message was too large to copy, and the topic no longer has it'
     const gone: Failure = { attempts: record.attempts, atMs: record.atMs, error }
-    const failure = message === undefined ? gone : await this.#recordedAttempts(owned, message)
-    if (failure === false || !(await owned.noteBegun(undefined))) return false
+    const ending = message === undefined ? gone : await this.#recordedAttempts(owned, message)
+    if (ending === 'lost' || !(await owned.noteBegun(undefined))) return false
     const replays = this.#replays.get(partition)
     if (replays?.get(kv.key) === kv) replays.delete(kv.key)
-    if (failure === true) return await owned.write([deleteKey(kv.key)])
-    const dead = this.#letters.put(message ?? stored, failure, message !== undefined)
+    if (ending === 'handled') return await owned.write([deleteKey(kv.key)])
+    const dead = this.#deadLetters.put(message ?? stored, ending, message !== undefined)
     return await owned.write([deleteKey(kv.key), dead])
   }
 
   /** Like {@link #attempts}, but counts crashes, so that a message that keeps killing its process fails for good. */
-  async #recordedAttempts(owned: Owned, message: RawMessage): Promise<Failure | boolean> {
+  async #recordedAttempts(owned: Owned, message: RawMessage): Promise<Ending> {
     const { offset } = message
     const crashes = owned.begun?.offset === offset ? owned.begun.count : 0
     this.#leftToRecord.set(owned, crashes > 0 ? recordedAfterCrash : (this.#leftToRecord.get(owned) ?? 1) - 1)
     if (crashes < maxCrashes)
-      return (await owned.noteBegun({ offset, count: crashes + 1 })) && (await this.#attempts(owned, message))
+      return (await owned.noteBegun({ offset, count: crashes + 1 }))
+        ? await this.#attempts(owned, message)
+        : 'lost'
     const error = new Error(crashReason("this message's handler", crashes))
-    return (await owned.noteBegun(undefined)) && this.#giveUp(message, error, crashes)
+    return (await owned.noteBegun(undefined)) ? this.#giveUp(message, error, crashes) : 'lost'
   }
 
   #giveUp(message: RawMessage, error: unknown, attempts: number): Failure {
@@ -149,19 +153,20 @@ export class MessageHandlers<Data> {
     return { error: failureText(error).slice(0, 2_000), cause, attempts, atMs: world.clock.wallMs() }
   }
 
-  /** Calls the handler with retries. Returns true on success, false if the partition was lost, or the final failure. */
-  async #attempts(owned: Owned, message: RawMessage): Promise<Failure | boolean> {
+  /** Calls the handler until it succeeds or has used up its attempts. */
+  async #attempts(owned: Owned, message: RawMessage): Promise<Ending> {
     const { world, keys, retries } = this.#parts
-    let [counted, retryHint]: [number, RetryHint] = [0, {}]
+    let counted = 0
+    let retryHint: RetryHint = {}
     for (let attempt = 1; ; attempt++) {
       let error: unknown
       try {
         await this.#call(owned, message, attempt)
-        return true
+        return 'handled'
       } catch (thrown) {
         error = thrown
       }
-      if (owned.lost.aborted) return false
+      if (owned.lost.aborted) return 'lost'
       owned.fail(error)
       const { refusedSinceMs } = retryHint
       const wait = refusalWait(world, refusalIn(error), { maxAttempts: retries.attempts, refusedSinceMs })
@@ -171,7 +176,7 @@ export class MessageHandlers<Data> {
       const { topic, partition, offset } = message
       const fields = { topic, group: keys.group, partition, offset, attempt }
       // The process survived this message, so it does not count as a crash.
-      if (owned.begun?.offset === offset && !(await owned.noteBegun(undefined))) return false
+      if (owned.begun?.offset === offset && !(await owned.noteBegun(undefined))) return 'lost'
       if (delayMs === undefined) return this.#giveUp(message, error, attempt)
       if (wait !== undefined)
         this.#refusals.waits('a topic handler', { ...fields, error: failureText(error) })
@@ -180,7 +185,7 @@ export class MessageHandlers<Data> {
           ...fields,
           ...firstFailureHint(attempt),
         })
-      if (!(await owned.backOff(delayMs))) return false
+      if (!(await owned.backOff(delayMs))) return 'lost'
       owned.begin(message)
     }
   }

@@ -17,10 +17,8 @@ export interface Decision {
 }
 
 /**
- * Creates a writer ID that names the store holding its decisions. A program on another store may read the same log,
- * and
- * must not take the writer for dead because it finds no key. An in-memory store dies with its writers, so is not
- * named.
+ * Creates a writer ID that names the store holding its decisions, as `STORE@ID`. A program on another store may read
+ * the same log, and must not take the writer for dead. An in-memory store dies with its writers, so is not named.
  */
 export async function newWriterId(store: Store, world: World, call: CallOptions): Promise<string> {
   const id = randomId(world, 12)
@@ -78,7 +76,7 @@ export async function writeMarkers(
   )
 }
 
-/** Deletes dead writers' decisions. Markers are written first, as a transaction with no decision counts as aborted. */
+/** Deletes dead writers' decisions. It first writes their markers, or the transactions would count as aborted. */
 export async function sweepDecisions(store: Store, log: Log, call: CallOptions): Promise<void> {
   const { kvs } = await readWholeRange(store, prefixRange(writersPrefix), call)
   const keys = new Set(kvs.map(({ key }) => key))

@@ -41,11 +41,9 @@ export interface OwnedParts<Data> extends GroupOffsetParts {
 /** The pause before a partition whose transaction failed is delivered again. */
 const redeliveryPauseMs = 100
 
-/**
- * One period of ownership of a partition: what was handed to the application, what it has finished, and when that is
- * committed. To rewind after a seek or a failed transaction, the ownership ends and the member claims the partition
- * again. The new token fences off every write still in flight.
- */
+// One period of ownership of a partition: what was handed to the application, what it has finished, and when that is
+// committed. To rewind after a seek or a failed transaction, the ownership ends and the member claims the partition
+// again. The new token fences off every write still in flight.
 export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   readonly #parts: OwnedParts<Data>
   readonly #reader: PartitionReader<Data>
@@ -54,8 +52,8 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   /** Fires when no more work may begin. */
   readonly #stopping = new AbortController()
   /** The offsets after the last message handed out, and after the last one finished: `finished <= handed`. */
-  #handed: number
-  #finished: number
+  #handedOutEnd: number
+  #finishedEnd: number
   #isHandling = false
   #handling: Operation | undefined
   #handedMs: number | undefined
@@ -64,19 +62,19 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   #lastTransaction: Promise<unknown> = Promise.resolve()
   /** The first offset of a failed transaction. Nothing past it is committed automatically. */
   #failedAt = Infinity
-  #movedTo: number | undefined
+  #seekOffset: number | undefined
   #commitTimer: Timer | undefined
   #idle: Deferred<void> | undefined
   #workEnded: Promise<void> | undefined
   #leaving: Promise<boolean> | undefined
-  /** Whether the application may no longer commit. */
+  /** Whether the application may no longer commit. The ownership itself ends later, once its last writes are done. */
   #isOver = false
 
   constructor(parts: OwnedParts<Data>) {
     this.#parts = parts
     const offset = parts.offset.committed
-    this.#handed = offset
-    this.#finished = offset
+    this.#handedOutEnd = offset
+    this.#finishedEnd = offset
     const { unreadable } = parts.settings
     const onChange = (): void => this.#onRead()
     this.#reader = new PartitionReader({
@@ -118,8 +116,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
 
   /** `PARTITION/OFFSET` of the last message that was handed out, until the application has finished it. */
   get unfinished(): string | undefined {
-    const isBusy = this.#isHandling || this.#transactions.length > 0
-    return isBusy ? `${this.#parts.of.partition}/${this.#handed - 1}` : undefined
+    return this.#isBusy ? `${this.#parts.of.partition}/${this.#handedOutEnd - 1}` : undefined
   }
 
   /** While the partition is being released, resolves when the wait for the application is over. */
@@ -127,9 +124,13 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     return this.#workEnded ?? Promise.resolve()
   }
 
-  /** Checks the lease too, because after a stall its expiry timer may not have run yet. */
+  /** Whether a message can be taken. This checks the lease, because after a stall its expiry timer may not have run. */
   get isReady(): boolean {
     return this.#reader.isReady && this.#parts.lease.isValid
+  }
+
+  get #isBusy(): boolean {
+    return this.#isHandling || this.#transactions.length > 0
   }
 
   take(): GroupMessage<Data> {
@@ -149,7 +150,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     this.#isHandling = false
     this.#endHandling('succeeded')
     if (this.#parts.settings.commit === 'auto') {
-      this.#finished = this.#handed
+      this.#finishedEnd = this.#handedOutEnd
       this.#parts.offset.finished = this.#reader.anchor
     }
     this.#afterWork()
@@ -180,33 +181,23 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   }
 
   /** Writes as the owner, and atomically commits the offset after `past`. Returns false if the ownership has ended. */
-  async write(then: readonly Write[], past?: TopicMessage<unknown>): Promise<boolean> {
-    const { world, offset } = this.#parts
-    const { signal } = this.#ended
-    const write = () => offset.writeWith(then, past && [past.offset, past.timeMs], { signal })
-    try {
-      if (!this.#isOver) await throughOutages(world, signal, write)
-    } catch (error) {
-      this.#end(error)
-    }
-    return !this.#isOver
+  write(then: readonly Write[], past?: TopicMessage<unknown>): Promise<boolean> {
+    return this.#whileOwned((call) =>
+      this.#parts.offset.writeWith(then, past && [past.offset, past.timeMs], call),
+    )
   }
 
   get begun(): Begun | undefined {
     return this.#parts.offset.begun
   }
 
-  /** Commits the finished messages, and records which one starts now. Returns false if the ownership has ended. */
-  async noteBegun(begun: Begun | undefined): Promise<boolean> {
-    const { world, offset } = this.#parts
-    const call = { signal: this.#ended.signal }
-    const note = async (): Promise<void> => {
+  /** Commits the finished messages, and records which one starts now, to count crashes. False if no longer owned. */
+  noteBegun(begun: Begun | undefined): Promise<boolean> {
+    const { offset } = this.#parts
+    return this.#whileOwned(async (call) => {
       await offset.advance(() => this.#position(), call)
       if (!this.#isOver) await offset.noteBegun(begun, call)
-    }
-    if (!this.#isOver)
-      await throughOutages(world, call.signal, note).catch((error: unknown) => this.#end(error))
-    return !this.#isOver
+    })
   }
 
   /** Reads an earlier message again. Returns `undefined` if the log no longer has it, or the ownership has ended. */
@@ -257,7 +248,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   /** Commits `offset`, forwards or backwards, and ends the ownership. Returns false if the partition was lost first. */
   async moveTo(offset: number): Promise<boolean> {
     if (this.#isOver) return false
-    this.#movedTo = offset
+    this.#seekOffset = offset
     return await this.leaveNow()
   }
 
@@ -280,8 +271,19 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     this.#end()
   }
 
+  /** Retries a write through outages. Any other failure ends the ownership, and the result is then false. */
+  async #whileOwned(write: (call: CallOptions) => Promise<void>): Promise<boolean> {
+    const { signal } = this.#ended
+    try {
+      if (!this.#isOver) await throughOutages(this.#parts.world, signal, () => write({ signal }))
+    } catch (error) {
+      this.#end(error)
+    }
+    return !this.#isOver
+  }
+
   #handOut(first: GroupMessage<Data>, last: GroupMessage<Data>): void {
-    this.#handed = last.offset + 1
+    this.#handedOutEnd = last.offset + 1
     this.begin(first, first !== last)
   }
 
@@ -292,22 +294,22 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   }
 
   #finishUpTo({ last, anchor }: Span): void {
-    if (last >= this.#finished) this.#parts.offset.finished = anchor
-    this.#finished = Math.max(this.#finished, last + 1)
+    if (last >= this.#finishedEnd) this.#parts.offset.finished = anchor
+    this.#finishedEnd = Math.max(this.#finishedEnd, last + 1)
     if (this.#failedAt <= last) this.#failedAt = Infinity
     this.#commitSoon()
   }
 
   #afterWork(): void {
     this.#commitSoon()
-    if (this.#isHandling || this.#transactions.length > 0) return
+    if (this.#isBusy) return
     if (this.#failedAt < Infinity) void this.leave()
     this.#idle?.resolve()
   }
 
   /** The offset at which the group may resume. It moves past gaps and skipped messages. */
   #position(): number {
-    const finished = this.#finished < this.#handed ? this.#finished : this.#reader.position
+    const finished = this.#finishedEnd < this.#handedOutEnd ? this.#finishedEnd : this.#reader.position
     return Math.min(finished, this.#failedAt, this.#transactions[0] ?? Infinity)
   }
 
@@ -324,7 +326,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     void this.leave()
   }
 
-  /** Only a store's own log is surely the right one after a failover. A separate log's times prove nothing. */
+  /** Handles a committed offset that the log no longer has. A separate log may be the wrong one, so a doubt throws. */
   #onDiverged({ offset, isCertain }: Divergence): void {
     const { world, log, of, keys } = this.#parts
     const fields = { ...of, group: keys.group, offset: this.#parts.offset.committed, next: offset }
@@ -385,20 +387,21 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     })
   }
 
+  /** Waits for the application, commits the position, and frees the partition. Returns whether it committed. */
   async #leave(): Promise<boolean> {
     const { world, settings, offset, of } = this.#parts
     const { signal } = this.#ended
     this.#reader.stop()
     this.#stopping.abort()
-    if (this.#isHandling || this.#transactions.length > 0) {
+    if (this.#isBusy) {
       this.#idle = createDeferred()
       this.#workEnded = this.#awaitWork(this.#idle.promise)
       await this.#workEnded
     }
     this.#isOver = true
     const position = this.#position()
-    const movedTo = this.#movedTo
-    if (position < this.#handed || this.#isHandling) {
+    const seekOffset = this.#seekOffset
+    if (position < this.#handedOutEnd || this.#isHandling) {
       const { handOverMs } = settings
       const limit = handOverMs === undefined ? '' : ` (handOverTimeout is ${formatDurationMs(handOverMs)})`
       const message = `partition ${of.partition} of '${of.topic}' was revoked before this consumer finished its work${limit}`
@@ -407,9 +410,9 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     let isCommitted = false
     try {
       await throughOutages(world, signal, () =>
-        movedTo === undefined
+        seekOffset === undefined
           ? offset.advance(() => position, { signal })
-          : offset.moveTo(movedTo, { signal }),
+          : offset.moveTo(seekOffset, { signal }),
       )
       isCommitted = true
       // This process survived its message, so clear the crash count.
@@ -429,10 +432,10 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     if (settings.handOverMs !== undefined) return settledWithin(world, idle, settings.handOverMs, false)
     // All is committed, so limit the wait: a caller that drives the iterator by hand may never ask for the next
     // message.
-    if (this.#finished >= this.#handed) return settledWithin(world, idle, stuckAfterMs, false)
+    if (this.#finishedEnd >= this.#handedOutEnd) return settledWithin(world, idle, stuckAfterMs, false)
     const stopReporting = nameWhenSlow(this.#parts, () => ({
       subject: `topic ${of.topic} (group ${keys.group})`,
-      message: `partition ${of.partition} of '${of.topic}' cannot move, since the group '${keys.group}' is still handling offset ${this.#handed - 1}`,
+      message: `partition ${of.partition} of '${of.topic}' cannot move, since the group '${keys.group}' is still handling offset ${this.#handedOutEnd - 1}`,
       advice: 'check the handler, and restart its process or set handOverTimeout',
       command: commandLine('topics show', of.topic),
     }))
@@ -451,7 +454,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
 
   #assertOwned(last: number): void {
     const { keys, of, lease } = this.#parts
-    if (this.#isOver || !lease.isValid || last >= this.#handed) throw notOwned(keys, of.partition)
+    if (this.#isOver || !lease.isValid || last >= this.#handedOutEnd) throw notOwned(keys, of.partition)
   }
 
   #end(error?: unknown): void {

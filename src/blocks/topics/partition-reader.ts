@@ -28,8 +28,8 @@ export interface ReaderParts<Data> extends StoreParts {
   readonly offset: number
   readonly anchor?: Anchor | undefined
   /**
-   * Called if `offset` is not in the log's history. Throw to stop; otherwise the reader resumes at the divergence.
-   * Without this function, or once the reader has advanced, the read fails with `future-revision`.
+   * Called if the log no longer has `offset` or its anchor, the last message read. Throw to stop; otherwise the
+   * reader resumes where the histories part. Without it, or after progress, the read fails with `future-revision`.
    */
   onDiverged?(this: void, divergence: Divergence): void
   /** Stops before this offset. Default: never. */
@@ -73,7 +73,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
   #hasReadAll = false
   #lastTaken: Anchor | undefined
   #lastRead: Anchor | undefined
-  /** The log's continuity before the last read. `undefined` if the position must be checked. */
+  /** The log's `continuity()` before the last read. That changes at a failover, and the position is then checked. */
   #continuity: string | undefined
 
   constructor(parts: ReaderParts<Data>) {
@@ -153,6 +153,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     this.#room?.resolve()
   }
 
+  /** Reads until the end or a stop. It pauses while a second chunk is buffered. */
   async #run(): Promise<void> {
     const { store, world, log, of, partitions, until = Infinity } = this.#parts
     const { signal } = this.#stop
@@ -183,7 +184,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
         const pausedMs = world.clock.monotonicMs()
         this.#room = createDeferred()
         await this.#room.promise
-        // A failover may have gone unnoticed meanwhile.
+        // A failover may have gone unnoticed meanwhile. Any other value makes the next read check the position.
         if (world.clock.monotonicMs() - pausedMs > busyWaitMs) this.#continuity &&= 'paused'
       }
     }
@@ -207,6 +208,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     }
   }
 
+  /** After a possible failover, this also checks that the log still has the last message that was read. */
   async #checkedRead(request: ReadRequest): Promise<ReadReply> {
     const { log, of } = this.#parts
     const call = { signal: this.#stop.signal }
@@ -226,6 +228,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     return reply
   }
 
+  /** Handles a first read that fails with `future-revision`, by moving to where the histories diverge. */
   async #relocate(error: unknown): Promise<ReadReply> {
     const { log, of, offset, anchor, onDiverged } = this.#parts
     if (!isAlthingError(error, 'future-revision') || onDiverged === undefined || this.#next !== offset)

@@ -58,17 +58,15 @@ const maxBufferBytes = 128 * 1024 * 1024
 const uncheckedBytes = 1024
 const appendTimeoutMs = 5_000
 
-/**
- * Publishes to one topic. Each partition has one append in flight, and the calls that arrive meanwhile form its next
- * batch. A call that cannot be routed yet, because its schema is asynchronous or the topic is not known, waits in a
- * queue. Later calls wait behind it, so that calls keep their order.
- */
+// Publishes to one topic. Each partition has one append in flight, and the calls that arrive meanwhile form its next
+// batch. A call that cannot be routed yet, because its schema is asynchronous or the topic is not known, waits in a
+// queue. Later calls wait behind it, so that calls keep their order.
 export class Producer {
   readonly #parts: ProducerParts
   /** The queued messages of each partition that has something to send. */
-  readonly #lanes = new Map<number, Queued[]>()
+  readonly #queues = new Map<number, Queued[]>()
   readonly #backlogs = new Map<number, Backlog>()
-  readonly #place: Place
+  readonly #metrics: Place
   readonly #overloaded = overloaded('topics')
   #unrouted: Waiting[] | undefined
   #link: Link | undefined
@@ -81,7 +79,7 @@ export class Producer {
 
   constructor(parts: ProducerParts) {
     this.#parts = parts
-    this.#place = placeOf(parts.world.clock, 'topics')
+    this.#metrics = placeOf(parts.world.clock, 'topics')
     this.#sticky = { turn: parts.world.random.integer(0, logLimits.maxPartitions), partition: -1, bytes: 0 }
   }
 
@@ -92,7 +90,7 @@ export class Producer {
     if (isAsync) messages.catch(() => {})
     if (this.#bytes >= maxBufferBytes) {
       // Count the arrival. Otherwise the backlog would seem steady, and outlast its callers' timeouts.
-      this.#sheds(call, [...this.#backlogs.keys()])
+      this.#shouldShed(call, [...this.#backlogs.keys()])
       const text = `the publish buffer of '${this.#parts.topic}' is full (${maxBufferBytes} bytes); await earlier calls`
       return call.fail(refusal('overloaded', text, { limit: maxBufferBytes }))
     }
@@ -108,11 +106,12 @@ export class Producer {
 
   /** Resolves when nothing is queued or in flight. */
   async flush(): Promise<void> {
-    if (this.#unrouted === undefined && this.#lanes.size === 0) return
+    if (this.#unrouted === undefined && this.#queues.size === 0) return
     this.#flushed ??= createDeferred()
     await this.#flushed.promise
   }
 
+  /** Routes the waiting calls in order, once their schemas have run and their topic is known. */
   async #routeWaiting(): Promise<void> {
     const { catalog, topic: name } = this.#parts
     for (let waiting = this.#unrouted ?? []; waiting.length > 0; waiting = this.#unrouted ?? []) {
@@ -159,48 +158,53 @@ export class Producer {
     } catch (error) {
       return call.fail(error)
     }
-    if (this.#backlogs.size > 0 && this.#sheds(call, partitions)) return call.fail(this.#overloaded)
-    this.#place.waiting += messages.length
+    if (this.#backlogs.size > 0 && this.#shouldShed(call, partitions)) return call.fail(this.#overloaded)
+    this.#metrics.waiting += messages.length
     for (let index = 0; index < messages.length; index++) {
       const outgoing = messages[index] as Outgoing
       this.#bytes += outgoing.bytes
-      this.#laneOf(partitions[index] as number).push({ call, index, outgoing })
+      this.#queueOf(partitions[index] as number).push({ call, index, outgoing })
     }
   }
 
   /** Whether to shed this call for overload. Whole calls are shed, newest first, so the others keep their order. */
-  #sheds({ timeoutMs }: PublishCall, partitions: readonly number[]): boolean {
+  #shouldShed({ timeoutMs }: PublishCall, partitions: readonly number[]): boolean {
     const nowMs = this.#parts.world.clock.monotonicMs()
     const deadlineMs = timeoutMs === 0 ? Infinity : nowMs + timeoutMs
     const isFull = partitions.some((partition) => {
       const { detector } = this.#backlogs.get(partition) ?? {}
-      const lane = this.#lanes.get(partition) ?? []
-      if (detector?.arrived(nowMs, lane.length, deadlineMs) !== true) return false
-      if (lane.length > 2 * detector.room) this.#shedBacklog(lane, Math.ceil(detector.room), nowMs)
+      const queue = this.#queues.get(partition) ?? []
+      if (detector?.arrived(nowMs, queue.length, deadlineMs) !== true) return false
+      if (queue.length > 2 * detector.room) this.#shedBacklog(queue, Math.ceil(detector.room), nowMs)
       return true
     })
-    if (isFull) this.#place.countShed(nowMs)
+    if (isFull) this.#metrics.countShed(nowMs)
     return isFull
   }
 
-  /** Sheds the backlog from before overload was detected. Calls that have started, or start within `room`, stay. */
-  #shedBacklog(lane: Queued[], room: number, nowMs: number): void {
-    const kept = lane[room - 1]?.call
-    for (let last = lane.at(-1); last && last.call !== kept && last.call.sent === 0; last = lane.at(-1)) {
-      lane.pop()
+  /** Sheds the newest calls of a queue that grew before overload showed. Those within `room`, or partly sent, stay. */
+  #shedBacklog(queue: Queued[], room: number, nowMs: number): void {
+    const lastKeptCall = queue[room - 1]?.call
+    for (
+      let last = queue.at(-1);
+      last && last.call !== lastKeptCall && last.call.sent === 0;
+      last = queue.at(-1)
+    ) {
+      queue.pop()
       this.#bytes -= last.outgoing.bytes
-      this.#place.waiting -= 1
-      if (!last.call.isOver) this.#place.countShed(nowMs)
+      this.#metrics.waiting -= 1
+      if (!last.call.isOver) this.#metrics.countShed(nowMs)
       last.call.fail(this.#overloaded)
     }
   }
 
+  /** Updates the metrics, and the partition's overload detector, which exists only while it has a backlog. */
   #countBatch(partition: number, taken: number, left: number): void {
-    this.#place.admitted += taken
+    this.#metrics.admitted += taken
     if (left === 0 && !this.#backlogs.has(partition)) return
     const nowMs = this.#parts.world.clock.monotonicMs()
     const backlog = this.#backlogs.get(partition) ?? { detector: new OverloadDetector(), takenMs: nowMs }
-    this.#place.waitedMs += left * (nowMs - backlog.takenMs)
+    this.#metrics.waitedMs += left * (nowMs - backlog.takenMs)
     backlog.takenMs = nowMs
     backlog.detector.started(nowMs, taken)
     if (left > 0) backlog.detector.minRoom = taken
@@ -218,32 +222,32 @@ export class Producer {
     return sticky.partition
   }
 
-  #laneOf(partition: number): Queued[] {
-    const known = this.#lanes.get(partition)
+  #queueOf(partition: number): Queued[] {
+    const known = this.#queues.get(partition)
     if (known !== undefined) return known
-    const lane: Queued[] = []
-    this.#lanes.set(partition, lane)
-    detached(() => this.#sendSoon(partition, lane))
-    return lane
+    const queue: Queued[] = []
+    this.#queues.set(partition, queue)
+    detached(() => this.#sendSoon(partition, queue))
+    return queue
   }
 
   /** Sends the next batch on the next tick, so that callers who were just answered can add to it. */
-  #sendSoon(partition: number, lane: Queued[]): void {
+  #sendSoon(partition: number, queue: Queued[]): void {
     this.#parts.world.timers.immediate(() => {
-      const batch = this.#takeBatch(lane)
-      this.#countBatch(partition, batch.length, lane.length)
+      const batch = this.#takeBatch(queue)
+      this.#countBatch(partition, batch.length, queue.length)
       if (this.#sticky.partition === partition) this.#sticky.partition = -1
-      if (batch.length > 0) return void this.#append(partition, lane, batch)
-      this.#lanes.delete(partition)
+      if (batch.length > 0) return void this.#append(partition, queue, batch)
+      this.#queues.delete(partition)
       this.#resolveIfFlushed()
     })
   }
 
-  #takeBatch(lane: Queued[]): Queued[] {
+  #takeBatch(queue: Queued[]): Queued[] {
     const batch: Queued[] = []
     let bytes = 0
     let taken = 0
-    for (const queued of lane) {
+    for (const queued of queue) {
       if (queued.call.isOver) this.#bytes -= queued.outgoing.bytes
       else if (bytes > 0 && bytes + queued.outgoing.bytes > this.#maxBatchBytes) break
       else {
@@ -253,14 +257,14 @@ export class Producer {
       }
       taken += 1
     }
-    lane.splice(0, taken)
-    this.#place.waiting -= taken
-    this.#place.expired += taken - batch.length
+    queue.splice(0, taken)
+    this.#metrics.waiting -= taken
+    this.#metrics.expired += taken - batch.length
     this.#bytes -= bytes
     return batch
   }
 
-  async #append(partition: number, lane: Queued[], batch: readonly Queued[]): Promise<void> {
+  async #append(partition: number, queue: Queued[], batch: readonly Queued[]): Promise<void> {
     const { catalog, topic, acks, compression } = this.#parts
     const { log, id, epoch } = this.#link as Link
     const records = batch.map(({ outgoing }) => outgoing.record)
@@ -275,26 +279,26 @@ export class Producer {
       if (isAlthingError(error, 'not-found')) catalog.forget(topic)
       if (isAlthingError(error) && error.outcome === 'none') for (const { call } of batch) call.sent -= 1
       if (isAlthingError(error, 'too-large') && error.outcome === 'none' && batch.length > 1)
-        return this.#split(partition, lane, batch)
+        return this.#split(partition, queue, batch)
       // Fail the queued calls too. Otherwise they would overtake the messages that callers send again.
-      for (const { call } of [...batch, ...lane]) call.fail(error)
+      for (const { call } of [...batch, ...queue]) call.fail(error)
     }
-    this.#sendSoon(partition, lane)
+    this.#sendSoon(partition, queue)
   }
 
   /** Retries in smaller batches, when the server has a lower limit than ours, such as Kafka's `max.message.bytes`. */
-  #split(partition: number, lane: Queued[], batch: readonly Queued[]): void {
+  #split(partition: number, queue: Queued[], batch: readonly Queued[]): void {
     const bytes = batch.reduce((sum, { outgoing }) => sum + outgoing.bytes, 0)
     this.#maxBatchBytes = Math.min(this.#maxBatchBytes, bytes / 2)
     this.#bytes += bytes
-    this.#place.waiting += batch.length
-    const again = [...batch, ...lane]
-    this.#lanes.set(partition, again)
+    this.#metrics.waiting += batch.length
+    const again = [...batch, ...queue]
+    this.#queues.set(partition, again)
     this.#sendSoon(partition, again)
   }
 
   #resolveIfFlushed(): void {
-    if (this.#unrouted !== undefined || this.#lanes.size > 0) return
+    if (this.#unrouted !== undefined || this.#queues.size > 0) return
     this.#flushed?.resolve()
     this.#flushed = undefined
   }

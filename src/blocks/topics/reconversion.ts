@@ -1,8 +1,6 @@
 // Keeps a schema's conversion, such as euros to cents, from being applied twice. A publisher stores its schema's
-// output,
-// and a reader applies its own schema to that. The publisher marks the changes that a second pass would make. A
-// reader
-// whose schema makes exactly those changes has the same conversion, and undoes them.
+// output, and a reader applies its own schema to that. The publisher marks the changes that a second pass would make.
+// A reader whose schema makes exactly those changes has the same conversion, and undoes them.
 import { isPlainObject } from '../../core/base/any-realm.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { digestOf } from '../../core/block/digest.ts'

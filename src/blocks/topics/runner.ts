@@ -15,9 +15,7 @@ type Work = (signal: AbortSignal, progressed: () => void, subject: Subject) => P
 
 const pauses = { minMs: 100, maxMs: 5_000 }
 
-/**
- * A projection, feed or sink running in this process. After a failure, it resumes from its saved position.
- */
+/** A projection, feed or sink running in this process. After a failure, it resumes from its saved position. */
 export class Runner {
   readonly #parts: TopicAccess
   readonly #stop: LinkedSignal

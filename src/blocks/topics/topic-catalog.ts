@@ -25,7 +25,7 @@ const refreshMs = 10_000
 export class TopicCatalog {
   readonly #openLog: (() => Promise<Log>) | undefined
   readonly #world: World
-  readonly #user: { readonly store: Store; readonly isOwnLog: boolean } | undefined
+  readonly #consumerStore: { readonly store: Store; readonly isOwnLog: boolean } | undefined
   readonly #known = new Map<string, TopicSettings>()
   /** SQL transactions share one wait for each new topic. */
   readonly #creations = new Map<string, Promise<void>>()
@@ -33,13 +33,13 @@ export class TopicCatalog {
   /** Caches which handles' options have been applied. Weak, because handles are never closed. */
   readonly #applied = new WeakSet<WantedTopic>()
   /**
-   * The applied settings by topic and value, as a program may open a handle per message.
-   * Aborting an entry ends the report of its conflict.
+   * The retention and compaction that handles have stated, by topic and as JSON. Aborting one ends its conflict
+   * report.
    */
   readonly #statements = new Map<string, Map<string, AbortController>>()
   readonly #closed = new AbortController()
   #log: Promise<Log> | undefined
-  /** The polling loop, which runs only on a shared log. */
+  /** The loop that polls for added partitions. Only a shared log has it: one that others manage too, such as Kafka. */
   #refreshing: Promise<void> | undefined
 
   /** `user` is the store that keeps consumers' positions in this log. */
@@ -48,7 +48,7 @@ export class TopicCatalog {
     world: World,
     user?: { store: Store; isOwnLog: boolean },
   ) {
-    this.#user = user
+    this.#consumerStore = user
     this.#openLog = openLog
     this.#world = world
   }
@@ -83,7 +83,7 @@ export class TopicCatalog {
   /** Fetches a topic's settings, creating it if allowed. Throws `not-found` or `conflict`. */
   async find(name: string, wanted: WantedTopic, call: CallOptions = {}): Promise<TopicSettings> {
     const log = await this.log()
-    if (this.#user?.isOwnLog === true) await assertNotMoved(this.#user.store, call)
+    if (this.#consumerStore?.isOwnLog === true) await assertNotMoved(this.#consumerStore.store, call)
     if (log.shared !== undefined) this.#refreshing ??= detached(() => this.#keepRefreshing())
     let listed: readonly TopicSettings[] = []
     const lookUp = async (): Promise<TopicSettings | undefined> => {
@@ -93,10 +93,13 @@ export class TopicCatalog {
     }
     let found = await lookUp()
     // A cluster hides the topics that a role may not use, and would audit each denied read of their record.
-    const isHidden = found === undefined && wanted.create === false && this.#user?.store.hasRole === true
-    const user =
-      this.#known.has(name) || isHidden ? undefined : this.#user && { ...this.#user, log, world: this.#world }
-    // The store records which separate log holds the topic, at the topic's first use.
+    const isHidden =
+      found === undefined && wanted.create === false && this.#consumerStore?.store.hasRole === true
+    const isFirstUse = !this.#known.has(name) && !isHidden
+    const user = isFirstUse
+      ? this.#consumerStore && { ...this.#consumerStore, log, world: this.#world }
+      : undefined
+    // At a topic's first use, check that the store records no other log for it. A separate log is then recorded.
     const isUnrecorded = user !== undefined && !(await checkRecordedLog(user, name, call)) && !user.isOwnLog
     if (isUnrecorded) await assertNothingUnmoved(user, name, lookUp, call)
     if (found === undefined && wanted.create !== false) {
@@ -124,7 +127,7 @@ export class TopicCatalog {
     throw refusal('conflict', message, { topic: name, partitions: found.partitions })
   }
 
-  /** Like {@link find}, but works while users' transactions hold every connection. */
+  /** Like {@link find}, inside a user's SQL transaction. It works while such transactions hold every connection. */
   async findIn(
     query: SqlQuery,
     name: string,
@@ -183,7 +186,7 @@ export class TopicCatalog {
     await (await this.#log?.catch(() => undefined))?.close()
   }
 
-  /** On a shared log the topic may have more, so that a program keeps working after an operator adds partitions. */
+  /** Whether the topic has the requested partitions. On a shared log it may have more, since operators can add some. */
   #fits(topic: TopicSettings, partitions = topic.partitions): boolean {
     return this.#refreshing === undefined ? partitions === topic.partitions : partitions <= topic.partitions
   }
@@ -200,6 +203,7 @@ export class TopicCatalog {
     }
   }
 
+  /** Whether a handle's retention and compaction need no further work: the topic has them, or they were tried. */
   #isApplied(topic: TopicSettings, wanted: WantedTopic): boolean {
     if ((wanted.retention ?? wanted.compact) === undefined || this.#applied.has(wanted)) return true
     const stated = settingsFrom(wanted)
@@ -216,8 +220,8 @@ export class TopicCatalog {
     wanted: WantedTopic,
     call: CallOptions,
   ): Promise<TopicSettings> {
-    if (this.#user === undefined) return found
-    const reporter = { store: this.#user.store, world: this.#world }
+    if (this.#consumerStore === undefined) return found
+    const reporter = { store: this.#consumerStore.store, world: this.#world }
     const stated = settingsFrom(wanted)
     const open = { store: reporter.store, log, topic: found, call }
     const { topic, conflicts } = await applyStated(open, stated, this.#world.clock.wallMs())

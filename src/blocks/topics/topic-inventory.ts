@@ -3,30 +3,23 @@ import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 import { movedPosition } from './feeds/move-feed.ts'
 
+const durable = (path: string) =>
+  ({ prefix: `/althing/topics/${path}`, lifetime: 'durable', decode: recordIn }) as const
+
 export const topicInventory: BlockData = {
   workers: [{ kind: 'consumer', prefix: '/althing/topics/*/groups/*/members/' }],
   keys: [
     { prefix: '/althing/topics/', lifetime: 'process' },
-    { prefix: '/althing/topics/*/groups/*/offsets/', lifetime: 'durable', decode: recordIn },
+    durable('*/groups/*/offsets/'),
     // A migration drops this record, as the new store may be the log itself. The topic's next user rewrites it.
-    {
-      prefix: '/althing/topics/*/log',
-      lifetime: 'durable',
-      decode: recordIn,
-      rewrite: async ({ key }) => ({ key }),
-    },
-    { prefix: '/althing/topics/*/configured/', lifetime: 'durable', decode: recordIn },
-    { prefix: '/althing/topics/*/feeds/*/late/', lifetime: 'durable', decode: recordIn },
-    { prefix: '/althing/topics/*/dead/', lifetime: 'durable', decode: recordIn },
-    { prefix: '/althing/topics/*/replays/', lifetime: 'durable', decode: recordIn },
-    { prefix: '/althing/topics/_writers/*/decision', lifetime: 'durable', decode: recordIn },
-    { prefix: '/althing/topics/_writers/logs/', lifetime: 'durable', decode: recordIn },
-    {
-      prefix: '/althing/topics/*/feeds/*/position',
-      lifetime: 'durable',
-      decode: recordIn,
-      rewrite: movedPosition,
-    },
+    { ...durable('*/log'), rewrite: async ({ key }) => ({ key }) },
+    durable('*/configured/'),
+    durable('*/feeds/*/late/'),
+    durable('*/dead/'),
+    durable('*/replays/'),
+    durable('_writers/*/decision'),
+    durable('_writers/logs/'),
+    { ...durable('*/feeds/*/position'), rewrite: movedPosition },
   ],
   topics: '',
 }

@@ -1,8 +1,9 @@
 // The operator's view of topics. Each operation becomes a CLI command and an HTTP route.
+import type { CallOptions } from '../../core/contracts/store.ts'
 import { z } from 'zod'
 import { textLines } from '../../core/base/text-lines.ts'
 import { logLimits, type TopicSettings } from '../../core/contracts/log.ts'
-import { type Describes, operationsOn } from '../../core/block/operation.ts'
+import { type Describes, type OperationContext, operationsOn } from '../../core/block/operation.ts'
 import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import {
   formatMessages,
@@ -114,7 +115,12 @@ const limits = {
 }
 
 const { read, change } = operationsOn((context) => context)
-const { serve } = TopicOperator
+/** Turns work on a `TopicOperator` into an operation's `run`. The topics' log is open for that one call. */
+function onTopics<Input, Answer>(
+  work: (topics: TopicOperator, input: Input, call: CallOptions) => Promise<Answer>,
+): (context: OperationContext, input: Input, call: CallOptions) => Promise<Answer> {
+  return (context, input, call) => TopicOperator.serve(context, call, (topics) => work(topics, input, call))
+}
 
 const deadLetterOperation = (action: 'replay' | 'drop', done: string, summary: string) =>
   change({
@@ -122,10 +128,9 @@ const deadLetterOperation = (action: 'replay' | 'drop', done: string, summary: s
     summary,
     input: { name, group, id: text(32).optional().describe('only this dead letter, such as 2-17') },
     answer: z.object({ ids: z.array(z.string()) }),
-    run: (context, { name, group, id }, call) =>
-      serve(context, call, async (topics) => ({
-        ids: await (await topics.deadLetters(name, group)).resolveAll(action, id, call),
-      })),
+    run: onTopics(async (topics, { name, group, id }, call) => ({
+      ids: await (await topics.deadLetters(name, group)).resolveAll(action, id, call),
+    })),
     show: ({ ids }) => textLines([`${done} ${counted(ids.length, 'dead letter')}`]),
   })
 
@@ -133,7 +138,7 @@ export const operations = {
   list: read({
     summary: 'show each topic: its size, its lag, and the age of its oldest unread message',
     answer: z.array(topicReport),
-    run: (context, _, call) => serve(context, call, (topics) => topics.list()),
+    run: onTopics((topics) => topics.list()),
     show: (found, _, nowMs) => formatTopics(found, nowMs),
   }),
   show: read({
@@ -141,7 +146,7 @@ export const operations = {
     summary: 'show the partitions of a topic, and its consumer groups with their members and lag',
     input: { name },
     answer: topicReport,
-    run: (context, { name }, call) => serve(context, call, (topics) => topics.show(name)),
+    run: onTopics((topics, { name }) => topics.show(name)),
     show: (found, _, nowMs) => formatTopic(found, nowMs),
   }),
   messages: read({
@@ -156,7 +161,7 @@ export const operations = {
         .describe('maximum bytes to show of each value'),
     },
     answer: messagePage,
-    run: (context, search, call) => serve(context, call, (topics) => topics.messages(search)),
+    run: onTopics((topics, search) => topics.messages(search)),
     show: formatMessages,
   }),
   create: change({
@@ -173,8 +178,7 @@ export const operations = {
     answer: z.object({
       isNew: z.boolean().describe('false if the topic already existed with these settings'),
     }),
-    run: (context, settings, call) =>
-      serve(context, call, async (topics) => ({ isNew: await topics.create(settings) })),
+    run: onTopics(async (topics, settings) => ({ isNew: await topics.create(settings) })),
     show: ({ isNew }, { name }) =>
       textLines([isNew ? `created topic ${name}` : `topic ${name} exists already`]),
   }),
@@ -189,10 +193,9 @@ export const operations = {
         .describe('whether to keep only the newest message of each key'),
     },
     answer: topicSettings,
-    run: (context, { compaction, ...settings }, call) =>
-      serve(context, call, (topics) =>
-        topics.configure({ ...settings, compact: compaction && compaction === 'on' }),
-      ),
+    run: onTopics((topics, { compaction, ...settings }) =>
+      topics.configure({ ...settings, compact: compaction && compaction === 'on' }),
+    ),
     show: formatSettings,
   }),
   publish: change({
@@ -215,7 +218,7 @@ export const operations = {
     // Not audited, because a message is user data, like the value of a key.
     isAudited: false,
     answer: z.object({ partition: whole, offset: whole.optional() }),
-    run: (context, message, call) => serve(context, call, (topics) => topics.publish(message)),
+    run: onTopics((topics, message) => topics.publish(message)),
     show: ({ partition, offset }) => `published to partition ${partition} at offset ${offset}\n`,
   }),
   resetOffsets: change({
@@ -223,10 +226,9 @@ export const operations = {
     summary: "reset a consumer group's offsets; stop its members first",
     input: { name, group, to: position, partition, dryRun },
     answer: moves,
-    run: (context, { group, to, dryRun = false, ...choice }, call) =>
-      serve(context, call, async (topics) => ({
-        partitions: await topics.resetOffsets(choice, group, to, dryRun),
-      })),
+    run: onTopics(async (topics, { group, to, dryRun = false, ...choice }) => ({
+      partitions: await topics.resetOffsets(choice, group, to, dryRun),
+    })),
     show: ({ partitions }, { dryRun = false }) =>
       formatMoves(partitions, (step) => (step < 0 ? `reads ${-step} again` : `skips ${step}`), dryRun),
   }),
@@ -252,10 +254,9 @@ export const operations = {
         atMs: z.number(),
       }),
     ),
-    run: (context, { name, group, limit, after }, call) =>
-      serve(context, call, async (topics) =>
-        (await (await topics.deadLetters(name, group)).list(limit, after, call)).map(letterOf),
-      ),
+    run: onTopics(async (topics, { name, group, limit, after }, call) =>
+      (await (await topics.deadLetters(name, group)).list(limit, after, call)).map(letterOf),
+    ),
     show: (letters) =>
       formatTable([
         ['ID', 'KEY', 'ATTEMPTS', 'ERROR'],
@@ -273,18 +274,18 @@ export const operations = {
     summary: 'delete the offsets of a consumer group that has no members',
     input: { name, group },
     answer: removed,
-    run: async (context, { name, group }, call) => {
-      await serve(context, call, (topics) => topics.removeGroup(name, group))
-      return { removed: true }
-    },
+    run: onTopics((topics, { name, group }) =>
+      topics.removeGroup(name, group).then(() => ({ removed: true })),
+    ),
     show: (_, { group }) => textLines([`removed consumer group ${group}`]),
   }),
   trim: change({
     summary: 'delete the messages before a position, even if they are unread',
     input: { name, before: position, partition, dryRun },
     answer: moves,
-    run: (context, { before, dryRun = false, ...choice }, call) =>
-      serve(context, call, async (topics) => ({ partitions: await topics.trim(choice, before, dryRun) })),
+    run: onTopics(async (topics, { before, dryRun = false, ...choice }) => ({
+      partitions: await topics.trim(choice, before, dryRun),
+    })),
     show: ({ partitions }, { dryRun = false }) =>
       formatMoves(partitions, (step) => `deletes ${step}`, dryRun),
   }),
@@ -293,10 +294,7 @@ export const operations = {
     summary: 'delete a topic with its messages and consumer groups',
     input: { name },
     answer: removed,
-    run: async (context, { name }, call) => {
-      await serve(context, call, (topics) => topics.remove(name))
-      return { removed: true }
-    },
+    run: onTopics((topics, { name }) => topics.remove(name).then(() => ({ removed: true }))),
     show: (_, { name }) => textLines([`removed topic ${name}`]),
   }),
 }

@@ -41,9 +41,7 @@ export const topicRequirements: Requirements = {
 
 /** Options for constructing a {@link TopicService}. */
 export interface TopicServiceOptions extends ServiceOptions {
-  /**
-   * Opens the log that stores messages, at first use. The service later closes it. Default: the store's own.
-   */
+  /** Opens the log that stores messages, at first use. The service later closes it. Default: the store's own. */
   readonly openLog?: (() => Promise<Log>) | undefined
   /** A readable name for this process, shown in member lists. */
   readonly program?: string
@@ -102,9 +100,7 @@ export class TopicService extends Service {
     }
   }
 
-  /**
-   * Returns a handle to a compacted topic, which is created at first use. Tombstones have `data: undefined`.
-   */
+  /** Returns a handle to a compacted topic, which is created at first use. Tombstones have `data: undefined`. */
   open<Data = unknown>(
     name: string,
     options: ShortRetention<TopicOptions<Data>> & { readonly compact: true },

@@ -1,4 +1,5 @@
 // The rules for changing a topic's retention and compaction, and for deleting its messages.
+import { hasKeys } from '../../core/block/range-pages.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { putJson, readKeys } from '../../core/block/key-operations.ts'
 import { conflictFinding, mergeStated, type OptionConflict } from '../../core/block/stated-options.ts'
@@ -34,8 +35,7 @@ export function deletesMessages({ retentionMs, retentionBytes, compact }: Settin
 /** Rejects with `invalid-argument` if a stream job or an event store needs all messages of the topic. */
 export async function refuseLoss({ store, topic: { name }, call }: OpenTopic, action: string): Promise<void> {
   refuseOwn('topic', name, action)
-  const events = { ...prefixRange(eventsPrefix(name)), limit: 1, keysOnly: true, skipCount: true }
-  if ((await store.range(events, call)).kvs.length === 0) return
+  if (!(await hasKeys(store, prefixRange(eventsPrefix(name)), call))) return
   const message = `cannot ${action} the topic '${name}': an event store needs all its messages. To delete the whole event store, remove the topic`
   throw refusal('invalid-argument', message, { field: 'topic', block: 'events' })
 }
@@ -53,14 +53,14 @@ export async function configureTopic(open: OpenTopic, changes: Settings): Promis
 
 /** The stated settings that the topic does not have. */
 export function differing(topic: TopicSettings, stated: Settings): Setting[] {
-  const has = { ...topic, compact: topic.compact ?? false }
-  return (Object.keys(optionOf) as Setting[]).filter((name) => (stated[name] ?? has[name]) !== has[name])
+  const current = { ...topic, compact: topic.compact ?? false }
+  return (Object.keys(optionOf) as Setting[]).filter(
+    (name) => (stated[name] ?? current[name]) !== current[name],
+  )
 }
 
-/**
- * Applies the settings from `topics.open` to an existing topic. Opening must not delete messages, so a setting that
- * would do so at once is returned as a conflict, as is a limit below the topic's own.
- */
+// Applies the settings from `topics.open` to an existing topic, unless `configure` has set them. Opening must not
+// delete messages, so a setting that would do so at once is returned as a conflict, as is a limit below the topic's.
 export async function applyStated(
   open: OpenTopic,
   stated: Settings,
@@ -71,8 +71,8 @@ export async function applyStated(
   if (deletesMessages(stated)) await refuseLoss(open, 'limit or compact')
   const names = differing(topic, stated)
   const keys = names.map((name) => configuredKey(topic, optionOf[name]))
-  const marks = await readKeys(store, keys, call)
-  const unconfigured = names.filter((_, i) => marks[i] === undefined)
+  const configuredMarks = await readKeys(store, keys, call)
+  const unconfigured = names.filter((_, i) => configuredMarks[i] === undefined)
   for (const name of unconfigured) {
     const statements = [topic, stated].map((each) => ({ program: '', options: { [name]: each[name] } }))
     const value = mergeStated<Settings>(statements, keepsMore).options[name]
@@ -86,10 +86,10 @@ export async function applyStated(
       if (!isPermanent(error)) throw error
     }
   }
-  const left = differing(topic, stated).filter((name) => unconfigured.includes(name))
+  const stillDiffering = differing(topic, stated).filter((name) => unconfigured.includes(name))
   const textOf = (name: Setting): string =>
     `${name} is ${topic[name] ?? 'not set'} in the topic, and ${stated[name]} in this process`
-  return { topic, conflicts: left.map((name) => ({ option: optionOf[name], text: textOf(name) })) }
+  return { topic, conflicts: stillDiffering.map((name) => ({ option: optionOf[name], text: textOf(name) })) }
 }
 
 /** Reports conflicts until `configure` has settled them, or `report` is aborted. Never rejects. */
@@ -108,8 +108,8 @@ export async function reportConflicts(
   const keys = conflicts.map(({ option }) => configuredKey(topic, option))
   while (!signal.aborted) {
     await pause(forUpkeep(reporter.world), pollEveryMs, signal)
-    const marks = await readKeys(reporter.store, keys, { signal }).catch(() => [undefined])
-    if (!marks.includes(undefined)) report.abort()
+    const configuredMarks = await readKeys(reporter.store, keys, { signal }).catch(() => [undefined])
+    if (!configuredMarks.includes(undefined)) report.abort()
   }
 }
 

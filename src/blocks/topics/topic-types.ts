@@ -25,13 +25,9 @@ export interface TopicOptions<Data> extends TopicConfiguration {
    * `conflict` if the topic has a different count, except that a Kafka topic may have more.
    */
   readonly partitions?: number
-  /**
-   * Whether to create the topic at first use. If not, a missing topic throws `not-found`. Default: `true`.
-   */
+  /** Whether to create the topic at first use. If not, a missing topic throws `not-found`. Default: `true`. */
   readonly create?: boolean
-  /**
-   * Validates messages on publish and on read. Accepts any Standard Schema, such as Zod, Valibot or ArkType.
-   */
+  /** Validates messages on publish and on read. Accepts any Standard Schema, such as Zod, Valibot or ArkType. */
   readonly schema?: StandardSchema<Data>
   /** Converts values to and from bytes. Default: JSON. */
   readonly codec?: Codec<Data>
@@ -160,9 +156,7 @@ export interface TopicReadOptions {
   readonly from?: TopicPosition
   /** The partitions to read. Default: all. */
   readonly partitions?: readonly number[]
-  /**
-   * Pass `'end'` to stop after the messages that exist when iteration starts. Default: wait for new messages.
-   */
+  /** Pass `'end'` to stop after the messages that exist when iteration starts. Default: wait for new messages. */
   readonly until?: 'end'
   /**
    * How to handle a message that cannot be decoded or validated: `'fail'` (default) throws `corrupt`, and
@@ -184,9 +178,7 @@ export type Assignment = 'cooperative' | 'sticky' | 'range' | 'round-robin'
 
 /** Options for `topic.consume`. */
 export interface ConsumeOptions {
-  /**
-   * The partition assignment strategy. The group uses that of its oldest member. Default: `'cooperative'`.
-   */
+  /** The partition assignment strategy. The group uses that of its oldest member. Default: `'cooperative'`. */
   readonly assignment?: Assignment
   /**
    * With `'auto'` (default), a message is marked for commit when your loop asks for the next. With
@@ -201,9 +193,7 @@ export interface ConsumeOptions {
   readonly batchSize?: number
   /** How long it can take for another process to take over if this one crashes. Default: 10 s. */
   readonly ttl?: Duration
-  /**
-   * How long a rebalance waits for the current message or batch before moving its partition. Default: no limit.
-   */
+  /** How long a rebalance waits for the current message or batch before moving its partition. Default: no limit. */
   readonly handOverTimeout?: Duration
   /**
    * How to handle a message that cannot be decoded or validated: `'fail'` (default) throws `corrupt`, and

@@ -25,11 +25,9 @@ const ttlMs = 10_000
 const settleMs = 15_000
 const releaseMs = 1_000
 
-/**
- * Commits one topic transaction at a time: appends the messages, decides in one store transaction, and writes the
- * markers.
- * The store keeps only a writer's last decision, so one that could not write its markers is retired.
- */
+// Commits one topic transaction at a time: appends the messages, decides in one store transaction, and writes the
+// markers.
+// The store keeps only a writer's last decision, so one that could not write its markers is retired.
 export class TransactionWriter {
   readonly #parts: WriterParts
   readonly #id: string
@@ -76,18 +74,18 @@ export class TransactionWriter {
       reply = await this.#decide(changes, decision, call)
     } catch (error) {
       const isRefused = isAlthingError(error) && error.outcome === 'none'
-      const revision = isRefused ? undefined : await this.#settle(error)
+      const revision = isRefused ? undefined : await this.#findOutcome(error)
       if (revision === undefined) return await this.#abort(decision, error)
-      await this.#mark(decision, 'commit')
+      await this.#writeMarkers(decision, 'commit')
       return revision
     }
     const [alive] = reply.replies
     if (!reply.succeeded && alive?.op === 'range' && alive.kvs.length === 0) void this.#retire()
-    await this.#mark(decision, reply.succeeded ? 'commit' : 'abort')
+    await this.#writeMarkers(decision, reply.succeeded ? 'commit' : 'abort')
     return reply.succeeded ? reply.revision : undefined
   }
 
-  /** Call only between transactions. Never rejects. */
+  /** Deletes the writer's keys and releases its lease. Call it only between transactions. Never rejects. */
   async close(): Promise<void> {
     if (this.isUsable) {
       const { alive, decision } = writerKeys(this.#id)
@@ -118,10 +116,9 @@ export class TransactionWriter {
 
   /**
    * Finds out whether an unanswered commit succeeded: deletes the `alive` key, so that it cannot succeed later, and
-   * reads
-   * the decision. Rejects with outcome `unknown` if that fails too.
+   * reads the decision. Resolves with its revision if it did. Rejects with outcome `unknown` if this fails too.
    */
-  async #settle(failure: unknown): Promise<number | undefined> {
+  async #findOutcome(failure: unknown): Promise<number | undefined> {
     const { store, world, closing } = this.#parts
     const keys = writerKeys(this.#id)
     const end = (): Promise<TxnReply> =>
@@ -135,12 +132,12 @@ export class TransactionWriter {
   }
 
   async #abort(decision: Decision, failure: unknown): Promise<never> {
-    await this.#mark(decision, 'abort')
+    await this.#writeMarkers(decision, 'abort')
     throw withOutcome(asAlthingError(failure), 'none')
   }
 
   /** Writes the markers. If this fails, readers write them. */
-  async #mark({ transaction, partitions }: Decision, outcome: 'commit' | 'abort'): Promise<void> {
+  async #writeMarkers({ transaction, partitions }: Decision, outcome: 'commit' | 'abort'): Promise<void> {
     const marker = { producer: this.#id, transaction, outcome }
     await writeMarkers(this.#parts.log, partitions, marker).catch(() => void this.#retire())
   }

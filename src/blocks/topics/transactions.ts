@@ -93,7 +93,7 @@ export class Transactions {
       TransactionWriter.open(
         { store, world, log, closing, program: this.#parts.program, keeper: this.#parts.keeper() },
         call,
-      ).catch(unchanged)
+      ).catch(throwUnapplied)
     return await this.#writers.use(open, call, (writer) => {
       this.#throwIfAborted(call)
       return writer.commit(changes, call)
@@ -109,7 +109,7 @@ export class Transactions {
       inStore: async (changes) => (await this.commit(changes, call)) !== undefined,
       natively: (native, appends) =>
         this.#nativeWriters.use(
-          () => this.#openNative(native, appends[0] as Partition, call).catch(unchanged),
+          () => this.#openNative(native, appends[0] as Partition, call).catch(throwUnapplied),
           call,
           async (pooled) => {
             pooled.isUsable = false
@@ -163,6 +163,6 @@ function nativeTransactionsFor(
 }
 
 /** Rethrows an error from before the commit, with outcome `none`. */
-function unchanged(error: unknown): never {
+function throwUnapplied(error: unknown): never {
   throw withOutcome(asAlthingError(error), 'none')
 }

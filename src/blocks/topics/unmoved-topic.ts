@@ -1,4 +1,7 @@
 // A topic lives in one log. These checks reject a process whose option `log` points to a different one.
+import type { World } from '../../core/contracts/world.ts'
+import { copyOf } from './log-mark.ts'
+import { hasKeys } from '../../core/block/range-pages.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { endingWith } from '../../core/base/ending-with.ts'
@@ -7,9 +10,8 @@ import { randomId } from '../../core/block/names.ts'
 import { asAlthingError, ifError, refusal } from '../../core/contracts/errors.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { allPartitions } from './positions.ts'
-import { topicPrefix } from './topic-keys.ts'
+import { eventsPrefix, topicPrefix } from './topic-keys.ts'
 import { readSeals } from '../../core/contracts/seals.ts'
 
 /** Records a topic's separate log. A matching `server` or address is enough, as either can change alone. */
@@ -25,15 +27,15 @@ interface LogRecord {
 
 interface Parts {
   readonly store: Store
+  /** The log that this process uses: the store's own, or a separate one, which has an `engine`. */
   readonly log: Log
   readonly world?: World
 }
-
 type User = Required<Parts>
 type Find = () => Promise<TopicSettings | undefined>
 
+const maxPlaces = 16
 export const recordKey = (topic: string): string => `${topicPrefix(topic)}log`
-const copyOf = async (store: Store): Promise<string> => (await store.control?.incarnation?.())?.copy ?? ''
 
 /** Rejects with `conflict` if the store records another log for the topic. Returns false if it records none. */
 export async function checkRecordedLog(parts: User, topic: string, call: CallOptions): Promise<boolean> {
@@ -45,16 +47,18 @@ export async function checkRecordedLog(parts: User, topic: string, call: CallOpt
   const { places = [], storeNames = [] } = record
   if (record.engine === log.engine) {
     const current = await recordOf(parts, places)
+    // Without the server's id, or on a possible clone of the store, a mismatch cannot be proven.
     if (current.server === undefined) return true
     const isSame = (record.server ?? current.server) === current.server || places.includes(log.place ?? '')
     if (isSame && JSON.stringify(current) !== JSON.stringify(record)) await save(store, topic, current, call)
     if (isSame || !current.storeNames?.some((name) => storeNames.includes(name))) return true
   }
-  const own = log.engine === undefined ? 'has no option log' : `has another on ${log.engine} (${log.place})`
+  const thisProcess =
+    log.engine === undefined ? 'has no option log' : `has another on ${log.engine} (${log.place})`
   const remedy = log.engine === undefined ? `del ${key} --force` : 'topics adopt'
   throw refusal(
     'conflict',
-    `the topic '${topic}' is in a log on ${record.engine} (${places.at(-1) ?? 'address unknown'}), but this process ${own}. Give all processes the same log, and commands ALTHING_LOG_URL. If that log is gone, run \`althing ${remedy}\``,
+    `the topic '${topic}' is in a log on ${record.engine} (${places.at(-1) ?? 'address unknown'}), but this process ${thisProcess}. Give all processes the same log, and commands ALTHING_LOG_URL. If that log is gone, run \`althing ${remedy}\``,
     { topic, reason: 'wrong-log' },
   )
 }
@@ -75,7 +79,7 @@ async function recordOf({ store, log, world }: User, places: readonly string[]):
     copy: await copyOf(store),
     // The topic may be usable even if the log's ID cannot be read.
     server: await notes?.identity?.(randomId(world)).catch(() => undefined),
-    places: [...new Set([...places.slice(-15), log.place ?? ''])],
+    places: [...new Set([...places.slice(1 - maxPlaces), log.place ?? ''])],
     storeNames: (await control?.serverRuns?.())?.slice(-1) ?? control?.serverNames?.() ?? serverHosts,
   }
 }
@@ -116,8 +120,7 @@ export async function wasWritten(
 }
 
 export async function hasEvents(store: Store, topic: string): Promise<boolean> {
-  const heads = prefixRange(`${topicPrefix(topic)}events/heads/`)
-  return (await store.range({ ...heads, limit: 1, skipCount: true })).kvs.length > 0
+  return await hasKeys(store, prefixRange(`${eventsPrefix(topic)}heads/`))
 }
 
 /** Whether the store's own log has the `same` topic as the separate log, an `other` one, or `none` in use. */
@@ -127,22 +130,22 @@ async function ownTopic(
   find: Find,
   call: CallOptions,
 ): Promise<'none' | 'same' | 'other'> {
-  const compare = async (own: Log): Promise<'none' | 'same' | 'other'> => {
-    const old = (await own.topics(call)).find(({ name }) => name === topic)
+  const compare = async (ownLog: Log): Promise<'none' | 'same' | 'other'> => {
+    const old = (await ownLog.topics(call)).find(({ name }) => name === topic)
     if (old === undefined || (await readSeals(store, call)).log !== undefined) return 'none'
     if (log.shared !== undefined || (await find())?.partitions !== old.partitions) return 'other'
     for (const partition of allPartitions(old)) {
       const endIn = async (each: Log) => (await each.state({ topic, partition }, call)).highWatermark
       const before = await endIn(log)
-      const end = await endIn(own)
+      const end = await endIn(ownLog)
       const after = await endIn(log)
       if (end < before || end > after) return 'other'
     }
     return 'same'
   }
   try {
-    const own = await store.openLog?.()
-    return own === undefined ? 'none' : await endingWith(compare(own), () => own.close())
+    const ownLog = await store.openLog?.()
+    return ownLog === undefined ? 'none' : await endingWith(compare(ownLog), () => ownLog.close())
   } catch (error) {
     const { code, retryable } = asAlthingError(error)
     if (code === 'aborted' || code === 'timeout' || retryable) throw error

@@ -19,6 +19,7 @@ export class WriterPool<Writer extends PooledWriter> {
   #lent = 0
   #returned: Deferred<void> | undefined
 
+  /** Runs `work` with an idle writer, or with a new one from `open`. Unusable writers are closed on the way. */
   async use<T>(
     open: () => Promise<Writer>,
     { signal }: CallOptions,

@@ -73,10 +73,11 @@ export class ClusterTopics implements TopicLink {
     return value
   }
 
+  /** For a call to a partition, `group` names its replication group, whose leader is remembered from redirects. */
   async #call(body: unknown, call: PartitionCall, group: string | undefined): Promise<unknown> {
     const isMutation = call.kind !== 'read'
     let mayBeApplied = false
-    const noticed = (error: AlthingError): void => {
+    const onFailedAttempt = (error: AlthingError): void => {
       mayBeApplied ||= error.outcome !== 'none'
       if (group === undefined || error.code === 'overloaded') return
       const address = error.details?.['ask']
@@ -95,7 +96,7 @@ export class ClusterTopics implements TopicLink {
         bursts: this.#bursts,
         holdMs: call.waitMs,
         at: () => (group === undefined ? undefined : this.#leaders.get(group)),
-        noticed,
+        noticed: onFailedAttempt,
       })
     } catch (error) {
       // A refusal of the last attempt says nothing about an earlier one.

@@ -12,13 +12,13 @@ import { SystemStore } from '../../../cluster/node/system-store.ts'
 import { defaultTimeoutMs, type Settle, withDeadline } from '../../../cluster/store/deadline.ts'
 import type { GroupCopy } from '../../../cluster/store/group-copy.ts'
 import { StoreHost } from '../../../cluster/store/store-host.ts'
-import { BuiltInLog, type PartitionCall } from './built-in-log.ts'
+import { BuiltInLog, type PartitionCall, type TopicLink } from './built-in-log.ts'
 import { PartitionHost } from '../server/log/partition-host.ts'
 import { ReadPacer } from '../server/log/read-pacer.ts'
 import { logModel, TopicCatalog } from '../server/log/topic-catalog.ts'
 import type { LocalTopicsOptions } from '../../../engines/engine-adapters.ts'
 
-/** The list of topics has a store of its own, because an application may read and delete every key of group 1. */
+/** The group whose store lists the topics. Group 1 would not do, since an application may delete any of its keys. */
 const listGroup: GroupId = 2
 const diskLow = 'the disk is almost full: trim or remove topics, or free disk space'
 
@@ -34,7 +34,7 @@ export class LocalTopics {
   readonly #changes = new InOrder()
   #isClosed = false
 
-  /** Rejects with `corrupt` or `disk-failed`. */
+  /** Opens the list of topics. Rejects with `corrupt` or `disk-failed`. */
   static async open(options: LocalTopicsOptions): Promise<LocalTopics> {
     const { world } = options
     const list = await runAlone(options, listGroup, undefined, (start) => StoreHost.open(start, { world }))
@@ -54,42 +54,42 @@ export class LocalTopics {
     return this.#change(async () => {})
   }
 
+  /** Returns one client's log. Each call has a deadline, and closing the log ends the calls in flight. */
   openLog(): Log {
     const { world, durability } = this.#options
     const calls = new TransientSet<() => void>()
     const call = <T>(options: PartitionCall, start: (settle: Settle<T>) => void): Promise<T> => {
       const outcome = options.kind === 'read' ? undefined : 'unknown'
       const timeoutMs = (options.timeoutMs ?? defaultTimeoutMs) + (options.waitMs ?? 0)
-      let end = (): void => {}
+      let abort = (): void => {}
       return withDeadline<T>(
         options.waitMs ? forUpkeep(world) : world,
         options,
         { timeoutMs, outcome: () => outcome },
         (settle) => {
-          end = () =>
+          abort = () =>
             settle.reject(new AlthingError('closed', 'the topic client has been closed', { outcome }))
-          calls.add(end)
+          calls.add(abort)
           if (this.#isClosed) settle.reject(closed())
           else start(settle)
         },
-      ).finally(() => calls.delete(end))
+      ).finally(() => calls.delete(abort))
     }
     const change = (options: CallOptions | undefined, work: () => Promise<void>): Promise<void> =>
       call<void>({ ...options, kind: 'change' }, ({ resolve, reject }) => {
         this.#change(work).then(resolve, reject)
       })
-    const link = {
-      create: (settings: TopicSettings, options?: CallOptions) =>
-        change(options, () => this.#create(settings)),
-      remove: (name: string, options?: CallOptions) => change(options, () => this.#remove(name)),
-      topics: (options?: CallOptions) =>
+    const link: TopicLink = {
+      create: (settings, options) => change(options, () => this.#create(settings)),
+      remove: (name, options) => change(options, () => this.#remove(name)),
+      topics: (options) =>
         call<readonly TopicSettings[]>({ ...options, kind: 'read' }, ({ resolve }) =>
           resolve(this.#catalog.all.map(({ settings }) => ({ ...settings }))),
         ),
-      ask: (partition: Partition, request: Uint8Array, options: PartitionCall) =>
+      ask: (partition, request, options) =>
         call<Uint8Array>(options, (settle) => this.#ask(partition, request, settle)),
       close: async () => {
-        for (const end of calls) end()
+        for (const abort of calls) abort()
       },
     }
     return new BuiltInLog(world, link, durability)

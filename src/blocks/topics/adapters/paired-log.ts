@@ -50,7 +50,7 @@ export async function openPairedLog(
   const options = { ...security, world, timeout, awaitStore, logger }
   if (typeof url !== 'string') throw invalidArgument('log', url, urlFormats)
   const paired = await logAt(url, options)
-  const name = url
+  const addresses = url
     .replace(/^\w+:\/\/([^?]*@)?|\?.*/g, '')
     .split(',')
     .sort()
@@ -58,7 +58,7 @@ export async function openPairedLog(
   const engine = /^(althing|kafka|nats)/.exec(url)?.[0] ?? 'redis'
   return {
     openLog: async () =>
-      decorated(await paired.openLog(), { place: name, engine, notes: paired.notes?.bind(paired) }),
+      decorated(await paired.openLog(), { place: addresses, engine, notes: paired.notes?.bind(paired) }),
     close: () => paired.close(),
   }
 }
@@ -72,7 +72,7 @@ async function logAt(url: string, options: EngineOptions): Promise<PairedLog & P
   return { openLog: () => store.openLog?.() as Promise<Log>, notes, close: () => store.close() }
 }
 
-/** The login in the environment is for the store or a cluster, so it is withheld from NATS. */
+/** Opens the store whose log serves the topics. NATS gets no login from the environment, which is meant for others. */
 async function storeAt(url: string, options: EngineOptions): Promise<Store> {
   const simulated = simulatedPlaceOf(options)
   if (simulated !== undefined && /^(kafka|nats)/.test(url))

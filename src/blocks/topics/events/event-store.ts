@@ -155,11 +155,11 @@ export class EventStore<Types extends EventTypes = EventTypes> {
   ): Promise<number> {
     options = callOptions(options, ['id', 'fence', 'transaction', ...callNames])
     if (typeof decide !== 'function') throw invalidArgument('decide', decide, 'a function')
-    const { id: given, fence, transaction, ...rest } = options
-    const id = this.#idOf(given)
+    const { id: givenId, fence, transaction, ...rest } = options
+    const id = this.#idOf(givenId)
     const attempt = async (call: CallOptions, joined?: Joined): Promise<number> => {
       const { state, version, head } = await this.#load(stream, fold, call, joined)
-      const repeated = given === undefined ? undefined : await this.#streams.versionOf(id, head, call)
+      const repeated = givenId === undefined ? undefined : await this.#streams.versionOf(id, head, call)
       if (repeated !== undefined) return repeated
       const events = await decide(state, version)
       if (Array.isArray(events) && events.length === 0) return version
@@ -176,6 +176,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
         await this.#streams.takeTurn(joined, stream, timeoutMs)
         return await retry(world, () => attempt(call, joined), rules)
       }
+      // While a burst of commands keeps the store busy, `pending` runs their timers, so that they do not time out.
       let attempts = 0
       this.#commands ??= new BurstTracker(world)
       return await this.#commands.run(call, (pending) =>
@@ -240,6 +241,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     return await this.#streams.stage(joined, append, call, mayBeRepeat)
   }
 
+  /** Prepares reads and appends inside the user's SQL transaction. */
   async #join(transaction: SqlTransaction, { fence, ...call }: WriteOptions): Promise<Joined> {
     if (fence !== undefined) throw invalidArgument('fence', fence, 'omitted when transaction is set')
     const query = joinTransaction(transaction)
@@ -268,7 +270,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
       fold.snapshot === undefined
         ? undefined
         : new Snapshot<State>(this.#access, this.#prefix, stream, fold.snapshot)
-    // The snapshot is read first, so that it is never ahead of the head.
+    // Read the snapshot first, so that it is never newer than the stream's head, which has its current version.
     const saved = (await snapshot?.read(call, joined)) ?? { state: fold.initial(), version: 0 }
     const head = await this.#streams.head(stream, call, joined)
     let { state } = saved

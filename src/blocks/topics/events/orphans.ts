@@ -9,15 +9,11 @@ import type { Streams } from './streams.ts'
 
 type Message = TopicMessage<Append>
 
-/** When more links than this are cached, the cache is cleared. */
+/** A link is a stream's record of where one append is in the topic. Beyond this many, their cache is cleared. */
 const maxLinks = 1_000_000
 
-/**
- * Drops orphans: appends that are in the topic but unknown to the store. A store that was rewound without its log
- * reuses
- * the versions of the events it lost, so a projection would apply the lost events and skip the new ones as
- * duplicates.
- */
+// Drops orphans: appends that are in the topic but unknown to the store. A store that was rewound without its log
+// reuses the versions of the events it lost, so a projection would apply those and skip the new ones as duplicates.
 export class OrphanFilter {
   readonly #streams: Streams
   readonly #access: TopicAccess
@@ -35,8 +31,8 @@ export class OrphanFilter {
     if ((await this.#access.catalog.log()).place === undefined) return messages
     if (this.#linked.size > maxLinks) this.#linked.clear()
     const orphans = new Set<Message>()
-    let answer: Promise<boolean> | undefined
-    const askOnce = () => (answer ??= this.#mayHaveLostStreams(call))
+    let mayHaveLost: Promise<boolean> | undefined
+    const askOnce = () => (mayHaveLost ??= this.#mayHaveLostStreams(call))
     await Promise.all(
       [...grouped(messages, ({ data }) => data.stream).values()].map(async (ofStream) => {
         for (const message of ofStream)
@@ -50,13 +46,14 @@ export class OrphanFilter {
     return messages.filter((message) => !orphans.has(message))
   }
 
-  /** A store with no streams at all has lost none: it only reads those that another store wrote. */
+  /** Whether the store may have lost writes. One without any streams only reads those that another store wrote. */
   async #mayHaveLostStreams(call: CallOptions): Promise<boolean> {
     const { store } = this.#access
     if ((await store.incarnation?.())?.mayHaveLostWrites !== true) return false
     return await hasKeys(store, prefixRange(`${this.#prefix}heads/`), call)
   }
 
+  /** Whether the stream in the store leads to this message, by a link to its offset or by the same append id. */
   async #isKnown(
     { offset, data: { stream, version, id } }: Message,
     mayHaveLostStreams: () => Promise<boolean>,

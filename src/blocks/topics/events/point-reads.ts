@@ -66,7 +66,7 @@ export class PointReads {
     return records[0]?.value
   }
 
-  /** Serves only waiters that arrived before the read was sent: after a restore, an offset may hold another message. */
+  /** Shares records with reads that arrived before this one was sent: a restore may since have changed an offset. */
   #share({ partition }: Partition, records: readonly LogRecord[], arrivals: number): void {
     for (const { offset, value } of records) {
       const waiter = this.#waiters[partition]?.get(offset)

@@ -34,9 +34,7 @@ export interface ProjectionState extends Pick<TopicTransaction, 'get' | 'delete'
 export interface ProjectionOptions<Types extends EventTypes> {
   /** Increase this to rebuild the projection from the first event, alongside older versions. Default: 1. */
   readonly version?: number
-  /**
-   * Handles each event, in stream order. Changes to `state` apply exactly once, other effects at least once.
-   */
+  /** Handles each event, in stream order. Changes to `state` apply exactly once, other effects at least once. */
   apply(event: StreamEvent<Types>, state: ProjectionState): unknown
 }
 
@@ -85,9 +83,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
     this.#options = options
   }
 
-  /**
-   * Runs the projection in this process, from its saved position. The first version to start becomes live.
-   */
+  /** Runs the projection in this process, from its saved position. The first version to start becomes live. */
   start(options: StartOptions = {}): Runner {
     assertKnownOptions(options, ['ttl', 'signal'])
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? '10s')
@@ -97,9 +93,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
     )
   }
 
-  /**
-   * Waits until all events acknowledged before this call have been applied. There is no timeout by default.
-   */
+  /** Waits until all events acknowledged before this call have been applied. There is no timeout by default. */
   async caughtUp(options: CallOptions = {}): Promise<void> {
     options = callOptions(options, callNames)
     const { access, topic, streams } = this.#parts
@@ -244,5 +238,5 @@ export class Projection<Types extends EventTypes = EventTypes> {
 
 function missingEvent(stream: string, version: number): AlthingError {
   const message = `event ${version} of stream ${stream} is not in the topic: it was trimmed, or the group's offsets were moved past it`
-  return new AlthingError('corrupt', message, { outcome: 'none', details: { stream, version } })
+  return refusal('corrupt', message, { stream, version })
 }

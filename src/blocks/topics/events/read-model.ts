@@ -28,13 +28,11 @@ interface LiveVersion {
   readonly revision: number
 }
 
-/**
- * The store keys of a projection:
- *
- * live                        the version that is read
- * VERSION/positions/STREAM    the version of the stream's last applied event
- * VERSION/state/KEY           the projection's state
- */
+// The store keys of a projection:
+//
+// live                        the version that is read
+// VERSION/positions/STREAM    the version of the stream's last applied event
+// VERSION/state/KEY           the projection's state
 export class ProjectionKeys {
   readonly live: ByteString
   readonly #prefix: ByteString

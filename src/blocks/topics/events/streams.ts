@@ -7,8 +7,8 @@
 // 3. The head records the message's offset, and the pending key is deleted.
 //
 // Any process may finish steps 2 and 3 for a crashed writer, and the next append waits for them, so no log
-// transactions
-// are needed. The topic may hold a message twice, but the first copies of a stream's messages are in order.
+// transactions are needed. The topic may hold a message twice, but the first copies of a stream's messages are in
+// order.
 //
 // PostgreSQL keeps both the store and the topic, so there an append is usually a single commit: see `SqlLog`.
 import { type ByteString, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
@@ -24,7 +24,7 @@ import {
   withOutcome,
 } from '../../../core/contracts/errors.ts'
 import { writeTxn } from '../../../core/contracts/fenced-txn.ts'
-import type { Log, Partition } from '../../../core/contracts/log.ts'
+import type { Log } from '../../../core/contracts/log.ts'
 import type { CallOptions, KeyValue, WriteOptions } from '../../../core/contracts/store.ts'
 import { pollUntil } from '../../../core/contracts/waiting.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
@@ -72,7 +72,7 @@ interface HeadRecord {
   readonly ids?: RecentIds
 }
 
-/** A stream at one revision. */
+/** A stream's state at one revision: its `heads/` record, and its `pending/` append if that is not published yet. */
 export interface Head extends HeadRecord {
   readonly stream: string
   readonly revision: number
@@ -100,9 +100,10 @@ export class Streams {
 
   async head(stream: string, call: CallOptions, joined?: Joined): Promise<Head> {
     const keys = this.#keysOf(stream)
-    const seen = await joined?.stream(keys)
-    const [head, pending] = seen ?? (await readKeys(this.#parts.store, keys, call))
-    const staged = seen?.[2].map((value) => appendCodec.decode(value)) ?? []
+    const inTransaction = await joined?.stream(keys)
+    const [head, pending] = inTransaction ?? (await readKeys(this.#parts.store, keys, call))
+    const [, , stagedValues = []] = inTransaction ?? []
+    const staged = stagedValues.map((value) => appendCodec.decode(value))
     if (head === undefined)
       return { stream, revision: 0, version: 0, partition: 0, block: [], joined, staged }
     const found = { ...recordIn<HeadRecord>(head), stream, revision: head.modRevision, joined, staged }
@@ -112,9 +113,11 @@ export class Streams {
   /** Resolves with the stream's version after this append, even if an earlier call with the same ID stored it. */
   async append(append: Append, { fence, ...call }: WriteOptions, mayBeRepeat = false): Promise<number> {
     boundedJson('events', append.events, undefined, valueDialects.internal)
-    const direct =
-      fence === undefined ? await this.#direct(append, mayBeRepeat, call).catch(unchanged) : undefined
-    const outcome = await direct?.sql.appendEvents(direct.events, call)
+    const singleCommit =
+      fence === undefined
+        ? await this.#prepareSingleCommit(append, mayBeRepeat, call).catch(unchanged)
+        : undefined
+    const outcome = await singleCommit?.sql.appendEvents(singleCommit.events, call)
     if (outcome === 'appended') return lastVersionOf(append)
     try {
       return await this.#appendInSteps(append, { ...call, fence }, mayBeRepeat)
@@ -141,6 +144,7 @@ export class Streams {
         throw error
       })
       if (isStaged) return version
+      // The server declines if an append is pending, the version differs, or the id may be a repeat. Settle each.
       const head = await this.head(stream, call, joined)
       await this.#publish(head, call)
       const repeated = mayBeRepeat ? await this.versionOf(id, head, call) : undefined
@@ -151,7 +155,7 @@ export class Streams {
   }
 
   /** Prepares a single-commit append. Returns `undefined` unless the store and the topic share a SQL database. */
-  async #direct(
+  async #prepareSingleCommit(
     append: Append,
     mayBeRepeat: boolean,
     call: CallOptions,
@@ -171,6 +175,7 @@ export class Streams {
     call: CallOptions,
   ): Promise<SqlEvents> {
     const keys = this.#keysOf(append.stream)
+    // This read fails if the keys are too long for the store, which the SQL does not check.
     if (keys[1].length > shortKeyBytes) await this.head(append.stream, call)
     const value = appendCodec.encode(append)
     const { record } = outgoing({ data: append, key: append.stream }, value)
@@ -255,7 +260,7 @@ export class Streams {
     if (head.revision === modRevision) await this.#publish(head, call)
   }
 
-  /** Waits until the head has no pending append, or has a version other than `expected`. */
+  /** Reads the head that an append must follow. It awaits a pending append, and publishes it if its writer is slow. */
   async #headToFollow(stream: string, expected: number, call: CallOptions): Promise<Head> {
     // If the topic cannot be created, the append fails here, before it commits.
     await this.#parts.log(call)
@@ -318,18 +323,15 @@ export class Streams {
   ): Promise<LinkedAppend[]> {
     const from = { topic: this.#parts.topic.name, partition }
     const offsets = links.map(([, offset]) => offset)
-    const values = await (joined?.values(from, offsets) ??
-      Promise.all(offsets.map((offset) => this.#valueAt(from, offset, call))))
+    const valueAt = async (offset: number) =>
+      this.#reads.valueAt(await this.#parts.log(call), from, offset, call)
+    const values = await (joined?.values(from, offsets) ?? Promise.all(offsets.map(valueAt)))
     return links.map(([version, offset], i) => {
       const append = objectFromBytes<LinkedAppend>(values[i] ?? new Uint8Array())
       if (append?.stream === stream && append.version === version) return append as LinkedAppend
       const message = `event ${version} of stream ${stream} is not at offset ${offset} of ${from.topic}/${partition}: the topic has lost messages`
-      throw new AlthingError('corrupt', message, { outcome: 'none', details: { stream, version } })
+      throw refusal('corrupt', message, { stream, version })
     })
-  }
-
-  async #valueAt(from: Partition, offset: number, call: CallOptions): Promise<Uint8Array | undefined> {
-    return await this.#reads.valueAt(await this.#parts.log(call), from, offset, call)
   }
 
   #keysOf(stream: string): readonly [head: ByteString, pending: ByteString] {

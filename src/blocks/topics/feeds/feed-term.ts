@@ -31,7 +31,7 @@ export interface FeedTermParts {
   readonly lingerMs: number
   /** The key of the saved position. */
   readonly key: ByteString
-  /** Holds lists of late keys: those that a deposed publisher may have published after its successor. */
+  /** Where a deposed publisher lists its "late" keys: those that it may have published after its successor. */
   readonly late: KeySpan
   readonly hold: ExclusiveHold
   /** Ends the term. */
@@ -66,7 +66,7 @@ const progressMs = 10_000
 /** An idle feed saves its position when the store is this far ahead, so a restart does not find it compacted. */
 const idleRevisions = 100
 
-/** One term of the process that publishes a change feed: from winning that role until losing it. */
+/** Publishes a range's changes to a topic for one term: from winning the feed's role (`hold`) until losing it. */
 export class FeedTerm {
   readonly #parts: FeedTermParts
   #position: Position = {}
@@ -88,16 +88,16 @@ export class FeedTerm {
     // Changes that arrive during one commit are batched into the next.
     for await (const batches of readAhead(watch, bytesOfBatch, chunkLimits.bytesMax)) {
       const changes: Change[] = []
-      let reached = 0
+      let revisionReached = 0
       for (const batch of batches) {
         if (batch.kind === 'events') for (const event of batch.events) changes.push(changeOf(event))
         if (batch.kind === 'resync') {
-          await this.#follow(changes.splice(0).filter(isNew), reached)
+          await this.#follow(changes.splice(0).filter(isNew), revisionReached)
           await this.#reconcile(batch)
         }
-        if (batch.kind !== 'created') reached = batch.revision
+        if (batch.kind !== 'created') revisionReached = batch.revision
       }
-      await this.#follow(changes.filter(isNew), reached)
+      await this.#follow(changes.filter(isNew), revisionReached)
       if (changes.length === 0 || access.world.clock.monotonicMs() >= this.#repairAtMs) await this.#repair()
       progressed()
       if (lingerMs > 0 && changes.length > 0) await pause(access.world, lingerMs, signal)
@@ -105,8 +105,8 @@ export class FeedTerm {
   }
 
   /** Publishes `all`, the changes from the current position up to `revision`. */
-  async #follow(all: readonly Change[], revision: number): Promise<void> {
-    const changes = all.filter(isUserKey)
+  async #follow(changesInRange: readonly Change[], revision: number): Promise<void> {
+    const changes = changesInRange.filter(isUserKey)
     if (changes.length > 0 || revision >= (this.#position.revision ?? 0) + idleRevisions)
       await this.#publish(changes, revision, (last) => ({ revision: last.revision, key: last.key }))
   }
@@ -159,6 +159,7 @@ export class FeedTerm {
     await this.#commit(last, { revision })
   }
 
+  /** Publishes changes and saves the position: atomically if the log has transactions, or else one after the other. */
   async #commit(changes: readonly Change[], position: Position): Promise<void> {
     const { access, topic, hold, key, signal } = this.#parts
     const messages = changes.map(messageOf)
@@ -206,13 +207,13 @@ export class FeedTerm {
     const { revision = 0 } = this.#position
     this.#repairAtMs = access.world.clock.monotonicMs() + progressMs
     if ((await access.catalog.log()).capabilities.transactions === 'markers') return
-    for (const note of (await readWholeRange(access.store, late, { signal })).kvs) {
-      for (const key of recordIn<ByteString[]>(note)) {
+    for (const lateKeys of (await readWholeRange(access.store, late, { signal })).kvs) {
+      for (const key of recordIn<ByteString[]>(lateKeys)) {
         const [kv] = await readKeys(access.store, [key], { signal })
         const change = kv === undefined ? { key, revision } : changeOf({ type: 'put', kv })
         if (change.revision <= revision) await this.#commit([change], this.#position)
       }
-      await access.store.txn({ then: [deleteKey(note.key)] }, { signal })
+      await access.store.txn({ then: [deleteKey(lateKeys.key)] }, { signal })
     }
   }
 

@@ -8,8 +8,7 @@ import type { SavedPosition } from './feed-term.ts'
 import { ownPrefix } from './user-prefix.ts'
 
 // Migrates a change feed's position, which is a revision of the old store. A feed that is up to date resumes after
-// the
-// copy. Any other loses its position, so that it compares its range with its topic.
+// the copy. Any other loses its position, so that it compares its range with its topic.
 export async function movedPosition(kv: KeyValue, move: Move): Promise<Rewrite> {
   const { token, revision, key } = recordIn<SavedPosition>(kv)
   const prefix = nameOfSegment(kv.key.split('/').at(-2) ?? '')

@@ -1,10 +1,7 @@
 import { createDeferred } from '../../../core/base/deferred.ts'
 
-/**
- * Reads `source` ahead of the loop, and yields all items buffered since the last iteration. Reading pauses at
- * `maxBytes`.
- * After the loop ends, the source is closed only at its next item, so the caller should abort it too.
- */
+// Reads `source` ahead of the loop, and yields all items buffered since the last iteration. Reading pauses at
+// `maxBytes`. After the loop ends, the source is closed only at its next item, so the caller should abort it too.
 export async function* readAhead<Item>(
   source: AsyncIterable<Item>,
   bytesOf: (item: Item) => number,

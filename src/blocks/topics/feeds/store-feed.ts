@@ -15,9 +15,7 @@ import type { TopicOptions } from '../topic-types.ts'
 import { FeedTerm } from './feed-term.ts'
 import { checkUserPrefix } from './user-prefix.ts'
 
-/**
- * Options for `topics.feed`. `partitions`, `retention` and `compact` work as in `topics.open`.
- */
+/** Options for `topics.feed`. `partitions`, `retention` and `compact` work as in `topics.open`. */
 export interface FeedOptions extends Pick<TopicOptions<never>, 'partitions' | 'retention' | 'compact'> {
   /** The prefix of the keys to publish. Keys under `/althing/` are never published. */
   readonly prefix: string
@@ -69,15 +67,20 @@ export function startFeed(access: TopicAccess, name: string, options: FeedOption
   return new Runner(access, what, signal, async (stopped, progressed) => {
     await catalog.find(name, wanted, { signal: stopped })
     // `holdRole` would swallow a term's failure, so the failure is passed on as this signal's reason.
-    const ended = new LinkedSignal([stopped])
-    await holdRole({ ...role, keeper: access.keeper() }, ended.signal, async (hold) => {
-      const term = new FeedTerm({ ...feed, hold, progressed, signal: anySignal([ended.signal, hold.lost]) })
+    const termEnded = new LinkedSignal([stopped])
+    await holdRole({ ...role, keeper: access.keeper() }, termEnded.signal, async (hold) => {
+      const term = new FeedTerm({
+        ...feed,
+        hold,
+        progressed,
+        signal: anySignal([termEnded.signal, hold.lost]),
+      })
       await term.run().then(
-        () => ended.abort(hold.lost.reason),
-        (error: unknown) => ended.abort(error),
+        () => termEnded.abort(hold.lost.reason),
+        (error: unknown) => termEnded.abort(error),
       )
     })
-    ended.release()
-    ended.signal.throwIfAborted()
+    termEnded.release()
+    termEnded.signal.throwIfAborted()
   })
 }

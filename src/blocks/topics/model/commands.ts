@@ -13,7 +13,7 @@ export interface AppendCommand {
   readonly transaction: number
   /** Set if the records come from a backup, and must keep their offsets. */
   readonly originalOffset: number | undefined
-  /** The client does not wait for a quorum. */
+  /** True if the client does not wait for a quorum. */
   readonly isHasty: boolean
   readonly batch: Uint8Array
 }

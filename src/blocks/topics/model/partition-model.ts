@@ -48,12 +48,9 @@ export const maxProducers = 10_000
 export const maxOpenTransactions = 1_000
 const newProducer: Producer = { epoch: 0, sequence: -1, offset: 0, ended: 0 }
 
-/**
- * The state machine of one partition, without its records: its offsets, each producer's last append, and the open and
- * aborted transactions. It assigns each batch its offset, and the caller stores the batch there. Only committed
- * commands
- * are applied, so the end of the partition is its high watermark. Markers take no offsets.
- */
+// The state machine of one partition, without its records: its offsets, each producer's last append, and the open and
+// aborted transactions. It assigns each batch its offset, and the caller stores the batch there. Only committed
+// commands are applied, so the end of the partition is its high watermark. Markers take no offsets.
 export class PartitionModel implements Model<LogCommand, PartitionReply> {
   #start = 0
   #highWatermark = 0
@@ -94,7 +91,7 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
 
   apply(command: LogCommand): PartitionReply {
     if (command.type === 'append') return this.#append(command)
-    if (command.type === 'marker') return this.#mark(command)
+    if (command.type === 'marker') return this.#applyMarker(command)
     if (command.offset > this.#highWatermark) {
       const message = `offset ${command.offset} is past the end of the partition, which is at offset ${this.#highWatermark}`
       return refused('future-revision', message)
@@ -144,7 +141,7 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     this.#timeMs = Math.max(this.#timeMs, command.timeMs)
     if (producer !== undefined) {
       const { id, epoch, sequence } = producer
-      if (transaction !== 0) this.#join(id, transaction, [offset, offset + count])
+      if (transaction !== 0) this.#addToTransaction(id, transaction, [offset, offset + count])
       this.#remember(id, { epoch, sequence, offset, ended: this.#producers.get(id)?.ended ?? 0 })
     }
     return { ok: true, offset, storedAtMs: this.#timeMs }
@@ -180,13 +177,13 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     return undefined
   }
 
-  #join(producer: string, number: number, range: OffsetRange): void {
+  #addToTransaction(producer: string, number: number, range: OffsetRange): void {
     const open = this.#open.get(producer)
     if (open === undefined) this.#open.set(producer, { number, ranges: [range] })
     else open.ranges.push(range)
   }
 
-  #mark({ producer, transaction, outcome }: TransactionMarker): PartitionReply {
+  #applyMarker({ producer, transaction, outcome }: TransactionMarker): PartitionReply {
     const open = this.#open.get(producer)
     if (open?.number === transaction) {
       this.#open.delete(producer)
@@ -202,9 +199,9 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     this.#producers.delete(id)
     this.#producers.set(id, producer)
     if (this.#producers.size <= maxProducers) return
-    for (const silent of this.#producers.keys()) {
-      if (this.#open.has(silent)) continue
-      this.#producers.delete(silent)
+    for (const leastActive of this.#producers.keys()) {
+      if (this.#open.has(leastActive)) continue
+      this.#producers.delete(leastActive)
       return
     }
   }

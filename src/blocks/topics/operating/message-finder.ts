@@ -35,7 +35,7 @@ export class MessageFinder {
     this.#call = call
   }
 
-  /** Messages of several partitions come in the order of their times. */
+  /** Returns one page of messages. Those of several partitions are merged by their times. */
   async find(partitions: readonly Partition[]): Promise<MessagePage> {
     const [only] = partitions
     if (only !== undefined && partitions.length === 1) return await this.#page(only)
@@ -54,10 +54,10 @@ export class MessageFinder {
     const { start, highWatermark, open } = await this.#log.state(of, this.#call)
     const end = open[0]?.offset ?? highWatermark
     if (from === 'end') return { messages: await this.#newest(of, start, end) }
-    let asked = start
+    let firstOffset = start
     if (from !== 'start')
-      asked = 'offset' in from ? from.offset : await this.#log.offsetAt(of, from.time, this.#call)
-    const { messages, next } = await this.#read(of, Math.max(start, asked), end, limit)
+      firstOffset = 'offset' in from ? from.offset : await this.#log.offsetAt(of, from.time, this.#call)
+    const { messages, next } = await this.#read(of, Math.max(start, firstOffset), end, limit)
     return { messages, next: next < end ? next : undefined }
   }
 
@@ -65,18 +65,18 @@ export class MessageFinder {
   async #newest(of: Partition, start: number, end: number): Promise<readonly MessageView[]> {
     const { limit } = this.#search
     let found: readonly MessageView[] = []
-    for (let before = end, step = limit, steps = 0; steps < maxEmptyReads; steps++) {
-      if (before <= start || found.length >= limit) break
-      const from = Math.max(start, before - step)
-      const { messages, next } = await this.#read(of, from, before, limit)
-      if (next < before) {
+    for (let windowEnd = end, windowSize = limit, steps = 0; steps < maxEmptyReads; steps++) {
+      if (windowEnd <= start || found.length >= limit) break
+      const from = Math.max(start, windowEnd - windowSize)
+      const { messages, next } = await this.#read(of, from, windowEnd, limit)
+      if (next < windowEnd) {
         // The step was too long: there are newer messages than these.
-        step = Math.ceil((before - from) / 2)
+        windowSize = Math.ceil((windowEnd - from) / 2)
         continue
       }
       found = [...messages, ...found]
-      before = from
-      if (messages.length === 0) step *= 4
+      windowEnd = from
+      if (messages.length === 0) windowSize *= 4
     }
     return found.slice(-limit)
   }
@@ -88,9 +88,9 @@ export class MessageFinder {
       const reply = await this.#readOnce(of, next)
       if (reply.records.length === 0) emptyReads++
       const wanted = reply.records.filter(({ offset }) => offset < end)
-      const rest = wanted.splice(limit - messages.length)
+      const beyondLimit = wanted.splice(limit - messages.length)
       for (const record of wanted) messages.push(viewOf(of.partition, record, this.#search.bytes))
-      next = rest[0]?.offset ?? reply.next
+      next = beyondLimit[0]?.offset ?? reply.next
     }
     return { messages, next }
   }

@@ -152,7 +152,7 @@ export class TopicOperator {
     const keys = new GroupKeys(checkTopicName(name), group)
     const groups = await storedNames(this.#context.store, groupsPrefix(name), this.#call)
     if (groups.includes(group)) return new DeadLetters(this.#context.store, keys)
-    await this.#catalog.find(name, { create: false }, this.#call)
+    await this.#settings(name)
     throw noSuchName('consumer group', group, groups)
   }
 
@@ -186,7 +186,7 @@ export class TopicOperator {
     return this.#catalog.find(checkTopicName(name), { create: false }, this.#call)
   }
 
-  /** Accepts whatever guarantees the store has, because the programs that use the topic have already accepted them. */
+  /** Returns a handle. It accepts any guarantees of the store, because the topic's own programs have accepted them. */
   #topic(name: string): Topic<Uint8Array> {
     const { store, world } = this.#context
     const openLog = (): Promise<Log> => this.#catalog.log()

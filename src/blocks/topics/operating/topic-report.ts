@@ -7,7 +7,7 @@ import type { CallOptions, Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { readKeys } from '../../../core/block/key-operations.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
-import { lagOf } from '../group-overview.ts'
+import { lagOf, membersOf } from '../group-overview.ts'
 import { type GroupView, readGroup } from '../group-view.ts'
 import { allPartitions } from '../positions.ts'
 import { GroupKeys, groupsPrefix, writerKeys } from '../topic-keys.ts'
@@ -94,13 +94,8 @@ export class TopicReporter {
   async #partition(partition: number): Promise<PartitionReport> {
     const of = { topic: this.#topic.name, partition }
     try {
-      const {
-        start,
-        highWatermark: end,
-        bytes,
-        leader,
-        open,
-      } = await this.#source.log.state(of, this.#shortCall)
+      const state = await this.#source.log.state(of, this.#shortCall)
+      const { start, highWatermark: end, bytes, leader, open } = state
       const report = { partition, leader, bytes, start, end }
       if (open[0] === undefined) return report
       const offset = Math.max(start, open[0].offset)
@@ -115,7 +110,7 @@ export class TopicReporter {
     }
   }
 
-  /** Returns `undefined` if the writer has ended, or the caller may not read its key. */
+  /** The program of a transaction's writer, or `undefined` if it has ended or the caller may not read its key. */
   async #programOf(producer: string): Promise<string | undefined> {
     const [alive] = await readKeys(this.#source.store, [writerKeys(producer).alive], this.#call).catch(
       () => [],
@@ -123,7 +118,7 @@ export class TopicReporter {
     return (alive && objectFromBytes<{ program: string }>(alive.value)?.program) || undefined
   }
 
-  /** An open transaction's records are unreadable, so their time is found by binary search. `undefined` if recent. */
+  /** When an open transaction wrote at `offset`, or `undefined` if recently. It is unreadable, hence the search. */
   async #heldSinceMs(of: Partition, offset: number): Promise<number | undefined> {
     const { log, world } = this.#source
     const isBefore = async (timeMs: number): Promise<boolean> =>
@@ -141,12 +136,8 @@ export class TopicReporter {
 
   async #group(name: string, view: GroupView, states: readonly PartitionReport[]): Promise<GroupReport> {
     const partitions = await Promise.all(states.map((state) => this.#groupPartition(view, state)))
-    const members = view.members.map(({ id, program }) => {
-      const owned = partitions.filter(({ owner }) => owner === id)
-      return { id, program, partitions: owned.map(({ partition }) => partition) }
-    })
     const lag = sum(partitions.map((each) => each.lag ?? 0))
-    return { name, members, lag, unreadSinceMs: oldest(partitions), partitions }
+    return { name, members: membersOf(view, partitions), lag, unreadSinceMs: oldest(partitions), partitions }
   }
 
   async #groupPartition(view: GroupView, state: PartitionReport): Promise<GroupPartition> {

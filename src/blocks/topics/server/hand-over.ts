@@ -1,18 +1,14 @@
 // Moves topics to a log that chooses its own offsets, such as Kafka, while the store stays in place.
 // Gaps in the offsets close, so the groups' offsets are translated.
+import { inBatches } from '../transaction-writer.ts'
+import { sum } from '../../../core/base/sum.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
-import {
-  type Log,
-  logLimits,
-  type NewRecord,
-  type Partition,
-  type TopicSettings,
-} from '../../../core/contracts/log.ts'
-import { checkTopic, recordBytes } from '../../../core/contracts/log-arguments.ts'
+import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.ts'
+import { checkTopic } from '../../../core/contracts/log-arguments.ts'
 import { readSeals } from '../../../core/contracts/seals.ts'
 import type { KeyValue, Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -54,15 +50,16 @@ export async function checkHandOver(
   topics: readonly TopicSettings[],
 ): Promise<string[]> {
   const { from, to } = parts
-  const taken = await to.topics(call)
-  const lost = lostCapabilities(from.capabilities, to.capabilities)
+  const targetTopics = await to.topics(call)
+  const lostGuarantees = lostCapabilities(from.capabilities, to.capabilities)
   if (from.capabilities.transactions === 'markers' && to.capabilities.transactions !== 'markers')
-    lost.push('one transaction can no longer both publish messages and write to the store')
-  if (sqlLogOf(from) !== undefined) lost.push('messages and events can no longer join your SQL transactions')
+    lostGuarantees.push('one transaction can no longer both publish messages and write to the store')
+  if (sqlLogOf(from) !== undefined)
+    lostGuarantees.push('messages and events can no longer join your SQL transactions')
   const isRepeated = (await readSeals(parts.store)).log !== undefined
   for (const topic of topics) {
     checkTopic(topic, to.capabilities)
-    const found = taken.find(({ name }) => name === topic.name)
+    const found = targetTopics.find(({ name }) => name === topic.name)
     if (isRepeated && found !== undefined) await assertOnlyCopies(parts, topic, found)
     const mismatch = found && (await mismatchOf(parts, topic, found))
     if (mismatch !== undefined && !parts.replace)
@@ -71,10 +68,10 @@ export async function checkHandOver(
         `the target already has a topic ${topic.name}, ${mismatch}: remove it, or overwrite it with --replace, which deletes its messages`,
       )
     if (found !== undefined && mismatch === undefined && keepsLess(found, topic))
-      lost.push(`the prepared topic ${topic.name} has a shorter retention`)
+      lostGuarantees.push(`the prepared topic ${topic.name} has a shorter retention`)
     await idleGroupKeys(parts.store, topic.name)
   }
-  return lost
+  return lostGuarantees
 }
 
 /** Rejects if the new log has more messages than the old: after a cut-over, those exist nowhere else. */
@@ -124,17 +121,17 @@ export async function handOver(
 ): Promise<number> {
   const { store, from, to } = parts
   await sweepDecisions(store, from, call)
-  const taken = await to.topics(call)
+  const targetTopics = await to.topics(call)
   const copies: CopiedPartition[] = []
   for (const topic of topics) {
-    const found = taken.find(({ name }) => name === topic.name)
+    const found = targetTopics.find(({ name }) => name === topic.name)
     const isReplaced =
       found !== undefined && parts.replace && (await mismatchOf(parts, topic, found)) !== undefined
     if (isReplaced) await to.remove(topic.name, call)
     if (isReplaced || found === undefined) await to.create(topic, call)
-    const kvs = await idleGroupKeys(store, topic.name)
+    const groupKeys = await idleGroupKeys(store, topic.name)
     for (const partition of allPartitions(topic)) {
-      const copy = await copyPartition(parts, { topic: topic.name, partition }, kvs)
+      const copy = await copyPartition(parts, { topic: topic.name, partition }, groupKeys)
       if (copy.count !== copy.end && (await hasEvents(store, topic.name)))
         throw refusal(
           'conflict',
@@ -146,7 +143,7 @@ export async function handOver(
   await sealed(() => moveOffsets(parts, topics, copies))
   // Otherwise a clone restored from a dump taken now would be mistaken for the log's first user.
   if (to.place !== undefined) await adoptLog(store, to.place)
-  return copies.reduce((sum, { count }) => sum + count, 0)
+  return sum(copies.map(({ count }) => count))
 }
 
 /** Checks that nothing was created, published or consumed during the copy, and stores the translated offsets. */
@@ -191,7 +188,7 @@ async function copyPartition(
   const id = randomId(world, 12)
   let count = 0
   for await (const records of pagesOf(from, of, { start, highWatermark: end })) {
-    for (const batch of batchesOf(records)) {
+    for (const batch of inBatches(records)) {
       const producer = { id, epoch: 0, sequence: count }
       const stored = await to.append(of, { records: batch, producer }, call)
       if (stored.offset !== count) throw inUse(of.topic)
@@ -217,19 +214,6 @@ async function* pagesOf(
     yield records
     offset = next
   }
-}
-
-function* batchesOf(records: readonly NewRecord[]): Generator<readonly NewRecord[]> {
-  let first = 0
-  let bytes = 0
-  for (const [i, record] of records.entries()) {
-    bytes += recordBytes(record)
-    if (bytes <= logLimits.maxBatchBytes) continue
-    yield records.slice(first, i)
-    first = i
-    bytes = recordBytes(record)
-  }
-  if (first < records.length) yield records.slice(first)
 }
 
 function inUse(topic: string): Error {

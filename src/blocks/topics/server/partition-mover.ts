@@ -11,11 +11,8 @@ import { recordBytes } from '../../../core/contracts/log-arguments.ts'
 
 const noBytes = new Uint8Array(0)
 
-/**
- * Copies one partition's committed records to another log, keeping their offsets and times. The target's end shows
- * the
- * progress, and the target rejects a record that comes twice, so any step may be repeated.
- */
+// Copies one partition's committed records to another log, keeping their offsets and times. The target's end shows
+// the progress, and it rejects a record that comes twice, so any step may be repeated.
 export class PartitionMover {
   readonly #from: Log
   readonly #to: Log
@@ -33,6 +30,7 @@ export class PartitionMover {
     const target = await this.#to.state(this.#of)
     const source = await this.#from.state(this.#of)
     const last = target.highWatermark - 1
+    // A record that either side has deleted proves nothing, but only retention may put the target's start ahead.
     if (last < source.start) return true
     if (last >= source.highWatermark) return false
     const trimsItself = retentionMs !== undefined || retentionBytes !== undefined

@@ -1,6 +1,6 @@
 // Writes topic partitions to a backup file, verifies them, and restores them.
-import { answerFields } from '../../../cluster/backup/answer-fields.ts'
 import type { SectionKind } from '../../../cluster/backup/backup-format.ts'
+import { answerFields } from '../../../cluster/operating/call-fields.ts'
 import type { GroupId } from '../../../cluster/replication/group-id.ts'
 import { type NodeStorage, filesOf } from '../../../cluster/storage/node-storage.ts'
 import { grouped } from '../../../core/base/grouped.ts'
@@ -56,13 +56,14 @@ export const topicSection: SectionKind<'partition'> = {
   hasFrames: true,
 }
 
+/** How topics take part in a backup: `save` writes the sections, `check` verifies them, and `plan` restores them. */
 export const topicBackup: BlockBackup = {
   ...topicSource,
   section: topicSection,
   describe: ({ partitions = [], missing = [] }) => ({
-    holds: [...grouped(partitions, ({ topic }) => topic)].map(([name, own]) => {
-      const offsets = own.reduce((sum, { start, end }) => sum + end - start, 0)
-      return `  topic ${name}: ${own.length} partitions, ${offsets} offsets`
+    holds: [...grouped(partitions, ({ topic }) => topic)].map(([name, groupOne]) => {
+      const offsets = groupOne.reduce((sum, { start, end }) => sum + end - start, 0)
+      return `  topic ${name}: ${groupOne.length} partitions, ${offsets} offsets`
     }),
     lacks: missing.map(({ topic, partition }) => ({
       part: `partition ${partition} of topic ${topic}`,
@@ -83,12 +84,12 @@ export const topicBackup: BlockBackup = {
     const partitions: VerifiedPartition[] = []
     return {
       open: (head) => (head.type === 'partition' ? checkPartition(head.partition, partitions) : undefined),
-      finish(own) {
+      finish(groupOne) {
         const saved = new Set(partitions.map(({ group }) => group))
         const listed =
-          own === undefined
+          groupOne === undefined
             ? []
-            : readOf(fileName, 'group 1 (the default store)', () => partitionsIn(own.state))
+            : readOf(fileName, 'group 1 (the default store)', () => partitionsIn(groupOne.state))
         return { partitions, missing: listed.filter(({ group }) => !saved.has(group)) }
       },
     }
@@ -105,7 +106,7 @@ export const topicBackup: BlockBackup = {
     },
   }),
   // All stores share the cluster's topics.
-  unreadIn: ({ state }, own) => (state === own ? [] : ['topics']),
+  unreadIn: ({ state }, groupOne) => (state === groupOne ? [] : ['topics']),
 }
 
 async function* takePartitions(

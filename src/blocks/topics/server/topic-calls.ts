@@ -1,8 +1,5 @@
-/**
- * The requests of the protocol method `topics`, whose body is `[verb, index, topic, ...]`. The node's replica of
- * group 1
- * must have reached `index`, so that a client finds the topics that it knows of.
- */
+// The requests of the protocol method `topics`, whose body is `[verb, index, topic, ...]`. The node's replica of
+// group 1 must have reached `index`, so that a client finds the topics that it knows of.
 export const topicVerbs = {
   /** Followed by the settings. Replies `[index, isNew]`. */
   create: 1,

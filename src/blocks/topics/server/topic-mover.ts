@@ -36,26 +36,26 @@ export class TopicMover implements LogMover {
     if (taken !== undefined) throw occupied(taken.name)
   }
 
-  /** Copies everything that was published before the call. */
+  /** Copies what was published before the call. `heldUp` lists the partitions where an open transaction stopped it. */
   async pass(signal?: AbortSignal): Promise<TopicsPass> {
     const topics = await this.topics()
     const { from } = this.#logs
     if (from === undefined || topics.length === 0) return { topics, state: '', heldUp: [] }
     const to = await this.#target(topics)
     const existing = await this.#withRetries(() => to.topics())
-    const ends = []
+    const copies = []
     for (const topic of topics) {
       if (signal?.aborted === true) break
       const partitions = allPartitions(topic).map((partition) => ({ topic: topic.name, partition }))
       const found = existing.find(({ name }) => name === topic.name)
       await this.#withRetries(() => this.#prepare(from, to, topic, found))
-      ends.push(...(await Promise.all(partitions.map((of) => this.#copy(from, to, of, signal)))))
+      copies.push(...(await Promise.all(partitions.map((of) => this.#copy(from, to, of, signal)))))
     }
-    const heldUp = ends.filter(({ isWhole }) => !isWhole).map(({ of }) => of)
-    return { topics, state: JSON.stringify([topics, ends]), heldUp }
+    const heldUp = copies.filter(({ isWhole }) => !isWhole).map(({ of }) => of)
+    return { topics, state: JSON.stringify([topics, copies]), heldUp }
   }
 
-  /** Trailing aborted records are not copied, so a partition may end earlier. Moves groups back to the new end. */
+  /** Moves groups back to the end of each copied partition, which is earlier if its last records were aborted. */
   async lowerOffsets(topics: readonly TopicSettings[]): Promise<void> {
     const { to: store } = this.#options
     for (const { name: topic } of topics)
@@ -136,13 +136,13 @@ export class TopicMover implements LogMover {
     const { name } = topic
     const isCopy = (partition: number): Promise<boolean> =>
       new PartitionMover(from, to, { topic: name, partition }).isCopy(topic)
-    const isOther =
+    const isUnrelated =
       found !== undefined &&
       (found.partitions !== topic.partitions ||
         (await Promise.all(allPartitions(topic).map(isCopy))).includes(false))
-    if (isOther && !this.#options.replace) throw occupied(name)
-    if (isOther) await to.remove(name)
-    if (isOther || JSON.stringify(found) !== JSON.stringify(topic)) await to.create(topic)
+    if (isUnrelated && !this.#options.replace) throw occupied(name)
+    if (isUnrelated) await to.remove(name)
+    if (isUnrelated || JSON.stringify(found) !== JSON.stringify(topic)) await to.create(topic)
   }
 
   async #copy(from: Log, to: Log, of: Partition, signal: AbortSignal | undefined) {

@@ -49,7 +49,7 @@ export class TopicRegistry {
     return { 'segments.read': (argument) => this.#readSegments(argument) }
   }
 
-  /** Runs changes one at a time, as they share an ID counter. `attempt` returns `undefined` to retry after a race. */
+  /** Runs changes one at a time, as they share an ID counter. `attempt` returns `isNew`, or `undefined` to retry. */
   #change(attempt: () => Promise<boolean | undefined>): Promise<Plain> {
     const { group } = this.#options
     return this.#changes.run(async () => {

@@ -46,7 +46,7 @@ export class TopicServer {
     this.#options = options
   }
 
-  /** Throws, or calls `caller.done`. */
+  /** Handles a request: see `topicVerbs`. It first waits until this replica has reached the client's `index`. */
   serve(body: unknown, caller: TopicCaller): void {
     const [verb, index, name, more, bytes] = Array.isArray(body) ? (body as unknown[]) : []
     if (!isWhole(index)) throw malformed('topic request')

@@ -37,7 +37,7 @@ class EventWorkload extends Workload {
   /** The longest history of each stream that any user has seen. */
   readonly #known = new Map<string, readonly string[]>()
   readonly #refused = new Set<string>()
-  #commands = 0
+  #commandCount = 0
 
   async use(user: User): Promise<void> {
     const { service, events } = this.#start(user)
@@ -49,7 +49,7 @@ class EventWorkload extends Workload {
     await service.close()
   }
 
-  /** Reads everything once more, without snapshots. */
+  /** The run's last phase: reads everything once more, without snapshots. */
   async take(user: User): Promise<void> {
     const { service, events, projection } = this.#start(user)
     await insisted(user, () => projection.caughtUp())
@@ -114,17 +114,19 @@ class EventWorkload extends Workload {
   }
 
   async #command(user: User, events: EventStore<Types>, stream: string): Promise<void> {
-    const id = `c${++this.#commands}`
-    const names = user.random.chance(0.7) ? [id] : [id, `${id}+`]
+    const id = `c${++this.#commandCount}`
+    // A command with an id appends two events, which also tests that they are stored together.
+    const hasId = !user.random.chance(0.7)
+    const names = hasId ? [id, `${id}+`] : [id]
     const decidedOn = new Map<number, readonly string[]>()
     let mayBeStored = false
+    const noted = () => names.map((data) => ({ type: 'noted' as const, data }))
     const decide = (before: string[], version: number) => {
       decidedOn.set(version, before)
-      return names.map((data) => ({ type: 'noted' as const, data }))
+      return noted()
     }
-    const execute = () => events.execute(stream, history, decide, names.length > 1 ? { id } : {})
-    const attempt = (): Promise<number | undefined> =>
-      tried(user, () => execute().catch(recordUnknownOutcome), ['conflict'])
+    const execute = () => events.execute(stream, history, decide, hasId ? { id } : {})
+    const attempt = () => tried(user, () => execute().catch(recordUnknownOutcome), ['conflict'])
     const recordUnknownOutcome = (error: unknown): never => {
       mayBeStored ||= asAlthingError(error).outcome === 'unknown'
       throw error
@@ -132,16 +134,15 @@ class EventWorkload extends Workload {
     let version = await attempt()
     if (mayBeStored) this.counts.unanswered++
     // Only a command with an ID may be repeated, and it must not matter whether it was stored.
-    if (names.length > 1 && (version === undefined || user.random.chance(0.3))) {
+    if (hasId && (version === undefined || user.random.chance(0.3))) {
       version = (await attempt()) ?? version
       this.counts.repeated++
     }
     if (version === undefined) return void (mayBeStored || this.#refused.add(id))
     this.#checkHistory(user, stream, [...(decidedOn.get(version - names.length) ?? ['nothing']), ...names])
-    if (names.length > 1 && user.random.chance(0.3)) {
-      const redelivered = names.map((data) => ({ type: 'noted' as const, data }))
+    if (hasId && user.random.chance(0.3)) {
       const options = { id, expectedVersion: version }
-      const again = await tried(user, () => events.append(stream, redelivered, options), ['conflict'])
+      const again = await tried(user, () => events.append(stream, noted(), options), ['conflict'])
       if (again !== undefined && again !== version)
         user.observations.violated('one-history', `${id} was stored at versions ${version} and ${again}`)
     }

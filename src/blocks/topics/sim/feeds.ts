@@ -1,3 +1,4 @@
+import { decorated } from '../../../core/base/decorated.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import type { Store, WatchEvent } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -27,14 +28,14 @@ class FeedWorkload extends Workload {
   /** The ranges of revisions that a watch skipped in a resync. */
   readonly #gaps: { readonly fromRevision: number; readonly revision: number }[] = []
   #published: Change[] = []
-  #values = 0
+  #lastValue = 0
 
   async use(user: User): Promise<void> {
     const service = this.#start(user)
     while (!user.isStopping()) {
       const chosen = user.random.shuffle(keys).slice(0, user.random.integer(1, 2))
       const then = chosen.map((key) =>
-        user.random.chance(0.3) ? deleteKey(key) : putJson(key, ++this.#values),
+        user.random.chance(0.3) ? deleteKey(key) : putJson(key, ++this.#lastValue),
       )
       if (await succeeded(user, () => user.store.txn({ then }))) this.counts.writes = ++this.rounds
       await rest(user)
@@ -66,12 +67,7 @@ class FeedWorkload extends Workload {
   }
 
   #start(user: User): TopicService {
-    const store: Store = new Proxy(user.store, {
-      get: (real, name: keyof Store) => {
-        if (name === 'watch') return this.#watchOf(real)
-        return typeof real[name] === 'function' ? real[name].bind(real) : real[name]
-      },
-    })
+    const store = decorated(user.store, { watch: this.#watchOf(user.store) })
     const { ttlMs: ttl, things: partitions } = user.configuration
     const service = new TopicService({ ...user, store })
     service.feed(topic, { prefix: source, partitions, ttl })
@@ -101,7 +97,7 @@ class FeedWorkload extends Workload {
   /** Writes a last key, waits until the sink has everything up to it, and reads the topic. */
   async #untilCopied(user: User, service: TopicService): Promise<void> {
     const key = `${source}last`
-    const value = ++this.#values
+    const value = ++this.#lastValue
     const changes = service.open<number | undefined>(topic, { create: false })
     await insisted(user, () => user.store.txn({ then: [putJson(key, value)] }))
     const isCopied = async (): Promise<boolean> => {
@@ -120,15 +116,16 @@ class FeedWorkload extends Workload {
 
   #wrongInTopic(key: string): string | undefined {
     const published = this.#published.filter((change) => change.key === key)
-    const made = this.#changesOf(key)
+    const storeChanges = this.#changesOf(key)
     for (const [i, { revision, value }] of published.entries()) {
       if (revision <= (published[i - 1]?.revision ?? 0)) return `${key} at ${revision} came twice or late`
-      if (made.findLast((change) => change.revision <= revision)?.value !== value)
+      if (storeChanges.findLast((change) => change.revision <= revision)?.value !== value)
         return `${key} was not ${value} at revision ${revision}`
     }
-    if (published.at(-1)?.value !== made.at(-1)?.value) return `the last change of ${key} is not in the topic`
+    if (published.at(-1)?.value !== storeChanges.at(-1)?.value)
+      return `the last change of ${key} is not in the topic`
     const gaps = [{ fromRevision: 0, revision: this.#firstContent() }, ...this.#gaps]
-    const missing = made.find(
+    const missing = storeChanges.find(
       ({ revision }) =>
         !published.some((change) => change.revision === revision) &&
         !gaps.some((gap) => gap.fromRevision <= revision && revision <= gap.revision),
@@ -153,7 +150,7 @@ class FeedWorkload extends Workload {
     })
   }
 
-  /** The revision at which the feed first read the range. */
+  /** The revision at which the feed first read the whole range. Earlier changes need not be in the topic. */
   #firstContent(): number {
     const savedIn = (event: WatchEvent): number | undefined =>
       event.type === 'put' && event.kv.key.endsWith('/position')

@@ -71,7 +71,7 @@ class LogWorkload extends Workload {
     await Promise.all(this.#partitions.map((partition) => this.#follow(client, partition)))
   }
 
-  /** Reads everything once more from each replica, and leaves a transaction open. */
+  /** The last phase: reads everything from each replica, and leaves a transaction open for `takeOver` to abort. */
   async take(user: User): Promise<void> {
     const client = await this.#open(user)
     for (let replica = 0; replica < user.configuration.nodes; replica++) {
@@ -118,6 +118,7 @@ class LogWorkload extends Workload {
     return client
   }
 
+  /** One random action: a stamped append, a transaction, a plain append, a read, a query of the state, or a trim. */
   async #step(client: LogUser, partition: WatchedPartition, producers: Producers): Promise<void> {
     const { random } = client.user
     const { start, highWatermark } = partition.history.known
@@ -207,7 +208,7 @@ class LogWorkload extends Workload {
     }
   }
 
-  /** Resolves with the high watermark. */
+  /** Aborts the partition's open transactions, and resolves with its high watermark. */
   async #abortOpen(client: LogUser, partition: WatchedPartition): Promise<number | undefined> {
     const state = await client.state(partition)
     for (const { producer, transaction } of state?.open ?? []) {

@@ -78,10 +78,8 @@ export function ownerOf(
   return member && recordIn<MemberRecord>(member).program
 }
 
-/**
- * Checks in the store's log that a group's offsets never go back, and that only a partition's owner commits.
- * Each transaction of the group writes its program's name to the key `signatures` + partition.
- */
+// Checks in the store's log that a group's offsets never go back, and that only a partition's owner commits.
+// Each transaction of the group writes its program's name to the key `signatures` + partition.
 export function checkCommits(
   log: CommittedLog,
   keys: GroupKeys,

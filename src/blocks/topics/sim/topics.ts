@@ -1,5 +1,5 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { asAlthingError, ifError, refusal } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -38,11 +38,8 @@ interface Shop {
   readonly invoices: Topic<FoundMessage>
 }
 
-/**
- * Simulates consumer groups. Every user publishes orders, and joins and leaves two groups. One group writes an
- * invoice
- * for each order, and counts it in the store. Observers read the invoices.
- */
+// Simulates consumer groups. Every user publishes orders, and joins and leaves two groups. One group writes an
+// invoice for each order, and counts it in the store. Observers read the invoices.
 class TopicWorkload extends Workload<{ seen: number }> {
   readonly leavesNothingUnder = [...groups, 'succession'].flatMap((group) =>
     (['members', 'owners'] as const).map((kind) => keysOf(group).range(kind).key),
@@ -116,7 +113,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
     return [...this.present.keys()].every(({ seen }) => seen === this.#total)
   }
 
-  /** Reads everything once more, and then holds all partitions of a group. */
+  /** The last phase: reads everything once more, and then holds all partitions of a group for `takeOver` to win. */
   async take(user: User): Promise<void> {
     await Promise.all(groups.map((group) => this.#catchUp(user, group)))
     const { orders, invoices } = this.#shop(user)
@@ -177,7 +174,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
     const log = (await user.store.openLog?.()) as Required<Log>
     const append = log.append.bind(log)
     const endTransaction = log.endTransaction.bind(log)
-    const sometimes = async (count: 'pausesBeforeDecisions' | 'deathsBeforeMarkers', pauseMs?: number) => {
+    const maybeStrike = async (count: 'pausesBeforeDecisions' | 'deathsBeforeMarkers', pauseMs?: number) => {
       if (!random.chance(0.02) || !this.stage.strike(user, pauseMs)) return
       this.counts[count]++
       await pause(world, 1)
@@ -185,10 +182,10 @@ class TopicWorkload extends Workload<{ seen: number }> {
     log.append = async (to, request, call) => {
       const reply = await append(to, request, call)
       if (request.transaction !== undefined)
-        await sometimes('pausesBeforeDecisions', configuration.ttlMs + 1_000)
+        await maybeStrike('pausesBeforeDecisions', configuration.ttlMs + 1_000)
       return reply
     }
-    log.endTransaction = (...args) => sometimes('deathsBeforeMarkers').then(() => endTransaction(...args))
+    log.endTransaction = (...args) => maybeStrike('deathsBeforeMarkers').then(() => endTransaction(...args))
     return log
   }
 
@@ -254,7 +251,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
   }
 
   /** Runs a member of the group as a separate program, until `stay` resolves. */
-  async #runMember(user: User, group: Group, stay: (shop: Shop) => Promise<void>): Promise<void> {
+  async #runMember(user: User, group: Group, untilLeaving: (shop: Shop) => Promise<void>): Promise<void> {
     const { random, configuration } = user
     const shop = this.#shop(user)
     const isManual = random.chance(0.3)
@@ -275,7 +272,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
     }
     await Promise.all([
       work(),
-      stay(shop).then(() => (random.chance(0.5) ? consumer.drain() : consumer.close())),
+      untilLeaving(shop).then(() => (random.chance(0.5) ? consumer.drain() : consumer.close())),
     ])
     await shop.service.close()
   }
@@ -334,11 +331,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
       if (this.#mailed.has(id)) this.counts.mailedAgain++
       this.#mailed.add(id)
     }
-    const isOver = (error: unknown): true => {
-      if (asAlthingError(error).code === 'stale-token') return true
-      throw error
-    }
-    while ((await tried(user, () => commit().then(() => true, isOver))) === undefined)
+    while ((await tried(user, () => commit().then(() => true, ifError('stale-token', true)))) === undefined)
       await pause(user.world, 50)
   }
 

@@ -7,6 +7,7 @@ import { brokerError, isBrokerError, kafkaCodes } from './kafka-errors.ts'
 import type { KafkaLink } from './kafka-link.ts'
 import { requests } from './kafka-requests.ts'
 
+// Kafka's codes for a config resource that is a topic, the operation SET, and a partition's first offset.
 const topicResource = 2
 const setConfig = 0
 const earliest = -2n
@@ -18,7 +19,7 @@ const configurationKeys = [
 type Configs = Readonly<Record<string, string | null | undefined>>
 
 export interface TopicFacts extends Pick<Metadata['topics'][number], 'name' | 'partitions'> {
-  /** Absent without the permission DescribeConfigs, which Read and Write do not imply. */
+  /** The topic's settings. Absent without the permission DescribeConfigs, which Read and Write do not imply. */
   readonly configs: Configs | undefined
 }
 
@@ -36,13 +37,13 @@ export class KafkaAdmin {
   /** Resolves when each reachable broker knows the topic's current settings, and serves its partitions. */
   async create(topic: TopicSettings, call: LogCall): Promise<void> {
     const { name, partitions } = topic
-    const wanted = configsOf(topic)
+    const wantedConfigs = configsOf(topic)
     const metadata = await this.#cluster.metadata([name])
-    const found = partitionsIn(metadata)
-    if (found > 0 && found !== partitions) throw otherPartitions(topic, found)
-    if (found > 0) await this.#configure(name, wanted, metadata, call)
+    const existingCount = partitionsIn(metadata)
+    if (existingCount > 0 && existingCount !== partitions) throw otherPartitions(topic, existingCount)
+    if (existingCount > 0) await this.#configure(name, wantedConfigs, metadata, call)
     else {
-      const configs = entriesOf({ ...wanted, 'message.timestamp.type': 'LogAppendTime' })
+      const configs = entriesOf({ ...wantedConfigs, 'message.timestamp.type': 'LogAppendTime' })
       const replicationFactor = this.#cluster.options.replicas
       const topics = [{ name, numPartitions: partitions, replicationFactor, assignments: [], configs }]
       await this.#change(metadata, call, (link) =>
@@ -97,19 +98,19 @@ export class KafkaAdmin {
 
   async #configure(
     name: string,
-    wanted: Record<string, string>,
+    wantedConfigs: Record<string, string>,
     metadata: Metadata,
     call: LogCall,
   ): Promise<void> {
     const [present] = await this.facts(name)
-    const configs = entriesOf(wanted)
+    const configs = entriesOf(wantedConfigs)
       .filter((each) => present?.configs?.[each.name] !== each.value)
       .map((each) => ({ ...each, configOperation: setConfig }) as const)
     if (configs.length === 0) return
     await this.#change(metadata, call, (link) =>
       link.ask(requests.alterConfigs, [{ resourceType: topicResource, resourceName: name, configs }], false),
     )
-    // Brokers learn of the change a moment later. The retry then finds nothing left to change.
+    // Brokers learn of the change a moment later. This error causes retries, until nothing is left to change.
     throw notYetPropagated(name)
   }
 
@@ -128,7 +129,7 @@ export class KafkaAdmin {
     if (answers.some((each) => each.status === 'fulfilled' && !each.value)) throw notYetPropagated(name)
   }
 
-  /** A broker names itself as leader before it has opened the partition, and refuses appends until then. */
+  /** Whether the broker lists `count` partitions, and serves those that it leads. It lists them before that. */
   async #isReady(broker: Metadata['brokers'][number], name: string, count: number): Promise<boolean> {
     const metadata = await this.#cluster.metadata([name], broker)
     if (partitionsIn(metadata) !== count) return false

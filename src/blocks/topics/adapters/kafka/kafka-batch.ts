@@ -20,7 +20,7 @@ const at = {
   ...{ length: 8, leaderEpoch: 12, magic: 16, checksum: 17, attributes: 21, lastOffsetDelta: 23 },
   ...{ firstTime: 27, maxTime: 35, producerId: 43, epoch: 51, sequence: 53, count: 57, records: 61 },
 }
-const bits = { codec: 7, gzip: 1, zstd: 4, appendTime: 8, transaction: 16, control: 32 }
+const attributeBits = { codec: 7, gzip: 1, zstd: 4, appendTime: 8, transaction: 16, control: 32 }
 
 /** How the brokers identify a producer. */
 export interface ProducerIdentity {
@@ -52,7 +52,8 @@ export async function encodeBatch(
   if (compression === 'gzip')
     batch = Buffer.concat([batch.subarray(0, at.records), await promisify(gzip)(batch.subarray(at.records))])
   const attributes =
-    (compression === 'gzip' ? bits.gzip : 0) | (sender?.transactionalId ? bits.transaction : 0)
+    (compression === 'gzip' ? attributeBits.gzip : 0) |
+    (sender?.transactionalId ? attributeBits.transaction : 0)
   batch.writeBigInt64BE(0n)
   batch.writeInt32BE(batch.length - at.leaderEpoch, at.length)
   batch.writeInt32BE(-1, at.leaderEpoch)
@@ -95,18 +96,18 @@ function bodyOf(batch: Buffer): Buffer {
   if (batch.length < at.records || batch.readUInt32BE(at.checksum) !== crc32c(batch.subarray(at.attributes)))
     throw new Error('the record batch has a checksum mismatch')
   const body = batch.subarray(at.records)
-  const codec = body.length === 0 ? 0 : batch.readInt16BE(at.attributes) & bits.codec
+  const codec = body.length === 0 ? 0 : batch.readInt16BE(at.attributes) & attributeBits.codec
   const algorithm = compressionsAlgorithmsByBitmask[codec]
   if (algorithm?.available === true) return algorithm.decompressSync(body)
   // Node.js has Zstandard from 22.15 on.
-  if (codec === bits.zstd) return Buffer.from(decompressZstd(body))
+  if (codec === attributeBits.zstd) return Buffer.from(decompressZstd(body))
   throw new Error(`its compression ${codec} is unknown`)
 }
 
 function batchOf(head: Buffer, body: Cursor): Batch {
   const attributes = head.readInt16BE(at.attributes)
   const first = Number(head.readBigInt64BE())
-  const hasAppendTime = (attributes & bits.appendTime) !== 0
+  const hasAppendTime = (attributes & attributeBits.appendTime) !== 0
   const timeMs = Number(head.readBigInt64BE(hasAppendTime ? at.maxTime : at.firstTime))
   const records: LogRecord[] = []
   for (let left = head.readInt32BE(at.count); left > 0; left--)
@@ -114,8 +115,8 @@ function batchOf(head: Buffer, body: Cursor): Batch {
   return {
     end: first + head.readInt32BE(at.lastOffsetDelta) + 1,
     producerId: head.readBigInt64BE(at.producerId),
-    isTransactional: (attributes & bits.transaction) !== 0,
-    isControl: (attributes & bits.control) !== 0,
+    isTransactional: (attributes & attributeBits.transaction) !== 0,
+    isControl: (attributes & attributeBits.control) !== 0,
     records,
   }
 }
@@ -132,6 +133,7 @@ class Cursor {
 
   writeRecord({ key, value, headers }: NewRecord, index: number): void {
     const fields = headers === undefined ? [] : Object.entries(headers).flat().map(keyToBytes)
+    // The attributes and the time take one byte each.
     const fixed = 2 + intSize(index) + fieldSize(key) + fieldSize(value) + intSize(fields.length / 2)
     this.#writeInt(fields.reduce((sum, field) => sum + fieldSize(field), fixed))
     // The record has no attributes, and the same time as the batch.

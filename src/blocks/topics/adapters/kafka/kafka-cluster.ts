@@ -25,12 +25,12 @@ export class KafkaCluster {
   readonly world: World
   readonly #links = new Set<KafkaLink>()
   readonly #idle = new Map<string, { readonly link: KafkaLink; readonly timer: Timer }[]>()
-  readonly #topics = new Map<string, Promise<Metadata>>()
+  readonly #metadataByTopic = new Map<string, Promise<Metadata>>()
   readonly #coordinators = new Map<string, BrokerAddress>()
   #forgetAtMs = 0
   #brokers: readonly BrokerAddress[]
-  /** Selects the broker for requests that any of them can answer. */
-  #turn = 0
+  /** Indexes the broker for requests that any of them can answer. A failure moves it on to the next. */
+  #brokerIndex = 0
   #isClosed = false
 
   constructor(world: World, options: CheckedKafkaOptions) {
@@ -51,21 +51,21 @@ export class KafkaCluster {
   }
 
   async atAny<T>(work: Work<T>): Promise<T> {
-    const turn = this.#turn
+    const turn = this.#brokerIndex
     try {
       return await this.at(this.#brokers[turn % this.#brokers.length] as BrokerAddress, work)
     } catch (error) {
-      this.#turn = turn + 1
+      this.#brokerIndex = turn + 1
       throw error
     }
   }
 
-  /** After any failure, the next call looks up the leader again. */
+  /** Runs `work` on a connection to the partition's leader. After any failure, the next call looks the leader up. */
   async atLeader<T>(of: Partition, work: (link: KafkaLink, leader: BrokerAddress) => Promise<T>): Promise<T> {
     this.#forgetOldRoutes()
-    const known = this.#topics.get(of.topic)
+    const known = this.#metadataByTopic.get(of.topic)
     const lookup = known ?? this.topic(of.topic)
-    this.#topics.set(of.topic, lookup)
+    this.#metadataByTopic.set(of.topic, lookup)
     try {
       const { brokers, topics } = await lookup
       const partition = topics[0]?.partitions.find(({ partitionIndex }) => partitionIndex === of.partition)
@@ -74,7 +74,7 @@ export class KafkaCluster {
       if (leader === undefined) throw unknownLeader(of)
       return await this.at(leader, (link) => work(link, leader))
     } catch (error) {
-      if (this.#topics.get(of.topic) === lookup) this.#topics.delete(of.topic)
+      if (this.#metadataByTopic.get(of.topic) === lookup) this.#metadataByTopic.delete(of.topic)
       throw error
     }
   }
@@ -94,7 +94,7 @@ export class KafkaCluster {
     }
   }
 
-  /** `null` means all topics. This request creates none. */
+  /** Fetches the metadata of these topics, or with `null`, of all. The request creates none. */
   async metadata(topics: string[] | null, broker?: BrokerAddress): Promise<Metadata> {
     const ask: Work<Metadata> = (link) => link.askEach(requests.metadata, topics, false)
     const metadata = await (broker === undefined ? this.atAny(ask) : this.at(broker, ask))
@@ -123,7 +123,7 @@ export class KafkaCluster {
     const nowMs = this.world.clock.monotonicMs()
     if (nowMs < this.#forgetAtMs) return
     this.#forgetAtMs = nowMs + maxLeadersMs
-    this.#topics.clear()
+    this.#metadataByTopic.clear()
     this.#coordinators.clear()
   }
 
@@ -175,7 +175,5 @@ export class KafkaCluster {
 }
 
 function unknownLeader({ topic, partition }: Partition): AlthingError {
-  return new AlthingError('unavailable', `partition ${partition} of '${topic}' has no known Kafka leader`, {
-    outcome: 'none',
-  })
+  return refusal('unavailable', `partition ${partition} of '${topic}' has no known Kafka leader`)
 }

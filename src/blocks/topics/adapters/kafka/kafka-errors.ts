@@ -25,8 +25,8 @@ export const kafkaCodes = {
   unknownGroup: 69,
 } as const
 
-// By Kafka's codes. Any other code counts as transient, with an unknown outcome: a broker that has lost its
-// leadership reports that even for records that it has stored.
+// Each row is a meaning, followed by the Kafka codes that have it. Any other code counts as transient, with an
+// unknown outcome: a broker that has lost its leadership reports that even for records that it has stored.
 const meanings: readonly (readonly [Meaning, ...number[]])[] = [
   // An offset is out of range. The caller finds out which end was passed.
   [['future-revision', 'none'], 1],

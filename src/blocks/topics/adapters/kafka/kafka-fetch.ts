@@ -44,16 +44,11 @@ export async function fetchRecords(
   { topic, partition }: Partition,
   { offset, bytesMax, waitMs }: Required<ReadRequest>,
 ): Promise<ReadReply> {
-  const partitions = [
-    {
-      partition,
-      fetchOffset: BigInt(offset),
-      partitionMaxBytes: bytesMax,
-      currentLeaderEpoch: -1,
-      lastFetchedEpoch: -1,
-    },
+  const wanted = { partition, fetchOffset: BigInt(offset), partitionMaxBytes: bytesMax }
+  const topics = [
+    { topicId: topic, partitions: [{ ...wanted, currentLeaderEpoch: -1, lastFetchedEpoch: -1 }] },
   ]
-  const topics = [{ topicId: topic, partitions }]
+  // The unnamed arguments: at least one byte; no session (id 0, epoch -1); no forgotten topics; no rack.
   const fetched = await link.ask(fetchRequest, waitMs, 1, bytesMax, readCommitted, 0, -1, topics, [], '')
   return replyOf(fetched, offset)
 }
@@ -96,11 +91,12 @@ export function replyOf({ partition }: Fetched, offset: number): ReadReply {
 
 /** Drops markers and aborted records: those that a producer wrote from a listed first offset to its abort marker. */
 export function committed(batches: readonly Batch[], aborted: readonly Aborted[]): LogRecord[] {
-  const coming = aborted.toSorted((a, b) => b.firstOffset - a.firstOffset)
+  const notYetReached = aborted.toSorted((a, b) => b.firstOffset - a.firstOffset)
   const aborting = new Set<bigint>()
   const visible: LogRecord[] = []
   for (const { end, producerId, isControl, isTransactional, records } of batches) {
-    while ((coming.at(-1)?.firstOffset ?? Infinity) < end) aborting.add(coming.pop()?.producerId as bigint)
+    while ((notYetReached.at(-1)?.firstOffset ?? Infinity) < end)
+      aborting.add(notYetReached.pop()?.producerId as bigint)
     // A marker's key is its version (2 bytes) and its type (2 bytes), where 0 is an abort.
     const isAbortMarker = isControl && records[0]?.key?.[3] === 0
     if (isAbortMarker) aborting.delete(producerId)

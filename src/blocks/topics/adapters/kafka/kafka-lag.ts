@@ -19,7 +19,7 @@ interface GroupOffsets {
   readonly topic: string
   /** The offsets that are not sent yet, by partition. `undefined` deletes one. */
   readonly offsets: Map<number, number | undefined>
-  /** Set by a refusal. */
+  /** After Kafka has refused these offsets, when to send them again. */
   nextTryMs?: number
 }
 
@@ -93,17 +93,17 @@ export class KafkaLag {
 }
 
 async function write(link: KafkaLink, { groupId, topic: name, offsets }: GroupOffsets): Promise<void> {
-  const all = [...offsets].map(([partitionIndex, offset = -1]) => ({
+  const entries = [...offsets].map(([partitionIndex, offset = -1]) => ({
     partitionIndex,
     committedOffset: BigInt(offset),
     committedLeaderEpoch: -1,
   }))
-  const kept = all.filter(({ committedOffset }) => committedOffset >= 0)
-  const gone = all.filter(({ committedOffset }) => committedOffset < 0)
+  const toCommit = entries.filter(({ committedOffset }) => committedOffset >= 0)
+  const toDelete = entries.filter(({ committedOffset }) => committedOffset < 0)
   try {
-    if (kept.length > 0)
-      await link.ask(requests.offsetCommit, groupId, -1, '', null, [{ name, partitions: kept }])
-    if (gone.length > 0) await link.ask(requests.offsetDelete, groupId, [{ name, partitions: gone }])
+    if (toCommit.length > 0)
+      await link.ask(requests.offsetCommit, groupId, -1, '', null, [{ name, partitions: toCommit }])
+    if (toDelete.length > 0) await link.ask(requests.offsetDelete, groupId, [{ name, partitions: toDelete }])
   } catch (error) {
     if (!isBrokerError(error, kafkaCodes.unknownTopic, kafkaCodes.unknownGroup)) throw error
   }

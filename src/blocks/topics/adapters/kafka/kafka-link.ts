@@ -6,7 +6,7 @@ import { kafkaError } from './kafka-errors.ts'
 import type { BrokerAddress, CheckedKafkaOptions } from './kafka-options.ts'
 import type { KafkaRequest } from './kafka-requests.ts'
 
-/** Added to the time that a broker may wait on purpose. */
+/** The longest that a broker holds a read on purpose. It is added to each request's timeout. */
 const maxWaitMs = 1_000
 
 /** One connection to a Kafka broker, used until it breaks. A broker serves one request of a connection at a time. */
@@ -14,7 +14,7 @@ export class KafkaLink {
   readonly #world: World
   readonly #connection: Connection
   readonly #closed = new AbortController()
-  #offered: readonly apiVersionsV1.ApiVersionsResponseApi[] = []
+  #supportedApis: readonly apiVersionsV1.ApiVersionsResponseApi[] = []
   #mutedUntilMs = 0
 
   constructor(world: World, options: CheckedKafkaOptions) {
@@ -37,14 +37,14 @@ export class KafkaLink {
     return this.#connection.isConnected()
   }
 
-  /** Also logs in. The client's promises need Node.js 22, so it gets callbacks. */
+  /** Connects, logs in, and learns the broker's API versions. The client's promise API needs Node.js 22. */
   async connect({ host, port }: BrokerAddress): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       void this.#connection.connect(host, port, (error) => (error ? reject(error) : resolve()))
     })
     // Calls keep the process alive, and an idle connection must not.
     this.#connection.socket.unref()
-    this.#offered = (await apiVersionsV1.api.async(this.#connection, '', '')).apiKeys
+    this.#supportedApis = (await apiVersionsV1.api.async(this.#connection, '', '')).apiKeys
   }
 
   /** Waits while the broker ignores this connection for being over its quota (KIP-219). */
@@ -53,7 +53,7 @@ export class KafkaLink {
     if (leftMs > 0) await pause(this.#world, leftMs, this.#closed.signal)
   }
 
-  /** Rejects with the first error in the answer. */
+  /** Sends a request in a version that the broker supports. Rejects with the first error in the answer. */
   ask<Fields extends unknown[], Answer>(
     request: KafkaRequest<Fields, Answer>,
     ...fields: NoInfer<Fields>
@@ -61,7 +61,7 @@ export class KafkaLink {
     return this.#send(request, fields).catch((error: unknown) => Promise.reject(kafkaError(error)))
   }
 
-  /** For answers whose parts fail independently. The caller reads their error codes. */
+  /** Like `ask`, for answers whose parts fail independently. The caller reads their error codes. */
   askEach<Fields extends unknown[], Answer>(
     request: KafkaRequest<Fields, Answer>,
     ...fields: NoInfer<Fields>
@@ -82,7 +82,7 @@ export class KafkaLink {
     fields: Fields,
   ): Promise<Answer> {
     const key = request[0]?.key as number
-    const { minVersion = 0, maxVersion = -1 } = this.#offered.find(({ apiKey }) => apiKey === key) ?? {}
+    const { minVersion = 0, maxVersion = -1 } = this.#supportedApis.find(({ apiKey }) => apiKey === key) ?? {}
     const api = request.find(({ version }) => version >= minVersion && version <= maxVersion)
     if (api === undefined) {
       const wanted = request.map(({ version }) => version).join(' or ')

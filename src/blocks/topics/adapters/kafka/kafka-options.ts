@@ -1,5 +1,5 @@
 import { withoutCredentials } from '../../../../core/base/url-text.ts'
-import { parseHostPort } from '../../../../core/contracts/address.ts'
+import { type HostPort, parseHostPort } from '../../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../../core/contracts/errors.ts'
 import { checkTimeout } from '../../../../cluster/store/deadline.ts'
 
@@ -18,10 +18,7 @@ export interface KafkaLogOptions {
   readonly timeoutMs?: number
 }
 
-export interface BrokerAddress {
-  readonly host: string
-  readonly port: number
-}
+export type BrokerAddress = HostPort
 
 export interface CheckedKafkaOptions {
   readonly seeds: readonly BrokerAddress[]

@@ -32,7 +32,7 @@ export async function produce(
 ): Promise<number> {
   const body = Writer.create()
     .appendString(sender?.transactionalId, false)
-    // A sequence number that only the leader has seen would be missing on the next leader.
+    // Acks: -1 is all replicas, and 1 the leader. A sequence that only one leader has seen is missing on the next.
     .appendInt16((request.acks ?? 'quorum') === 'quorum' || sender !== undefined ? -1 : 1)
     .appendInt32(Math.ceil(cluster.options.timeoutMs / 2))
     .appendInt32(1)
@@ -46,7 +46,7 @@ export async function produce(
   return Number(responses[0]?.partitionResponses[0]?.baseOffset)
 }
 
-/** The last append of a producer to a partition, as Kafka knows it. */
+/** A producer's last append to a partition. It is `doubtful` if it was sent, and its outcome is unknown. */
 interface LastAppend {
   readonly stamp: ProducerStamp
   readonly identity: ProducerIdentity
@@ -71,18 +71,18 @@ export class KafkaProducers {
     return this.#turns.take(keyOf(to), call.signal, () =>
       producer === undefined
         ? produce(this.#cluster, to, request, undefined, call)
-        : this.#stamped(to, request, producer, call),
+        : this.#appendStamped(to, request, producer, call),
     )
   }
 
-  async #stamped(
+  async #appendStamped(
     to: Partition,
     request: AppendRequest,
     stamp: ProducerStamp,
     call: LogCall,
   ): Promise<number> {
     const key = `${keyOf(to)}:${stamp.id}`
-    const append = await this.#next(this.#last.get(key), stamp, request.records.length)
+    const append = await this.#appendFor(this.#last.get(key), stamp, request.records.length)
     this.#last.delete(key)
     this.#last.set(key, append)
     if (this.#last.size > maxRemembered) this.#last.delete(this.#last.keys().next().value as string)
@@ -103,7 +103,7 @@ export class KafkaProducers {
     }
   }
 
-  async #next(last: LastAppend | undefined, stamp: ProducerStamp, count: number): Promise<LastAppend> {
+  async #appendFor(last: LastAppend | undefined, stamp: ProducerStamp, count: number): Promise<LastAppend> {
     if (last?.stamp.epoch === stamp.epoch && last.stamp.sequence === stamp.sequence) return last
     const common = { stamp: { ...stamp }, count, state: 'unsent' } as const
     if (last?.state === 'stored') {

@@ -124,7 +124,7 @@ class KafkaTopics implements LogServer {
         reply = { records: [], next: offset, highWatermark: -1 }
       }
       if (reply.highWatermark >= offset) return reply
-      // A new leader's high watermark may lag. It refuses this request until it has caught up.
+      // The offset may be past the end, or a new leader's high watermark may lag. This request fails until it is right.
       const highWatermark = await offsetOf(link, from, latest)
       if (offset > highWatermark) throw pastEnd(from, offset, highWatermark)
       return { ...reply, highWatermark }

@@ -15,12 +15,15 @@ import type { KafkaLink } from './kafka-link.ts'
 import { produce, sequences } from './kafka-producers.ts'
 import { requests } from './kafka-requests.ts'
 
-/** A transaction is open only during `commit`. A dead writer's blocks readers this long, unless another takes over. */
+/** A transaction is open only during `commit`. If its writer dies, it blocks readers this long, or until a takeover. */
 const transactionTimeoutMs = 30_000
 
 type Appends = readonly (Partition & { readonly records: readonly NewRecord[] })[]
 
 type Step = (call: LogCall) => Promise<unknown>
+
+/** How far a commit has come. `isSettled` means that no request is in transit, and `isEnding` that it is the last. */
+type Progress = { steps: number; isSettled: boolean; isEnding: boolean }
 
 export interface WriterParts {
   readonly calls: LogCalls
@@ -35,7 +38,7 @@ export class KafkaWriter implements NativeWriter {
   readonly #ids: { readonly group: string; readonly transaction: string }
   readonly #sequences = new Map<string, number>()
   #identity: Required<ProducerIdentity>
-  /** True if a repeated request's first copy may still arrive. In the same epoch, it could end the next transaction. */
+  /** Set if a resent request's first copy may still arrive. In the same epoch, it could end the next transaction. */
   #needsEpoch = false
   /** Set once the writer can no longer commit. */
   #endError: AlthingError | undefined
@@ -70,7 +73,7 @@ export class KafkaWriter implements NativeWriter {
     }
     if (this.#isCommitting) throw refusal('conflict', 'the previous Kafka transaction has not finished')
     this.#isCommitting = true
-    const progress = { steps: 0, isSure: true, isEnding: false }
+    const progress = { steps: 0, isSettled: true, isEnding: false }
     try {
       const steps = this.#steps(appends, next, progress)
       await calls.run('change', options, async (call) => {
@@ -118,14 +121,14 @@ export class KafkaWriter implements NativeWriter {
     this.#needsEpoch = false
   }
 
-  /** The steps of a commit. Each may be repeated until it succeeds. `isSure` means that no request is in transit. */
-  #steps(appends: Appends, next: number, progress: { isSure: boolean; isEnding: boolean }): Step[] {
+  /** The steps of a commit. Each may be repeated until it succeeds. */
+  #steps(appends: Appends, next: number, progress: Progress): Step[] {
     const { cluster } = this.#parts
     const { topic, partition } = this.#of
     const { group } = this.#ids
-    const topics = [...new Set(appends.map((each) => each.topic))].map((name) => ({
+    const topics = [...grouped(appends, (each) => each.topic)].map(([name, ofTopic]) => ({
       name,
-      partitions: [...new Set(appends.filter((each) => each.topic === name).map((each) => each.partition))],
+      partitions: [...new Set(ofTopic.map((each) => each.partition))],
     }))
     const unsent = [...grouped(appends, keyOf).values()]
     const partitions = [
@@ -135,12 +138,11 @@ export class KafkaWriter implements NativeWriter {
       this.#ask('transaction', call, (link) =>
         link.ask(requests.addPartitionsToTxn, [{ ...this.#identity, verifyOnly: false, topics }]),
       )
+    const offsets = [{ name: topic, partitions }]
     const commitOffset: Step = (call) => {
       const [id, ...producer] = this.#sender
       return this.#ask('group', call, (link) =>
-        link.ask(requests.txnOffsetCommit, id, group, ...producer, -1, '', null, [
-          { name: topic, partitions },
-        ]),
+        link.ask(requests.txnOffsetCommit, id, group, ...producer, -1, '', null, offsets),
       )
     }
     const steps: Step[] = [
@@ -153,16 +155,17 @@ export class KafkaWriter implements NativeWriter {
       commitOffset,
       (call) => this.#endTransaction(true, call),
     ]
+    // A step that fails with an unknown outcome leaves its request in transit, until a repeat succeeds.
     return steps.map((step, index) => async (call) => {
-      const { isSure } = progress
-      progress.isSure = false
+      const { isSettled } = progress
+      progress.isSettled = false
       progress.isEnding = index === steps.length - 1
       await step(call).catch((error: unknown) => {
-        progress.isSure = isSure && asAlthingError(error).outcome === 'none'
-        this.#needsEpoch ||= !progress.isSure
+        progress.isSettled = isSettled && asAlthingError(error).outcome === 'none'
+        this.#needsEpoch ||= !progress.isSettled
         throw error
       })
-      progress.isSure = true
+      progress.isSettled = true
     })
   }
 
@@ -191,10 +194,10 @@ export class KafkaWriter implements NativeWriter {
     this.#sequences.set(keyOf(to), (firstSequence + to.records.length) % sequences)
   }
 
-  /** Aborts the transaction. If a request may be in transit it could join the next one, so the writer is retired. */
-  #failed(error: AlthingError, { isSure, isEnding }: { isSure: boolean; isEnding: boolean }): AlthingError {
-    const isUnknown = isEnding && !isSure
-    if (error.code === 'stale-token' || !isSure) this.#retire(error)
+  /** Handles a failed commit. It aborts an open transaction, and retires the writer if a request may be in transit. */
+  #failed(error: AlthingError, { isSettled, isEnding }: Progress): AlthingError {
+    const isUnknown = isEnding && !isSettled
+    if (error.code === 'stale-token' || !isSettled) this.#retire(error)
     if (error.outcome === 'unknown' && !isUnknown && error.code !== 'stale-token')
       this.#aborting = this.#abort()
     return withOutcome(error, isUnknown ? 'unknown' : 'none')
@@ -222,7 +225,7 @@ export class KafkaWriter implements NativeWriter {
     return [transactionalId, producerId, producerEpoch]
   }
 
-  /** Pass `call` for a request that changes something. */
+  /** Sends a request to the group's or the transaction's coordinator. Pass `call` if it changes something. */
   #ask<Answer>(
     kind: CoordinatorKind,
     call: LogCall | undefined,

@@ -8,7 +8,7 @@ import type { AppendRequest } from '../../../../core/contracts/log.ts'
 import { writeBatch } from '../../model/batch.ts'
 import type { StoredMessage } from '../../../../engines/nats/nats-library.ts'
 
-// The state of a partition after one message of its stream.
+// The state of a partition after the message with this `sequence`. `start` is its first readable offset.
 export interface Position {
   readonly sequence: number
   /** The offset of the next record. */
@@ -20,7 +20,7 @@ export interface Position {
 
 export const origin: Position = { sequence: 0, next: 0, bytes: 0, start: 0 }
 
-/** An append, or a trim, which has no records. */
+/** An append of `count` records, or a trim, which has none. `known` is the position that its writer knew. */
 export interface BatchMessage {
   readonly sequence: number
   readonly timeMs: number

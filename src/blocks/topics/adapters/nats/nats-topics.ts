@@ -15,7 +15,7 @@ import { Turns } from '../server-log/turns.ts'
 import { WaitingReads } from '../server-log/waiting-reads.ts'
 import { natsError } from '../../../../engines/nats/nats-errors.ts'
 import type { StreamInfo } from '../../../../engines/nats/nats-library.ts'
-import { PartitionStream, type View } from './partition-stream.ts'
+import { PartitionStream, type StreamView } from './partition-stream.ts'
 import { TopicStreams } from './topic-streams.ts'
 import type { NatsAccess } from '../../../../engines/engine-adapters.ts'
 
@@ -30,7 +30,7 @@ export function natsLog(nats: NatsAccess, timeoutMs: number, durability: LogCapa
   )
 }
 
-interface Snapshot extends View {
+interface Snapshot extends StreamView {
   readonly stream: PartitionStream
   readonly known: KnownPartition
   readonly info: StreamInfo
@@ -146,7 +146,7 @@ class NatsTopics implements LogServer {
     await snapshot.stream.trim(snapshot, offset, call)
   }
 
-  /** A stream's own `max_age` is not used, since it would delete the last message, and so the partition's offset. */
+  /** Trims each partition by age and size. JetStream's `max_age` would delete the last message, and so the offset. */
   async applyRetention({ name }: TopicSettings, call: LogCall): Promise<void> {
     const settings = await this.#streams.settings(name)
     const { partitions, retentionMs = Infinity, retentionBytes = Infinity } = settings
@@ -154,6 +154,7 @@ class NatsTopics implements LogServer {
     for (let partition = 0; partition < partitions; partition++) {
       const snapshot = await this.#readState({ topic: name, partition })
       const { end, stream } = snapshot
+      // Find the oldest message to keep. The newest is never deleted for its size.
       const kept = await stream.firstThat(snapshot, ({ before, message }) => {
         const fits = end.bytes - before.bytes <= retentionBytes || before.next + message.count === end.next
         return fits && message.timeMs >= oldestMs

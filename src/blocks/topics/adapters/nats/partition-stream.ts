@@ -29,7 +29,7 @@ export interface Placed {
 }
 
 /** The state of the stream at one moment. */
-export interface View {
+export interface StreamView {
   /** The sequence of the stream's first message. */
   readonly first: number
   readonly end: Position
@@ -55,7 +55,7 @@ export class PartitionStream {
   }
 
   /** `first` and `last` are the sequences that the server has just reported. */
-  async view(first: number, last: number): Promise<View> {
+  async view(first: number, last: number): Promise<StreamView> {
     if (last === this.#end.sequence) return { first, end: this.#end }
     if (last === 0) return { first, end: origin }
     const placed = await this.#locate(last)
@@ -65,7 +65,7 @@ export class PartitionStream {
     return { first, end, last: placed }
   }
 
-  /** Resolves with the offset of the first record. */
+  /** Publishes one message, and resolves with its first offset. A trim passes its new `start`, and no records. */
   async append(request: AppendRequest, call: LogCall, known = this.#end, start = 0): Promise<number> {
     const { records, producer } = request
     const { data, batchBytes } = encodeMessage(known, start, request)
@@ -74,6 +74,7 @@ export class PartitionStream {
     const { seq, duplicate } = await call.change(() =>
       this.#nats.attempt(() => this.#nats.client.publish(this.subject, data, options)),
     )
+    // If no other writer came between, the offset follows from the known position. Otherwise it must be looked up.
     if (seq === known.sequence + 1 && !duplicate) {
       this.#end = after(known, records.length, batchBytes, start)
       return known.next
@@ -83,8 +84,8 @@ export class PartitionStream {
     return before.next
   }
 
-  /** `offset` must be at or after the start, and before the end. */
-  async read(view: View, offset: number, maxBytes: number): Promise<ReadReply> {
+  /** Reads about `maxBytes` from `offset`, which must be at or after the start, and before the end. */
+  async read(view: StreamView, offset: number, maxBytes: number): Promise<ReadReply> {
     const records: LogRecord[] = []
     let [position, messages] = await this.#begin(view, offset)
     const last = Math.min(view.end.sequence, position.sequence + maxReadMessages)
@@ -97,6 +98,7 @@ export class PartitionStream {
         if (position.bytes >= bytesEnd) break
       }
       if (position.bytes >= bytesEnd || position.sequence >= last) break
+      // Fetch as many messages as probably fill the reply, going by the average size of the remaining ones.
       const usualBytes = 1 + (view.end.bytes - position.bytes) / (view.end.sequence - position.sequence)
       const count = Math.min(
         maxFetches,
@@ -112,43 +114,46 @@ export class PartitionStream {
   }
 
   /** Binary search for the first message that passes the test. All later ones must pass it too. */
-  async firstThat(view: View, test: (placed: Placed) => boolean): Promise<Placed | undefined> {
+  async firstThat(view: StreamView, test: (placed: Placed) => boolean): Promise<Placed | undefined> {
     let found: Placed | undefined
     let low = Math.max(1, view.first)
     let high = view.end.sequence
     // Try the first message first: it is the likeliest answer for retention, and for a reader from the start.
     for (let probe = low; low <= high; probe = Math.floor((low + high) / 2)) {
       const placed = await this.#probe(probe)
-      if (test(placed)) [found, high] = [placed, probe - 1]
-      else low = probe + 1
+      if (test(placed)) {
+        found = placed
+        high = probe - 1
+      } else low = probe + 1
     }
     return found
   }
 
   /** Appends the new start, and purges older messages. That message's position lets the rest's offsets be computed. */
-  async trim(view: View, offset: number, call: LogCall): Promise<void> {
+  async trim(view: StreamView, offset: number, call: LogCall): Promise<void> {
     if (offset <= view.end.start) return
-    const kept = (await this.firstThat(view, holds(offset)))?.message.sequence ?? view.end.sequence + 1
+    const firstKept =
+      (await this.firstThat(view, endsAfter(offset)))?.message.sequence ?? view.end.sequence + 1
     await this.append({ records: [] }, call, view.end, offset)
-    if (kept <= view.first) return
+    if (firstKept <= view.first) return
     await call.change(() =>
       this.#nats.attempt(() =>
-        this.#nats.manager.streams.purge(this.#name, { seq: kept, filter: this.subject }),
+        this.#nats.manager.streams.purge(this.#name, { seq: firstKept, filter: this.subject }),
       ),
     )
   }
 
   /** The position from which a read continues, and the message there if it has been fetched already. */
-  async #begin(view: View, offset: number): Promise<[Position, BatchMessage[]]> {
+  async #begin(view: StreamView, offset: number): Promise<[Position, BatchMessage[]]> {
     if (view.last !== undefined && view.last.before.next <= offset)
       return [view.last.before, [view.last.message]]
     const bookmark = this.#bookmarks.get(offset)
     if (bookmark !== undefined && bookmark.sequence >= view.first - 1) return [bookmark, []]
-    const { before, message } = (await this.firstThat(view, holds(offset))) ?? throwDeleted()
+    const { before, message } = (await this.firstThat(view, endsAfter(offset))) ?? throwDeleted()
     return [before, [message]]
   }
 
-  /** Concurrent searches mostly visit the same messages. */
+  /** Locates a message for a binary search. Concurrent searches mostly visit the same ones, so they share the fetch. */
   #probe(sequence: number): Promise<Placed> {
     const probe =
       this.#probes.get(sequence) ?? this.#locate(sequence).finally(() => this.#probes.delete(sequence))
@@ -166,19 +171,19 @@ export class PartitionStream {
   /** Finds a message's position from its neighbours: earlier ones, or later ones if those are purged. */
   async #locate(sequence: number): Promise<Placed> {
     const message = (await this.#fetch(sequence, 1))[0] ?? throwDeleted()
-    const run = [message]
+    const neighbours = [message]
     let hasEarlier = true
     for (let count = 1; ; count = Math.min(2 * count, maxFetches)) {
-      const lowest = (run[0] as BatchMessage).sequence
-      const position = positionBefore(run)
+      const lowest = (neighbours[0] as BatchMessage).sequence
+      const position = positionBefore(neighbours)
       if (position !== undefined)
-        return { message, before: run.slice(0, sequence - lowest).reduce(afterMessage, position) }
-      const from: number = hasEarlier ? Math.max(1, lowest - count) : lowest + run.length
+        return { message, before: neighbours.slice(0, sequence - lowest).reduce(afterMessage, position) }
+      const from: number = hasEarlier ? Math.max(1, lowest - count) : lowest + neighbours.length
       const more = await this.#fetch(from, hasEarlier ? lowest - from : count)
       const missing: number = hasEarlier ? more.lastIndexOf(undefined) : more.indexOf(undefined)
-      if (hasEarlier) run.unshift(...(more.slice(missing + 1) as BatchMessage[]))
+      if (hasEarlier) neighbours.unshift(...(more.slice(missing + 1) as BatchMessage[]))
       else if (missing === 0) throwDeleted()
-      else run.push(...(more.slice(0, missing < 0 ? count : missing) as BatchMessage[]))
+      else neighbours.push(...(more.slice(0, missing < 0 ? count : missing) as BatchMessage[]))
       hasEarlier &&= missing < 0
     }
   }
@@ -187,11 +192,10 @@ export class PartitionStream {
     const { manager } = this.#nats
     const fetchOne = async (seq: number): Promise<BatchMessage | undefined> => {
       if (seq === known?.sequence) return known
-      const stored = await this.#nats
-        .attempt(() => manager.streams.getMessage(this.#name, { seq }))
-        .catch((error: unknown) =>
-          isAlthingError(error, 'not-found') ? throwDeleted() : Promise.reject(error as Error),
-        )
+      const request = this.#nats.attempt(() => manager.streams.getMessage(this.#name, { seq }))
+      const stored = await request.catch((error: Error) =>
+        isAlthingError(error, 'not-found') ? throwDeleted() : Promise.reject(error),
+      )
       if (stored === null) return undefined
       return stored.subject === this.subject ? decodeMessage(stored) : throwDeleted()
     }
@@ -199,8 +203,8 @@ export class PartitionStream {
   }
 }
 
-/** Whether the message has a record at this offset or a later one, or follows one that has. */
-function holds(offset: number): (placed: Placed) => boolean {
+/** Returns a test of whether a message's records end after this offset. */
+function endsAfter(offset: number): (placed: Placed) => boolean {
   return ({ before, message }) => before.next + message.count > offset
 }
 

@@ -76,7 +76,7 @@ export class TopicStreams {
 
   async #add(of: Partition, extra: { readonly description?: string }, call: LogCall): Promise<void> {
     const { world, replicas } = this.#nats
-    // A client that knew an earlier stream of this name cannot write to this one by mistake.
+    // The subject is random, so that a client which knew an earlier stream of this name cannot write to this one.
     const incarnation = Buffer.from(world.random.bytes(8)).toString('hex')
     const config = {
       ...extra,
@@ -92,8 +92,8 @@ export class TopicStreams {
   }
 
   async #removeFrom(topic: string, lowest: number, call: LogCall): Promise<void> {
-    const doomed = (await this.#partitionsOf(topic)).filter((partition) => partition >= lowest)
-    for (const partition of doomed.toSorted((a, b) => b - a)) {
+    const toRemove = (await this.#partitionsOf(topic)).filter((partition) => partition >= lowest)
+    for (const partition of toRemove.toSorted((a, b) => b - a)) {
       const name = this.nameOf({ topic, partition })
       await this.#change(call, (streams) => streams.delete(name)).catch(ifError('not-found'))
     }

@@ -16,6 +16,7 @@ import { WaitingReads } from '../server-log/waiting-reads.ts'
 
 const notifyEveryMs = 20
 const pollMs = { min: 25, max: 250 }
+/** How often a waiting read also polls for the offset after its own, to learn whether a transaction blocks it. */
 const probeEveryMs = 2_000
 /** A partition's channel is dropped once no read has waited there for this long. */
 const lingerMs = 2_000
@@ -133,7 +134,7 @@ from unnest($1::text[], $2::text[]) n(key, channel)`
     this.#isPolling = false
   }
 
-  /** Also wakes reads that an open transaction blocks. For those, the next offset exists but is unreadable. */
+  /** Polls once, and wakes the reads that have news or are blocked. Returns whether any had news. */
   async #wakeDue(): Promise<boolean> {
     const nowMs = this.#tables.access.world.clock.monotonicMs()
     const reads = [...this.#waiting]
@@ -148,11 +149,12 @@ from unnest($1::text[], $2::text[]) n(key, channel)`
     const { poll, place } = this.#tables.access
     const polled = poll?.call(`${place.schema}.log_poll`, columns) ?? this.#tables.call('log_poll', columns)
     // After a failure, wake all reads. Each then queries by itself, and so reports the error.
-    const answered = new Set((await polled.catch(() => queries.keys())) as Iterable<number>)
+    const changed = new Set((await polled.catch(() => queries.keys())) as Iterable<number>)
     // After a failover, a partition may have the same length and other messages.
     const { server } = this.#tables.access.connection.timeline
-    const due = reads.filter((read, i) => answered.has(i) || read.server !== server)
-    const blocked = probed.filter((_, i) => !answered.has(reads.length + i))
+    const due = reads.filter((read, i) => changed.has(i) || read.server !== server)
+    // If the next offset is in range and has nothing to read either, an open transaction blocks the reader.
+    const blocked = probed.filter((_, i) => !changed.has(reads.length + i))
     for (const read of [...due, ...blocked]) this.wake(read)
     return due.length > 0
   }

@@ -6,6 +6,7 @@ import type { BlockTables } from '../../../../engines/postgres/block-tables.ts'
 import { compressionOf, thinnedBatch } from '../../model/batch.ts'
 import { readPage, recordsIn, type StoredBatch } from './stored-batches.ts'
 
+/** A partition that this client may compact. No key repeats before the offset `clean`; readers stop at `stable`. */
 type Claim = { readonly topic: string } & Readonly<
   Record<'id' | 'number' | 'start' | 'stable' | 'clean' | 'cleaned_ms', number>
 >
@@ -19,82 +20,77 @@ export async function compactTopic(tables: BlockTables, topic: string, signal: A
   for (let after = -1; ; ) {
     const [claim] = (await tables.run(tables.statement('log_claim', [topic, after]), signal)) as Claim[]
     if (claim === undefined) return
-    await new Compaction(tables, claim, signal).run()
+    await compactPartition({ tables, claim, signal })
     after = claim.number
   }
 }
 
-class Compaction {
-  readonly #tables: BlockTables
-  readonly #claim: Claim
-  readonly #signal: AbortSignal
+interface Compaction {
+  readonly tables: BlockTables
+  readonly claim: Claim
+  readonly signal: AbortSignal
+}
 
-  constructor(tables: BlockTables, claim: Claim, signal: AbortSignal) {
-    this.#tables = tables
-    this.#claim = claim
-    this.#signal = signal
-  }
+/** Each pass finds the newest offset of some keys, and drops their older records. Stops if the claim is lost. */
+async function compactPartition(compaction: Compaction): Promise<void> {
+  const { start, stable } = compaction.claim
+  let { clean } = compaction.claim
+  do {
+    const newest = new Map<string, number>()
+    let end = stable
+    for await (const batches of pagesOf(compaction, clean, stable)) {
+      for (const { key, offset } of recordsIn(batches)) if (key) newest.set(nameOf(key), offset)
+      if (newest.size < maxKeys) continue
+      end = (batches.at(-1) as StoredBatch).high
+      break
+    }
+    // Oldest first, so a tombstone never goes before the values that it deletes.
+    for await (const batches of pagesOf(compaction, start, end)) {
+      const changes = withoutSuperseded(batches, newest, compaction.claim.cleaned_ms)
+      if (changes.size > 0 && !(await save(compaction, changes, 0))) return
+    }
+    if (!(await save(compaction, new Map(), end))) return
+    clean = end
+  } while (clean < stable)
+}
 
-  async run(): Promise<void> {
-    const { start, stable } = this.#claim
-    let { clean } = this.#claim
-    do {
-      const newest = new Map<string, number>()
-      let end = stable
-      for await (const batches of this.#pages(clean, stable)) {
-        for (const { key, offset } of recordsIn(batches)) if (key) newest.set(nameOf(key), offset)
-        if (newest.size < maxKeys) continue
-        end = (batches.at(-1) as StoredBatch).high
-        break
-      }
-      // Oldest first, so a tombstone never goes before the values that it deletes.
-      for await (const batches of this.#pages(start, end))
-        if (!(await this.#dropSuperseded(batches, newest))) return
-      if (!(await this.#save(new Map(), end))) return
-      clean = end
-    } while (clean < stable)
-  }
-
-  async *#pages(from: number, end: number): AsyncGenerator<readonly StoredBatch[]> {
-    const of = { topic: this.#claim.topic, partition: this.#claim.number }
-    for (let offset = from; offset < end; ) {
-      this.#signal.throwIfAborted()
-      try {
-        const { batches, next } = await readPage(this.#tables, of, offset, logLimits.readBytesDefault)
-        // The topic was removed and created again, so the claim is void.
-        if (next === offset) return
-        offset = next
-        yield batches.filter(({ high }) => high <= end)
-      } catch (error) {
-        if (!isAlthingError(error, 'compacted')) throw error
-        offset = error.details?.['start'] as number
-      }
+async function* pagesOf({ tables, claim, signal }: Compaction, from: number, end: number) {
+  const of = { topic: claim.topic, partition: claim.number }
+  for (let offset = from; offset < end; ) {
+    signal.throwIfAborted()
+    try {
+      const { batches, next } = await readPage(tables, of, offset, logLimits.readBytesDefault)
+      // The topic was removed and created again, so the claim is void.
+      if (next === offset) return
+      offset = next
+      yield batches.filter(({ high }) => high <= end)
+    } catch (error) {
+      if (!isAlthingError(error, 'compacted')) throw error
+      offset = error.details?.['start'] as number
     }
   }
+}
 
-  async #dropSuperseded(
-    batches: readonly StoredBatch[],
-    newest: ReadonlyMap<string, number>,
-  ): Promise<boolean> {
-    const stays = ({ key, value, offset, timeMs }: LogRecord): boolean =>
-      key === undefined ||
-      (offset >= (newest.get(nameOf(key)) ?? 0) &&
-        (value !== undefined || timeMs > this.#claim.cleaned_ms - tombstoneMs))
-    const changes = new Map<number, Buffer | null>()
-    for (const batch of batches) {
-      const records = recordsIn([batch])
-      const kept = records.filter(stays)
-      if (kept.length === 0) changes.set(batch.high, null)
-      else if (kept.length < records.length)
-        changes.set(batch.high, Buffer.from(thinnedBatch(batch.low, kept, compressionOf(batch.data))))
-    }
-    return changes.size === 0 || (await this.#save(changes, 0))
+/** The new data of each batch that changes, by its `high` offset. `null` deletes the batch. */
+function withoutSuperseded(batches: readonly StoredBatch[], newest: Map<string, number>, nowMs: number) {
+  const stays = ({ key, value, offset, timeMs }: LogRecord): boolean =>
+    key === undefined ||
+    (offset >= (newest.get(nameOf(key)) ?? 0) && (value !== undefined || timeMs > nowMs - tombstoneMs))
+  const changes = new Map<number, Buffer | null>()
+  for (const batch of batches) {
+    const records = recordsIn([batch])
+    const kept = records.filter(stays)
+    if (kept.length === 0) changes.set(batch.high, null)
+    else if (kept.length < records.length)
+      changes.set(batch.high, Buffer.from(thinnedBatch(batch.low, kept, compressionOf(batch.data))))
   }
+  return changes
+}
 
-  #save(changes: ReadonlyMap<number, Buffer | null>, clean: number): Promise<boolean> {
-    const values = [this.#claim.id, this.#claim.cleaned_ms, [...changes.keys()], [...changes.values()], clean]
-    return this.#tables.call('log_thin', values, this.#signal)
-  }
+/** Returns false if another client has claimed the partition. */
+function save({ tables, claim, signal }: Compaction, changes: Map<number, Buffer | null>, clean: number) {
+  const values = [claim.id, claim.cleaned_ms, [...changes.keys()], [...changes.values()], clean]
+  return tables.call<boolean>('log_thin', values, signal)
 }
 
 function nameOf(key: Uint8Array): string {

@@ -20,12 +20,13 @@ import { reading } from './sql/reading.ts'
 import { commitEvents, eventsTrigger, staging } from './sql/staging.ts'
 import { tables } from './sql/tables.ts'
 
-const parts = (channel: string, marks: Marks) => [
+/** The SQL of all functions. `Marks` fills in how they use flush marks, which hide writes that are not durable yet. */
+const functionsSql = (channel: string, marks: Marks) => [
   ...[appending, reading(marks), deleting, staging, commitEvents(marks), joinedReads(marks)],
   events(channel, marks),
   flushedPartition(marks),
 ]
-const recorded = (marks: Marks) => ({
+const tablesMigration = (marks: Marks) => ({
   name: 'topics, their messages and the functions that change them',
   sql: tables + eventsTrigger(marks),
 })
@@ -40,7 +41,7 @@ export const logSchema: BlockSchema = {
   contents: 'topics',
   alternative: "log: 'kafka://…'",
   migrations: ({ schema, channel }) => [
-    recorded(withMarks(schema)),
+    tablesMigration(withMarks(schema)),
     {
       name: 'flush marks',
       isApplied: hasFunction(schema, 'log_mark_change'),
@@ -48,7 +49,7 @@ export const logSchema: BlockSchema = {
       commitsWithNext: true,
     },
     functions(schema, 'log_append', [
-      ...parts(channel, withMarks(schema)),
+      ...functionsSql(channel, withMarks(schema)),
       lateAppends(schema),
       undoStoreEdit(schema),
     ]),
@@ -61,8 +62,8 @@ export const logSchema: BlockSchema = {
     ),
   ],
   withoutMarks: ({ schema, channel }) => [
-    recorded(noMarks),
-    functionsWithoutMarks(schema, 'log_append', parts(channel, noMarks)),
+    tablesMigration(noMarks),
+    functionsWithoutMarks(schema, 'log_append', functionsSql(channel, noMarks)),
     ...sequences(schema),
   ],
   patchMark: 'log_late_append',

@@ -99,6 +99,7 @@ export class PostgresSqlLog implements SqlLog {
     return reply
   }
 
+  /** Calls one of our functions inside the user's transaction. It answers with a word if it refuses. */
   async #callIn(query: SqlQuery, name: string, json: string): Promise<unknown> {
     const { access, identity = '' } = this.#tables
     const text = `select ${access.place.schema}.${name}($1::text, $2::text::jsonb)::text as reply`
@@ -115,7 +116,7 @@ export class PostgresSqlLog implements SqlLog {
     return reply
   }
 
-  /** Any read assigns offsets to staged batches. This one keeps them from piling up in a partition without readers. */
+  /** Reads the partition after a pause. That gives its staged batches offsets, so none pile up without readers. */
   async #settle(topic: string, partition: number): Promise<void> {
     const key = `${topic}:${partition}`
     if (this.#settling.has(key)) return
@@ -126,7 +127,7 @@ export class PostgresSqlLog implements SqlLog {
   }
 }
 
-/** The server may extend the value, so the batch travels in three pieces, without the value's length. */
+/** Encodes an append for the SQL. The server may extend the value, so its batch is sent as `lead`, `value`, `trail`. */
 function jsonOf({ keys, id, record, ...rest }: SqlEvents): string {
   const value = new Uint8Array()
   const frame = batchOf([{ ...record, value }])

@@ -1,3 +1,4 @@
+import { builtInCapabilities } from '../built-in-log.ts'
 import { sharedAbortController } from '../../../../core/base/shared-abort.ts'
 import { type ErrorCode, refusal } from '../../../../core/contracts/errors.ts'
 import type {
@@ -36,6 +37,8 @@ interface PartitionRow extends Record<'start' | 'high' | 'bytes', number> {
   readonly open: Record<string, [transaction: number, offset: number]>
 }
 
+const compactionDelayMs = 30_000
+
 /** The log of topics beside a store in PostgreSQL. It shares the store's connections, and closes with it. */
 export async function postgresLog(access: PostgresAccess): Promise<Log> {
   const tables = new BlockTables(access, logSchema)
@@ -61,21 +64,13 @@ class PostgresTopics implements LogServer {
   readonly #closing = sharedAbortController()
   readonly #tables: BlockTables
   readonly #purger: Purger
-  /** Compaction starts late, since a log opened only for a scrape would claim partitions and then abandon them. */
+  /** Compaction starts late: a log that is opened only to read metrics would claim partitions and abandon them. */
   #compactsFromMs: number
 
   constructor(tables: BlockTables) {
-    this.capabilities = {
-      durability: tables.access.store.capabilities.durability,
-      idempotence: true,
-      fencing: true,
-      transactions: 'markers',
-      compaction: true,
-      retentionBySize: true,
-      restoresOffsets: true,
-    }
+    this.capabilities = builtInCapabilities(tables.access.store.capabilities.durability)
     this.#tables = tables
-    this.#compactsFromMs = tables.access.world.clock.monotonicMs() + 30_000
+    this.#compactsFromMs = tables.access.world.clock.monotonicMs() + compactionDelayMs
     this.notices = new AppendNotices(tables, this.closing)
     this.#purger = new Purger(tables, 'log_purge', this.closing)
   }
@@ -167,6 +162,7 @@ class PostgresTopics implements LogServer {
   }
 
   async trim(of: Partition, offset: number, call: LogCall): Promise<void> {
+    // The server answers whether it is done, or with the partition's end if the offset is past it.
     const step = async (): Promise<boolean> => {
       const reply = await this.#callOnPartition<boolean | number>(of, 'log_trim', [offset], call)
       if (typeof reply === 'number') throw pastEnd(of, offset, reply)

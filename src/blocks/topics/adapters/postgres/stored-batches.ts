@@ -1,4 +1,5 @@
 // Encodes, reads and decodes the batches of records that topics store in PostgreSQL.
+import { asBuffer } from '../../../../core/base/bytes.ts'
 import { BinaryWriter } from '../../../../core/contracts/binary.ts'
 import type { LogRecord, NewRecord, Partition } from '../../../../core/contracts/log.ts'
 import type { BlockTables } from '../../../../engines/postgres/block-tables.ts'
@@ -22,8 +23,7 @@ export interface BatchPage {
 export function batchOf(records: readonly NewRecord[], compression: Compression = 'none'): Buffer {
   const writer = new BinaryWriter(1_024)
   writeBatch(writer, records, compression)
-  const { buffer, byteOffset, length } = writer.finish()
-  return Buffer.from(buffer, byteOffset, length)
+  return asBuffer(writer.finish())
 }
 
 export function recordsIn(batches: readonly Omit<StoredBatch, 'high'>[], from = 0): LogRecord[] {

@@ -1,3 +1,4 @@
+import { asBuffer } from '../../../../core/base/bytes.ts'
 import { BinaryWriter } from '../../../../core/contracts/binary.ts'
 import { type AlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
 import {
@@ -97,9 +98,8 @@ class RedisTopics implements LogServer {
     const { records, compression = 'none', producer, original } = request
     const writer = new BinaryWriter(4_096)
     writeBatch(writer, records, compression)
-    const { buffer, byteOffset, byteLength } = writer.finish()
     const args = [
-      ...[this.#streamOf(to), records.length, Buffer.from(buffer, byteOffset, byteLength)],
+      ...[this.#streamOf(to), records.length, asBuffer(writer.finish())],
       ...[producer?.id ?? '', producer?.epoch ?? 0, producer?.sequence ?? 0],
       ...[original?.offset ?? '', original?.timeMs ?? 0],
     ]
@@ -108,7 +108,7 @@ class RedisTopics implements LogServer {
       const stale = `the append is stale (out of order, or from a replaced producer): this producer already wrote to ${nameOf(to)} with epoch ${first} and sequence ${second}`
       return word === 'conflict' ? refusal('conflict', conflict) : refusal('stale-token', stale)
     }
-    return numberOf((await this.#runScript(to, topicScripts.append, args, refusals, call))[0])
+    return numberOf((await this.#runOnPartition(to, topicScripts.append, args, refusals, call))[0])
   }
 
   read(from: Partition, request: Required<ReadRequest>, { signal }: LogCall): Promise<ReadReply> {
@@ -117,12 +117,9 @@ class RedisTopics implements LogServer {
     const refusals: Refusals = (word, bound) =>
       (word === 'compacted' ? beforeStart : pastEnd)(from, offset, bound)
     return this.#waiting.read(channel, request, signal, async () => {
-      const [next, end, ...batches] = await this.#runScript(
-        from,
-        topicScripts.read,
-        [offset, bytesMax],
-        refusals,
-      )
+      const reply = await this.#runOnPartition(from, topicScripts.read, [offset, bytesMax], refusals)
+      // Each batch is three items: its offset, its time and its records.
+      const [next, end, ...batches] = reply
       if (waitMs > 0 && batches.length === 0 && !this.#subscribed.has(channel)) {
         this.#subscribed.add(channel)
         this.#channels.listen(channel, () => this.#waiting.wake(channel))
@@ -137,21 +134,21 @@ class RedisTopics implements LogServer {
   }
 
   async state(of: Partition): Promise<PartitionState> {
-    const [start, end, bytes] = await this.#runScript(of, topicScripts.state, [])
+    const [start, end, bytes] = await this.#runOnPartition(of, topicScripts.state, [])
     return { start: numberOf(start), highWatermark: numberOf(end), bytes: numberOf(bytes), open: [] }
   }
 
   async offsetAt(of: Partition, timeMs: number): Promise<number> {
-    return numberOf((await this.#runScript(of, topicScripts.offsetAt, [timeMs]))[0])
+    return numberOf((await this.#runOnPartition(of, topicScripts.offsetAt, [timeMs]))[0])
   }
 
   async trim(of: Partition, offset: number, call: LogCall): Promise<void> {
-    await this.#runScript(of, topicScripts.trim, [offset], (_, end) => pastEnd(of, offset, end), call)
+    await this.#runOnPartition(of, topicScripts.trim, [offset], (_, end) => pastEnd(of, offset, end), call)
   }
 
   async applyRetention({ name, partitions }: TopicSettings, call: LogCall): Promise<void> {
     for (const each of partitionsOf(name, partitions))
-      await this.#runScript(each, topicScripts.retain, [], unexpected, call)
+      await this.#runOnPartition(each, topicScripts.retain, [], unexpected, call)
   }
 
   close(): Promise<void> {
@@ -159,7 +156,7 @@ class RedisTopics implements LogServer {
     return this.#connection.close()
   }
 
-  #runScript(
+  #runOnPartition(
     at: Partition,
     script: Script,
     args: readonly (RedisArgument | number)[],
@@ -174,7 +171,7 @@ class RedisTopics implements LogServer {
     return this.#run(script, this.#keysOf(at), all, refused, call)
   }
 
-  /** Pass `call` for a script that changes something. */
+  /** Runs a script, and returns its reply without the leading 'ok'. Pass `call` if the script changes something. */
   async #run(
     script: Script,
     keys: readonly string[],
@@ -191,7 +188,7 @@ class RedisTopics implements LogServer {
     return await (call === undefined ? send() : call.change(send))
   }
 
-  /** Also the channel on which the partition's appends are announced. A topic's name has no colon. */
+  /** The key of a partition's stream, and the channel on which its appends are announced. No topic name has a colon. */
   #streamOf(of: Partition): string {
     return `${this.#topicsKey}:${keyOf(of)}`
   }

@@ -5,11 +5,11 @@ import { script } from '../../../../engines/redis/script.ts'
 /** A partition forgets a producer's stamp once this many others have appended since. */
 export const maxProducers = 10_000
 
-/** Either line makes a replica refuse the script. With the first, a full server refuses it too, before any write. */
+/** A script's first line. A full Redis refuses a `needsRoom` script before any write, and a replica refuses both. */
 const needsRoom = '#!lua\n'
-const whereFull = '#!lua flags=allow-oom\n'
+const evenIfFull = '#!lua flags=allow-oom\n'
 
-/** After a move, the key of the topics is a list that holds a forwarding note. */
+/** Loads the topic's `settings`. After a migration, TOPICS is a list with a forwarding `note`, and the hash moves. */
 const lookUp = `
 local TOPICS, note = KEYS[1]
 local settings = redis.pcall('HGET', TOPICS, ARGV[1] or '')
@@ -150,7 +150,7 @@ trim(offset)
 return { 'ok' }
 `
 
-/** The newest batch is never deleted for its size. */
+/** Deletes the batches beyond the topic's retention. The newest is never deleted for its size. */
 const retain = `
 local oldest, room = nowMs() - (settings.retentionMs or math.huge), settings.retentionBytes or math.huge
 trim(firstThat(function(batch) return batch.time >= oldest and (bytes - batch.bytesBefore <= room or batch.after == next) end))
@@ -180,14 +180,14 @@ return { 'ok' }
 `
 
 export const topicScripts = {
-  // Also where the memory is full: a shorter retention makes room.
-  create: script('create', whereFull, lookUp, unlessSealed, create),
-  topics: script('topics', whereFull, lookUp, "return { 'ok', redis.call('HVALS', TOPICS) }"),
-  remove: script('remove', whereFull, lookUp, remove),
+  // It also runs when the memory is full, because a shorter retention makes room.
+  create: script('create', evenIfFull, lookUp, unlessSealed, create),
+  topics: script('topics', evenIfFull, lookUp, "return { 'ok', redis.call('HVALS', TOPICS) }"),
+  remove: script('remove', evenIfFull, lookUp, remove),
   append: script('append', needsRoom, partition, unlessSealed, append),
-  read: script('read', whereFull, partition, read),
-  state: script('state', whereFull, partition, state),
-  offsetAt: script('offsetAt', whereFull, partition, offsetAt),
-  trim: script('trim', whereFull, partition, trim),
-  retain: script('retain', whereFull, partition, retain),
+  read: script('read', evenIfFull, partition, read),
+  state: script('state', evenIfFull, partition, state),
+  offsetAt: script('offsetAt', evenIfFull, partition, offsetAt),
+  trim: script('trim', evenIfFull, partition, trim),
+  retain: script('retain', evenIfFull, partition, retain),
 } as const

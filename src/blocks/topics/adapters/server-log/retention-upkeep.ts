@@ -11,11 +11,12 @@ const everyMs = { min: 100, max: 60_000 }
 /** A partition may exceed its retention by about this share. */
 const slack = 0.1
 
-/** Appending this much brings the next sweep forward. */
+/** After this many appended bytes, the topic is swept early. `Infinity` if its size does not matter. */
 function sweepBytes({ retentionBytes = Infinity, compact }: TopicSettings): number {
   return Math.min(retentionBytes * slack, compact === true ? 1_000_000 : Infinity)
 }
 
+/** A topic that has a retention or is compacted. Each has its own timer for the next sweep. */
 interface Followed {
   settings: TopicSettings
   /** The bytes that this log has appended since the last sweep. */

@@ -103,6 +103,7 @@ export class ServerLog implements Log {
         const attempt = { offset, bytesMax, waitMs: Math.min(leftMs, this.#server.lookEveryMs ?? 1_000) }
         const reply = await this.#server.read(from, attempt, call)
         const isBlocked = reply.highWatermark > offset && waitMs - leftMs >= blockedWaitMs
+        // After an outage or a failover, return at once, so that the reader checks that no messages were lost.
         if (this.continuity() !== continuity) return reply
         if (reply.next > offset || isBlocked || leftMs === 0 || call.signal.aborted) return reply
       }

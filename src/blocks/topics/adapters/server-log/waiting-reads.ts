@@ -1,3 +1,4 @@
+import { createDeferred } from '../../../../core/base/deferred.ts'
 import type { ReadReply, ReadRequest } from '../../../../core/contracts/log.ts'
 import type { World } from '../../../../core/contracts/world.ts'
 
@@ -18,15 +19,15 @@ export class WaitingReads {
     readOnce: () => Promise<ReadReply>,
   ): Promise<ReadReply> {
     if (waitMs === 0) return await readOnce()
-    let wake = (): void => undefined
-    const woken = new Promise<void>((resolve) => (wake = () => resolve()))
+    const woken = createDeferred<void>()
+    const wake = (): void => woken.resolve()
     const waiters = this.#waiting.get(channel) ?? new Set()
     this.#waiting.set(channel, waiters.add(wake))
     const timer = this.#world.timers.after(waitMs, wake)
     signal.addEventListener('abort', wake)
     try {
       const reply = await readOnce()
-      if (reply.next === offset) await woken
+      if (reply.next === offset) await woken.promise
       return reply
     } finally {
       timer.cancel()

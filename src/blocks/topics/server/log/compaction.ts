@@ -24,14 +24,11 @@ const keyOverheadBytes = 64
 /** How many bytes are decoded in one turn of the event loop. */
 const stepBytes = 128 * 1024
 
-/**
- * Rewrites one replica's sealed segments without the records that a newer one with the same key has replaced, and
- * merges
- * small segments. Offsets do not change, so each replica compacts independently.
- */
+// Rewrites one replica's sealed segments without the records that a newer one with the same key has replaced, and
+// merges small segments. Offsets do not change, so each replica compacts independently.
 export class Compaction {
   readonly #options: CompactionOptions
-  /** No key appears twice before this offset. */
+  /** No key appears twice before this offset. Segments after it are "dirty". */
   #cleanEnd = 0
   readonly #turns = new InOrder()
 
@@ -39,7 +36,7 @@ export class Compaction {
     this.#options = options
   }
 
-  /** Runs a pass if a third or more of the sealed bytes are new. Rejects with `no-space`, or as `Segments.step`. */
+  /** Runs a pass if a third or more of the sealed bytes are dirty. Rejects with `no-space`, or a disk's failure. */
   run(wallMs: number): Promise<void> {
     return this.#turns.run(() => this.#pass(wallMs))
   }
@@ -52,15 +49,15 @@ export class Compaction {
 
   async #pass(wallMs: number): Promise<void> {
     const { segments, model, segmentBytes } = this.#options
-    const settled = segments.sealed.filter(({ end }) => end <= model.stable)
-    const dirty = settled.filter(({ end }) => end > this.#cleanEnd)
-    if (dirty.length === 0 || 3 * bytesOf(dirty) < bytesOf(settled)) return
+    const committed = segments.sealed.filter(({ end }) => end <= model.stable)
+    const dirty = committed.filter(({ end }) => end > this.#cleanEnd)
+    if (dirty.length === 0 || 3 * bytesOf(dirty) < bytesOf(committed)) return
     const { newest, end } = await this.#newestOffsets(dirty)
     const isKept = ({ key, value, offset, timeMs }: LogRecord): boolean =>
       key === undefined ||
       (offset >= (newest.get(byteStringFromBytes(key)) ?? 0) &&
         (value !== undefined || wallMs - timeMs < tombstoneMs))
-    const cleaned = settled.filter((segment) => segment.end <= end)
+    const cleaned = committed.filter((segment) => segment.end <= end)
     // Oldest first, so that a tombstone is never dropped before the value that it deletes.
     for (const run of runsOf(cleaned, segmentBytes)) if (!(await this.#rewrite(run, isKept))) return
     this.#cleanEnd = end

@@ -5,6 +5,8 @@
  *
  * The checksum is used only in files. It is seeded with the frame's position, to detect a misdirected disk write.
  */
+import type { LogCommand } from '../../model/commands.ts'
+import type { PartitionReply } from '../../model/partition-model.ts'
 import { crc32 } from 'node:zlib'
 import { asBuffer } from '../../../../core/base/bytes.ts'
 import { pooledCopy } from '../../../../core/base/pooled-bytes.ts'
@@ -32,6 +34,12 @@ export function makeFrame(offset: number, end: number, timeMs: number, batch: Ui
   head.writeUInt32LE(end - offset, 16)
   head.writeDoubleLE(timeMs, 20)
   return { offset, end, timeMs, head, batch }
+}
+
+/** The frame to store for a command that the model has applied. Only a new append has one. */
+export function frameOf(command: LogCommand, reply: PartitionReply): Frame | undefined {
+  if (command.type !== 'append' || !reply.ok || reply.storedAtMs === undefined) return undefined
+  return makeFrame(reply.offset, reply.offset + command.count, reply.storedAtMs, command.batch)
 }
 
 /** The size of the frame at `at` according to its head, or the size of a head if even that is incomplete. */

@@ -2,7 +2,7 @@ import { thinnedBatch } from '../../model/batch.ts'
 import type { LogCommand } from '../../model/commands.ts'
 import { PartitionModel } from '../../model/partition-model.ts'
 import type { GroupFiles } from '../../../../cluster/storage/group-files.ts'
-import { type Frame, framesIn, makeFrame } from './frame.ts'
+import { frameOf, framesIn, makeFrame } from './frame.ts'
 import { Segments } from './segments.ts'
 
 const readBytes = 256 * 1024
@@ -29,12 +29,7 @@ export function freezePartition(
 
 /** Applies further commands to the frozen model, and adds their frames. */
 export function withCommands(frozen: FrozenPartition, commands: readonly LogCommand[]): FrozenPartition {
-  const added: Frame[] = []
-  for (const command of commands) {
-    const reply = frozen.model.apply(command)
-    if (command.type === 'append' && reply.ok && reply.storedAtMs !== undefined)
-      added.push(makeFrame(reply.offset, reply.offset + command.count, reply.storedAtMs, command.batch))
-  }
+  const added = commands.flatMap((command) => frameOf(command, frozen.model.apply(command)) ?? [])
   async function* frames(): AsyncIterable<Uint8Array> {
     yield* frozen.frames
     for (const { head, batch, end } of added) if (end > frozen.model.start) yield Buffer.concat([head, batch])

@@ -8,11 +8,9 @@ import type { Segments } from './segments.ts'
 /** Fetches the leader's frames from an offset on. */
 export type FetchFrames = (offset: number) => Promise<readonly Frame[]>
 
-/**
- * Repairs a follower of a compacted partition after a long absence. The leader may have dropped a tombstone that the
- * follower never got, leaving it with the deleted value forever. So the follower compares its old segments with the
- * leader's, and keeps only the records that the leader has too.
- */
+// Repairs a follower of a compacted partition after a long absence. The leader may have dropped a tombstone that the
+// follower never got, leaving it with the deleted value forever. So the follower compares its old segments with the
+// leader's, and keeps only the records that the leader has too.
 export class MissedDeletions {
   readonly #segments: Segments
   readonly #compaction: Compaction
@@ -25,7 +23,7 @@ export class MissedDeletions {
     this.#compaction = compaction
   }
 
-  /** Call before a fetch. Only half of a tombstone's lifetime is trusted, to allow for clock skew and the fetch. */
+  /** Before a fetch: marks the stored offsets for comparison, if they are older than half of a tombstone's lifetime. */
   suspect(wallMs: number): void {
     const segments = this.#segments
     if (wallMs - (segments.timeMs ?? wallMs) < tombstoneMs / 2 || segments.end <= this.#end) return
@@ -33,7 +31,7 @@ export class MissedDeletions {
     this.#end = segments.end
   }
 
-  /** Call after the fetch, when this follower has every tombstone that the leader could drop from now on. */
+  /** After the fetch: compares the marked offsets with the leader's. By now this follower has the newer tombstones. */
   async repair(settings: TopicSettings | undefined, fetch: FetchFrames): Promise<void> {
     if (settings === undefined && this.#end > 0)
       throw refusal(

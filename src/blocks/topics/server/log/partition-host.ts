@@ -22,7 +22,7 @@ import type { CopyStart, NodeId, ReplicatedGroup } from '../../../../cluster/rep
 import type { GroupFiles } from '../../../../cluster/storage/group-files.ts'
 import { filesOf } from '../../../../cluster/storage/node-storage.ts'
 import type { Callback, GroupCopy } from '../../../../cluster/store/group-copy.ts'
-import { makeFrame } from './frame.ts'
+import { frameOf } from './frame.ts'
 import { freezePartition, type FrozenPartition } from './frozen-partition.ts'
 import { MissedDeletions } from './missed-deletions.ts'
 import { PartitionReaders } from './partition-readers.ts'
@@ -66,7 +66,7 @@ export class PartitionHost implements GroupCopy {
   #uncommittedBytes = 0
   readonly #frozen = new Set<FrozenPartition>()
 
-  /** Rejects with `corrupt` or `disk-failed`. */
+  /** Restores the replica from its snapshot and segment files. Rejects with `corrupt` or `disk-failed`. */
   static async open(start: CopyStart, options: PartitionHostOptions): Promise<PartitionHost> {
     const model = new PartitionModel()
     const chunks: Uint8Array[] = []
@@ -152,6 +152,7 @@ export class PartitionHost implements GroupCopy {
     this.#readers.dismiss(refusal('unavailable', 'this replica of the partition is closed'))
   }
 
+  /** Answers once the command is committed. A "hasty" append, which asked for no quorum, is answered earlier. */
   #propose(data: Uint8Array, done: Callback<Uint8Array>): void {
     const command = this.#admit(data)
     const isHasty = command.type === 'append' && command.isHasty && this.#uncommittedBytes < maxHastyBytes
@@ -234,11 +235,9 @@ export class PartitionHost implements GroupCopy {
 
   #apply(command: LogCommand): PartitionReply {
     const reply = this.model.apply(command)
+    const frame = frameOf(command, reply)
+    if (frame !== undefined) this.#segments.append(frame)
     if (command.type === 'trim') this.#segments.dropBefore(this.model.start)
-    else if (command.type === 'append' && reply.ok && reply.storedAtMs !== undefined)
-      this.#segments.append(
-        makeFrame(reply.offset, reply.offset + command.count, reply.storedAtMs, command.batch),
-      )
     return reply
   }
 

@@ -28,11 +28,9 @@ export const maxReadWaitMs = 10_000
 const maxBlockedWaitMs = 1_000
 const maxReads = 10_000
 
-/**
- * Serves the reads of a partition's leader. Whatever a replica has applied is committed, so records are returned at
- * once.
- * Only an empty reply or an out-of-range error waits until a quorum has confirmed the leader.
- */
+// Serves the reads of a partition's leader. Whatever a replica has applied is committed, so records are returned at
+// once.
+// Only an empty reply or an out-of-range error waits until a quorum has confirmed the leader.
 export class PartitionReaders {
   readonly #options: PartitionReadersOptions
   readonly #waiting = new Map<Read, { readonly timer: Timer; readonly untilMs: number }>()
@@ -42,6 +40,7 @@ export class PartitionReaders {
     this.#options = options
   }
 
+  /** Committed records end at `model.stable`. Between that and the high watermark, an open transaction blocks. */
   read(request: Required<ReadRequest>, done: Callback<Uint8Array>): void {
     const { model } = this.#options
     const read = { ...request, done }
@@ -136,8 +135,10 @@ export class PartitionReaders {
     for (const frame of frames) {
       if (bytes > 0 && bytes + frameBytes(frame) > bytesMax) break
       // Skip ahead over the gap, since there is nothing to read before the open transaction.
-      if (frame.end > stable) next = Math.max(next, Math.min(stable, frame.offset))
-      if (frame.end > stable) break
+      if (frame.end > stable) {
+        next = Math.max(next, Math.min(stable, frame.offset))
+        break
+      }
       next = frame.end
       if (model.isAborted(frame.offset)) continue
       shown.push(frame)
@@ -158,7 +159,7 @@ export class PartitionReaders {
       return refusal('future-revision', message, { highWatermark })
     }
     if (offset >= segments.base) return undefined
-    // This replica lost leadership and fetched a newer state, or it lost files and stops when its upkeep notices.
+    // The file is gone: this replica has fetched a newer leader's state, or lost files, which its upkeep will notice.
     const message = `this node has no log segment of this partition that contains offset ${offset}`
     return group.failure ?? refusal('unavailable', message)
   }

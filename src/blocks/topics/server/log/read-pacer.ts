@@ -8,11 +8,8 @@ const maxWaitMs = 500
 /** A shorter sample may fall between two appends. */
 const minSampleMs = 20
 
-/**
- * Makes lagging readers give way to appends, across all partitions of a node. They read at full speed while the node
- * has
- * nothing to commit, and pause longer the busier it is.
- */
+// Makes lagging readers give way to appends, across all partitions of a node. They read at full speed while the node
+// has nothing to commit, and pause longer the busier it is.
 export class ReadPacer {
   readonly #world: World
   #appends = 0

@@ -5,12 +5,8 @@ import { Segment, segmentBase } from './segment.ts'
 
 const scanBytes = 1024 * 1024
 
-/**
- * Recovers the segments with the offsets before `durableEnd`, which the snapshot says are on disk, and reopens the
- * last.
- * Anything later may be torn, so it is cut off, and replayed from the write-ahead log. On `corrupt`, nothing is
- * changed.
- */
+// Recovers the segments with the offsets before `durableEnd`, which the snapshot says are on disk, and reopens the
+// last. Anything later may be torn: it is cut off, and replayed from the write-ahead log. `corrupt` changes nothing.
 export async function recoverSegments(files: GroupFiles, durableEnd: number): Promise<Segment[]> {
   const { disk, directory, latch } = files
   const found = (await disk.list(directory)).flatMap((name) => segmentBase(name) ?? [])
@@ -31,8 +27,8 @@ export async function recoverSegments(files: GroupFiles, durableEnd: number): Pr
     base = next
   }
   await latch.guard(async () => {
-    const bases = new Set(kept.map(({ base }) => base))
-    for (const base of found.filter((each) => !bases.has(each)))
+    const keptBases = new Set(kept.map(({ base }) => base))
+    for (const base of found.filter((each) => !keptBases.has(each)))
       await disk.remove(new Segment(directory, base).path)
     // Sync before the last segment loses its trailer, so that no removed file can reappear after it.
     if (found.length > 0) await disk.syncDirectory(directory)

@@ -13,6 +13,7 @@ import { announcedBytes, checkedHead, type Frame, frameAt, frameBytes, isIntact 
 
 export const indexStrideBytes = 16 * 1024
 const trailerBytes = 32
+const checksumAt = { index: 24, trailer: 28 }
 const namePattern = /^(\d{16})\.segment$/
 
 /** An entry of the index. */
@@ -91,7 +92,10 @@ export class Segment {
     const at = Math.max(0, (await file.size()) - trailerBytes)
     const trailer = asBuffer(await file.read(at, trailerBytes))
     const isWhole = trailer.length >= trailerBytes
-    if (!isWhole || trailer.readUInt32LE(28) !== crc32(trailer.subarray(0, 28), this.#seed))
+    if (
+      !isWhole ||
+      trailer.readUInt32LE(checksumAt.trailer) !== crc32(trailer.subarray(0, checksumAt.trailer), this.#seed)
+    )
       throw corruptFile(this.path, at, 'its trailer has a checksum mismatch')
     this.end = trailer.readDoubleLE(0)
     this.timeMs = trailer.readDoubleLE(8)
@@ -137,7 +141,10 @@ export class Segment {
   async #readIndex(file: DiskFile): Promise<Float64Array> {
     const footer = asBuffer(await file.read(this.bytes, Math.max(0, (await file.size()) - this.bytes)))
     const indexBytes = footer.length - trailerBytes
-    if (indexBytes < 0 || footer.readUInt32LE(indexBytes + 24) !== crc32(footer.subarray(0, indexBytes)))
+    if (
+      indexBytes < 0 ||
+      footer.readUInt32LE(indexBytes + checksumAt.index) !== crc32(footer.subarray(0, indexBytes))
+    )
       throw corruptFile(this.path, this.bytes, 'its index has a checksum mismatch')
     return Float64Array.from({ length: indexBytes / 8 }, (_, i) => footer.readDoubleLE(8 * i))
   }

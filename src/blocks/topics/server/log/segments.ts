@@ -23,10 +23,8 @@ const minWriteBytes = 256 * 1024
 
 /**
  * The committed batches of one replica of a partition, on disk. They are written after the write-ahead log, which
- * keeps
- * them safe until {@link Segments.sync}. File operations run one at a time, so a read finds every frame appended
- * before
- * it, and no file is removed while it is read.
+ * keeps them safe until {@link Segments.sync}. File operations run one at a time, so a read finds every frame
+ * appended before it, and no file is removed while it is read.
  */
 export class Segments {
   readonly recent = new RecentFrames()
@@ -152,7 +150,7 @@ export class Segments {
     return (await this.#find(isLate, isLate, isLate, 1))[0]?.offset
   }
 
-  /** The offset of a frame from which on there are `bytes`, or a little more. */
+  /** The offset from which the remaining frames have `bytes`, or a little more. `undefined` if all are within that. */
   async offsetOfLast(bytes: number): Promise<number | undefined> {
     let excess = this.bytes - bytes
     if (excess <= 0) return undefined
@@ -225,7 +223,7 @@ export class Segments {
     return segment
   }
 
-  /** Searches for frames. Each condition is false up to some segment, mark or frame, and true from there on. */
+  /** Finds frames by segment, index mark and frame. Each test is false up to some point, and true from there on. */
   #find(
     isIn: (segment: Segment) => boolean,
     isPast: (mark: Mark) => boolean,

@@ -4,7 +4,12 @@ import { maxOpenTransactions, maxProducers } from '../../../model/partition-mode
 import { newestPartition } from './late-appends.ts'
 
 // The SQL functions that create topics and append to them, by the rules of `model/partition-model.ts`. A function
-// returns null for a missing partition, and `[code, message]` for a refusal.
+// returns null for a missing partition, and `[code, message]` for a refusal. Parameters begin with `p_`.
+//
+// `p` is a row of `log_partitions`. It ends at the offset `high`, and readers stop at `stable`. Its `open` maps each
+// producer with an open transaction to `[transaction, first offset]`. `r` is a row of `log_producers`: a producer's
+// last append (`epoch`, `sequence`, and its offset `low`), and its last `ended` transaction. A staged batch comes from
+// a user's SQL transaction, and has no offsets yet. A "late" write releases its locks before it is synced.
 export const appending = `
 -- Returns the number of partitions that the topic has.
 create function log_create(p_settings jsonb) returns int language plpgsql ${entrySettings} as $$

@@ -1,20 +1,33 @@
 import { commitDurably, entrySettings, nowMs } from '../../../../../engines/postgres/sql/block-terms.ts'
 
-// The SQL functions that trim, expire, compact and remove topics. They work in many short steps, so that producers
-// never wait long. A step returns false while more remains.
+// The SQL functions that trim, expire, compact and remove topics. They work in short steps, so that producers never
+// wait long, and a step returns false while more remains. `p` is a row of `log_partitions`, which `log_hold` locks:
+//
+//     start, high     its offsets are [start, high). A batch in `log_batches` has the offsets [low, high)
+//     stable          readers stop here: at the first open transaction, or else at `high`
+//     clean           the last compaction got this far. It began at `cleaned_ms`, and `dirty_bytes` were added since
+//     topic           null once the topic is removed
+
+/** One step deletes about `bytes`, where each row counts as `rowBytes` more than its data. */
+const step = { bytes: 8_000_000, rowBytes: 2_000 }
+/** Retention takes a step once the oldest batch is overdue by `ms`, or the size exceeds the limit by `factor`. */
+const backlog = { ms: 1_000, factor: 1.05 }
+/** A partition that grows slowly is still compacted hourly, and an idle one daily. */
+const compactAfterMs = { growing: 3_600_000, idle: 86_400_000 }
+
 export const deleting = `
 -- Deletes the oldest batches that are before an offset, before a time, or beyond a size. The caller holds the partition.
 create function log_cut(p log_partitions, p_offset bigint, p_time_ms bigint, p_bytes bigint) returns boolean language plpgsql as $$
 declare
   v_start bigint := p.start;
-  v_budget bigint := 8000000;
+  v_budget bigint := ${step.bytes};
   b record;
 begin
   for b in select high, time_ms, octet_length(data) as size from log_batches where part = p.id and high > p.start order by high loop
     exit when v_budget <= 0 or (b.high <= p_offset or b.time_ms < p_time_ms or p.bytes - b.size >= p_bytes) is not true;
     v_start := b.high;
     p.bytes := p.bytes - b.size;
-    v_budget := v_budget - b.size - 2000;
+    v_budget := v_budget - b.size - ${step.rowBytes};
   end loop;
   if v_budget > 0 then v_start := greatest(v_start, p_offset); end if;
   delete from log_batches where part = p.id and high > p.start and high <= v_start;
@@ -43,7 +56,7 @@ begin
   -- Only a backlog is worth a step. Otherwise a busy topic would always have one more batch to delete.
   select p.number into v_number from log_partitions p,
     lateral (select time_ms, octet_length(data) as size from log_batches where part = p.id and high > p.start order by high limit 1) b
-  where p.topic = p_topic and (b.time_ms < v_time_ms - 1000 or p.time_ms < v_time_ms or p.bytes - b.size >= v_bytes * 1.05)
+  where p.topic = p_topic and (b.time_ms < v_time_ms - ${backlog.ms} or p.time_ms < v_time_ms or p.bytes - b.size >= v_bytes * ${backlog.factor})
   order by b.time_ms limit 1;
   if not found then return true; end if;
   perform log_cut(log_hold(p_topic, v_number), null, v_time_ms, v_bytes);
@@ -80,7 +93,7 @@ create function log_claim(p_topic text, p_after int) returns setof log_partition
 begin
   return query update log_partitions set cleaned_ms = greatest(cleaned_ms + 1, ${nowMs}), dirty_bytes = 0 where id = (
     select id from log_partitions where topic = p_topic and number > p_after and bytes > 0
-      and (stable > clean and 2 * dirty_bytes >= bytes or cleaned_ms < ${nowMs} - case when stable > clean then 3600000 else 86400000 end)
+      and (stable > clean and 2 * dirty_bytes >= bytes or cleaned_ms < ${nowMs} - case when stable > clean then ${compactAfterMs.growing} else ${compactAfterMs.idle} end)
       and exists (select from log_topics where name = p_topic and settings ? 'compact')
     order by number limit 1 for no key update
   ) returning *;

@@ -5,6 +5,10 @@ import { newestPartition } from './late-appends.ts'
 // The SQL functions that append to an event stream: the three steps of `events/streams.ts` in one commit. Heads and
 // messages have the same format as on other engines, with 16 links in a block and 100 hashes of 4 characters. So both
 // ways of appending work on one stream, and `migrate` needs no translation.
+//
+// `e` is one append (`SqlEvents`) as JSON. Its `head` and `pending` are the stream's store keys, and its message's
+// batch is `lead`, the value's length, `value` and `trail`. `h` is the stream's head: its `version`, its `partition`,
+// a `block` of links `[version, offset]` to its newest messages, and the hashes of recent append `ids`.
 export const events = (channel: string, marks: Marks): string => `
 ${head('log_head', (key) => `keys where key = ${key}`)}
 ${head('log_flushed_head', marks.keyRow)}
@@ -29,7 +33,7 @@ begin
   return h || jsonb_build_object('ids', jsonb_build_object('since', h->'version', 'hashes', ''));
 end $$;`
 
-/** Adds the appends that followed the first one in the partition. */
+/** Consecutive appends to the held partition (`v_held`) skip its row. This writes their offset and bytes there. */
 const savePartition = `if v_unsaved > 0 then
       update log_partitions set high = v_offset + 1, stable = case when open = '{}' then v_offset + 1 else stable end,
         bytes = bytes + v_unsaved, dirty_bytes = dirty_bytes + v_unsaved where ${newestPartition('id = v_part')};
@@ -55,7 +59,7 @@ const takeOffset = (channel: string, marks: Marks): string => `
       end loop;
     end if;`
 
-/** Sets `v_data` to the message's batch. A full block of links moves from the head into the message. */
+/** Sets `v_data` to the message's batch, with the value's length as a varint. A full block moves into the value. */
 const frameMessage = `
     v_value := decode(e->>'value', 'base64');
     if v_block->15 is not null then

@@ -2,13 +2,13 @@ import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.t
 import type { Marks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { checkDatabase, raiseOvertaken } from './staging.ts'
 
-/** Half of the default `max_locks_per_transaction`. */
+/** A turn is an advisory lock on an event stream. This is half of the default `max_locks_per_transaction`. */
 const maxTurns = 32
 
 const entryAt = (field: string, marks: Marks): string =>
   `(select jsonb_build_object('value', encode(value, 'base64'), 'modRevision', mod_revision) from ${marks.keyRow(`decode(r->>'${field}', 'hex')`)})`
 
-/** The SQL functions by which a call in a user's transaction reads, before it stages its rows. See `JoinedLog`. */
+/** The SQL functions that read in a user's transaction, one for each method of `JoinedLog`. `r` is its JSON. */
 export const joinedReads = (marks: Marks): string => `
 create function log_joined_topic(p_identity text, r jsonb) returns jsonb language plpgsql ${entrySettings} as $$
 begin

@@ -1,5 +1,7 @@
 // The SQL that lets appends to topics share syncs, as the store's writes do. A "late" write releases its locks before
 // it is flushed. Readers of every release stop at the partition's flush mark, so they see only durable messages.
+// The table `flushed` holds the marks: `scope` is a partition's id, and `position` the offset up to which it is
+// durable. The triggers below move the mark for ordinary writes, and the two procedures do so after a late one.
 import { ownTablesOnly } from '../../../../../engines/postgres/sql/commit-triggers.ts'
 import { asOwner, byIndexHere, isLate, lateWrite } from '../../../../../engines/postgres/sql/flush-marks.ts'
 import { endLateWrite } from '../../../../../engines/postgres/sql/shared-syncs.ts'

@@ -3,7 +3,9 @@ import { logRead, logRows } from '../../../../../engines/postgres/sql/sealing.ts
 import { usingMarks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { newestPartition } from './late-appends.ts'
 
-/** The SQL functions that read topics. They lock nothing, unless they find batches staged by users' transactions. */
+// The SQL functions that read topics. They lock nothing, unless they find batches staged by users' transactions.
+// `p` is a row of `log_partitions`, with the offsets [start, high), of which those before `stable` are committed.
+// `log_flushed` cuts it to what is durable. A batch has the offsets [low, high), and its first byte is 1 if compressed.
 export const reading = usingMarks`
 create function log_state(p_topic text, p_number bigint) returns log_partitions language plpgsql ${entrySettings} as $$
 declare

@@ -3,6 +3,7 @@ import { entrySettings, locksStore } from '../../../../../engines/postgres/sql/b
 import { ownTablesOnly } from '../../../../../engines/postgres/sql/commit-triggers.ts'
 import type { Marks } from '../../../../../engines/postgres/sql/without-marks.ts'
 
+/** Refuses a transaction that is open on another database than the store's. */
 export const checkDatabase = `if p_identity <> (${identityQuery('log_migrations')}) then return '"foreign"'; end if;`
 
 export const raiseOvertaken = (
@@ -12,6 +13,8 @@ export const raiseOvertaken = (
 
 // The SQL functions that stage messages and events in a user's transaction. They only insert rows of their own, so
 // the transaction locks nothing while it is open. A string result is a refusal.
+// `e` is an append (`SqlEvents`) as JSON, and `h` the durable head of its stream. `v_own` is the version that this
+// transaction has already staged. At the commit, a deferred trigger appends the events, or fails if it was overtaken.
 export const staging = `
 -- It reads no partition: the transaction's snapshot may be older than the topic. See log_hold for the rest.
 create function log_stage(p_identity text, p_request jsonb) returns jsonb language plpgsql ${entrySettings} as $$
