@@ -158,92 +158,54 @@ export const families = [
 
 export type Family = (typeof families)[number]
 
-export class ActorKeys {
-  readonly name: string
-  readonly root: string
-  readonly schema: string
-  readonly pins: string
-  readonly finishing: string
-  readonly kind: string
-  readonly parts: string
-  readonly live: string
-  readonly hosts: string
-  readonly owners: string
-  readonly metrics: string
-  readonly gates: string
-  readonly receipts: string
-  readonly results: string
-  readonly mail: string
-  readonly crashes: string
-  readonly homes: string
-  readonly mover: string
-  readonly relays: string
-  readonly identity: string
-  readonly stamp: string
-  readonly paused: string
+export type ActorKeys = ReturnType<typeof actorKeys>
 
-  constructor(name: string) {
-    const { root, kind, owners } = placementKeys(name)
-    this.name = name
-    this.root = root
-    this.schema = `${root}live/schema`
-    this.pins = `${root}live/pins/`
-    this.finishing = `${root}live/finishing/`
-    this.kind = kind
-    this.parts = `${root}parts`
-    this.live = `${root}live/`
-    this.hosts = `${root}live/hosts/`
-    this.owners = owners
-    this.metrics = `${root}figures/`
-    this.gates = `${root}gates/`
-    this.receipts = `${root}receipts/`
-    this.results = `${root}results/`
-    this.mail = `${root}mail/`
-    this.crashes = `${root}crashes/`
-    this.homes = `${root}live/homes`
-    this.mover = `${root}live/mover`
-    this.relays = `${root}live/relays`
-    this.identity = `${root}home/name`
-    this.stamp = `${root}home/mover`
-    this.paused = `${root}home/paused`
-  }
-
-  owner(partition: number): string {
-    return `${this.owners}${partition}`
-  }
-
-  fence(partition: number): string {
-    return `${this.root}fence/${partition}`
-  }
-
-  pair(home: string): string {
-    return `${this.root}home/pair/${home}`
-  }
-
-  owns(kind: string, name: string): string {
-    return `${this.live}owns/${kind}/${encodeURIComponent(name)}`
-  }
-
-  reach(host: string): string {
-    return `${this.metrics}${host}/homes`
-  }
-
-  /** Maps a written key to its place in a spread type's home, so that it moves with the writing partition. */
-  inHome(partition: number, key: string): string {
-    if (key.startsWith(this.results)) return this.of('kept', partition, key.slice(this.results.length))
-    if (!key.startsWith(this.mail)) return key
-    const rest = key.slice(this.mail.length)
-    return Number.parseInt(rest, 10) === partition ? key : this.of('relay', partition, `/${rest}`)
-  }
-
+export function actorKeys(name: string) {
+  const { root, kind, owners } = placementKeys(name)
+  const results = `${root}results/`
+  const mail = `${root}mail/`
   /** A partition's prefix in a family of keys, followed by `text`. */
-  of(family: Family, partition: number, text = ''): string {
-    return `${this.root}${family}/${partition}/${byteStringFromText(text)}`
-  }
-
-  data(partition: number, id: string, text = ''): string {
-    return this.of('data', partition, `${id}\t${text}`)
-  }
+  const of = (family: Family, partition: number, text = ''): string =>
+    `${root}${family}/${partition}/${byteStringFromText(text)}`
+  return {
+    name,
+    root,
+    kind,
+    owners,
+    results,
+    mail,
+    schema: `${root}live/schema`,
+    pins: `${root}live/pins/`,
+    finishing: `${root}live/finishing/`,
+    parts: `${root}parts`,
+    live: `${root}live/`,
+    hosts: `${root}live/hosts/`,
+    metrics: `${root}figures/`,
+    gates: `${root}gates/`,
+    receipts: `${root}receipts/`,
+    crashes: `${root}crashes/`,
+    homes: `${root}live/homes`,
+    mover: `${root}live/mover`,
+    relays: `${root}live/relays`,
+    identity: `${root}home/name`,
+    stamp: `${root}home/mover`,
+    paused: `${root}home/paused`,
+    owner: (partition: number) => `${owners}${partition}`,
+    fence: (partition: number) => `${root}fence/${partition}`,
+    pair: (home: string) => `${root}home/pair/${home}`,
+    owns: (workKind: string, workName: string) =>
+      `${root}live/owns/${workKind}/${encodeURIComponent(workName)}`,
+    reach: (host: string) => `${root}figures/${host}/homes`,
+    of,
+    data: (partition: number, id: string, text = '') => of('data', partition, `${id}\t${text}`),
+    /** Maps a written key to its place in a spread type's home, so that it moves with the writing partition. */
+    inHome(partition: number, key: string): string {
+      if (key.startsWith(results)) return of('kept', partition, key.slice(results.length))
+      if (!key.startsWith(mail)) return key
+      const rest = key.slice(mail.length)
+      return Number.parseInt(rest, 10) === partition ? key : of('relay', partition, `/${rest}`)
+    },
+  } as const
 }
 
 /** Text that sorts like the whole number. */

@@ -9,7 +9,7 @@ import { checkedName, keySegment } from '../../core/block/names.ts'
 import { acceptedData, checkedSchemas } from '../../core/messages/types/checked-data.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import type { NamedSchemas, SchemaResult, StandardSchema } from '../../core/schemas/standard-schema.ts'
-import { ActorKeys } from './actor-keys.ts'
+import { type ActorKeys, actorKeys } from './actor-keys.ts'
 import type { ActorContextMethods, ActorsOptions } from './actor-types.ts'
 import type { ActorTarget } from './effect-types.ts'
 import { RetryPolicy } from './retry-policy.ts'
@@ -31,6 +31,7 @@ type AnyMethod = AnyOptions['methods'][string]
 const maxParts = 32
 const maxPartitions = 1_024
 const maxDepth = 200
+const maxPrefixChars = 2_400
 const optionNames = [
   ...['state', 'methods', 'schemas', 'wake', 'sleep', 'prefix', 'partitions', 'watched', 'keepKeysFor'],
   ...['attempts', 'backoff', 'timeout', 'readOnly', 'targets', 'version', 'migrate', 'copyValues'],
@@ -72,10 +73,9 @@ export class ActorKind {
 
   constructor(name: string, options: AnyOptions) {
     this.name = name
-    this.keys = new ActorKeys(name)
+    this.keys = actorKeys(name)
     assertKnownOptions(options, optionNames)
-    const { state, methods, wake, sleep, partitions, migrate } = options
-    const { copyValues = false } = options
+    const { state, methods, wake, sleep, partitions, migrate, copyValues = false } = options
     const { prefix = `/actors/${keySegment('name', name)}/` } = options
     if (checkedPrefix(prefix).startsWith('/althing/'))
       throw invalidArgument('prefix', prefix, "outside of '/althing/'")
@@ -254,7 +254,7 @@ function checkedTargets(targets: readonly ActorTarget[] = []): ActorTarget[] {
 }
 
 function checkedPrefix(prefix: string): string {
-  if (typeof prefix === 'string' && prefix.length > 0 && prefix.length <= 2_400) return prefix
+  if (typeof prefix === 'string' && prefix.length > 0 && prefix.length <= maxPrefixChars) return prefix
   throw invalidArgument('prefix', prefix, "a key prefix, such as '/shop/'")
 }
 

@@ -12,7 +12,8 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { storedNames } from '../../core/messages/stored-names.ts'
 import { textOfKey } from '../../core/store/keys.ts'
 import {
-  ActorKeys,
+  type ActorKeys,
+  actorKeys,
   actorsPrefix,
   type Family,
   type KindRecord,
@@ -38,7 +39,7 @@ export async function findLayout(
   name: string,
   call?: CallOptions,
 ): Promise<Layout | undefined> {
-  const keys = new ActorKeys(name)
+  const keys = actorKeys(name)
   const wanted = [keys.kind, keys.homes, keys.parts, keys.schema]
   const [kind, homes, ...partLists] = await readKeys(store, wanted, call)
   const { partitions, prefix } = (kind && objectFromBytes<KindRecord>(kind.value)) ?? {}
@@ -78,6 +79,7 @@ export async function withLayout<T>(
   }
 }
 
+/** Returns a page of the ids that have a state field, a collection or a timer. */
 export async function listActors(
   access: HomeAccess,
   name: string,

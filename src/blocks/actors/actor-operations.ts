@@ -6,7 +6,7 @@ import { type Describes, operationsOn } from '../../core/block/operation.ts'
 import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { endingStates } from '../../core/block/owned-work.ts'
 import { findActors, listActors, readLayout } from './actor-listing.ts'
-import { readKnownKind, readOverview } from './actor-overview.ts'
+import { readKind, readOverview, shareOf } from './actor-overview.ts'
 import type { ActorHomeOverview, ActorHostOverview, ActorKindOverview } from './actor-types.ts'
 import { listDeadLetters, resolveDeadLetter, resolveDeadLetters } from './dead-letters.ts'
 import type { ActorDeadLetter } from './effect-types.ts'
@@ -185,7 +185,8 @@ export const operations = {
     summary: 'list the hosts of an actor type with their partitions and loaded actors',
     input: { name },
     answer: z.array(host),
-    run: async (context, { name }, call) => (await readKnownKind(context, name, call)).hosts,
+    run: async (context, { name }, call) =>
+      (await readKind(context, await readLayout(context.store, name, call), call)).hosts,
     show: (hosts) =>
       hosts.length === 0
         ? 'no process hosts these actors, so calls wait; call host() in at least one\n'
@@ -197,22 +198,11 @@ export const operations = {
   homes: read({
     summary: "list the stores that hold an actor type's partitions, with the move in progress",
     input: { name },
-    answer: z.array(
-      z.object({
-        name: z.string(),
-        partitions: whole,
-        incoming: whole.describe('partitions that are being copied to this home'),
-      }),
-    ),
+    answer: z.array(home.pick({ name: true, partitions: true, incoming: true })),
     run: async ({ store }, { name }, call) => {
-      const { homes, partitions } = await readLayout(store, name, call)
-      if (homes === undefined) return [{ name: mainHome, partitions, incoming: 0 }]
-      const { names, of, move } = homes
-      return names.map((home) => ({
-        name: home,
-        partitions: of.filter((each) => each === home).length,
-        incoming: move?.to === home ? move.partitions.filter((each) => of[each] !== home).length : 0,
-      }))
+      const layout = await readLayout(store, name, call)
+      const onlyMain = [{ name: mainHome, partitions: layout.partitions, incoming: 0 }]
+      return layout.homes?.names.map((each) => shareOf(layout, each)) ?? onlyMain
     },
     show: (homes) =>
       formatTable([

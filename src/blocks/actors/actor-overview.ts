@@ -9,8 +9,8 @@ import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { storedNames } from '../../core/messages/stored-names.ts'
 import { actorsPrefix, type Family, type HostMetricsRecord } from './actor-keys.ts'
-import { findLayout, type Layout, readLayout } from './actor-listing.ts'
-import type { ActorHomeOverview, ActorKindOverview } from './actor-types.ts'
+import { findLayout, type Layout } from './actor-listing.ts'
+import type { ActorKindOverview } from './actor-types.ts'
 import { viewOf } from './directory.ts'
 import { type HomesRecord, mainHome } from './homes/home-map.ts'
 import { type HomeAccess, Locator } from './homes/locator.ts'
@@ -19,6 +19,7 @@ type Backlog = Pick<ActorKindOverview, 'tells' | 'effects' | 'deadLetters'>
 
 /** How long to wait for one home (a store of a spread type). A home that is down must not hide the others. */
 const homeTimeoutMs = 3_000
+const typesPerRound = 16
 
 /** Every actor type by name, in key order. */
 export async function readLayouts(store: Store, call: CallOptions = {}): Promise<Map<string, Layout>> {
@@ -31,27 +32,17 @@ export async function readLayouts(store: Store, call: CallOptions = {}): Promise
 }
 
 export async function readOverview(access: HomeAccess, call: CallOptions): Promise<ActorKindOverview[]> {
-  const layouts = [...(await readLayouts(access.store, call))]
+  const layouts = [...(await readLayouts(access.store, call)).values()]
   const kinds: ActorKindOverview[] = []
   while (layouts.length > 0) {
-    const reads = layouts.splice(0, 16).map(([name, layout]) => readKind(access, name, layout, call))
+    const reads = layouts.splice(0, typesPerRound).map((layout) => readKind(access, layout, call))
     kinds.push(...(await Promise.all(reads)))
   }
   return kinds.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** Rejects with `not-found` if the type has never been used. */
-export async function readKnownKind(
+export async function readKind(
   access: HomeAccess,
-  name: string,
-  call: CallOptions,
-): Promise<ActorKindOverview> {
-  return await readKind(access, name, await readLayout(access.store, name, call), call)
-}
-
-async function readKind(
-  access: HomeAccess,
-  name: string,
   layout: Layout,
   call: CallOptions,
 ): Promise<ActorKindOverview> {
@@ -76,7 +67,7 @@ async function readKind(
     awake: awake.get(keys.metrics + id) ?? 0,
   }))
   return {
-    name,
+    name: keys.name,
     prefix,
     partitions,
     unowned: view.owners.filter((owner) => owner === undefined).length,
@@ -89,26 +80,25 @@ async function readKind(
   }
 }
 
-async function readHome(
-  access: HomeAccess,
-  layout: Layout,
-  name: string,
-  call: CallOptions,
-): Promise<ActorHomeOverview> {
+/** Counts the partitions that a home serves, and those that are being copied to it. */
+export function shareOf(layout: Layout, name: string) {
   const { of, move } = layout.homes as HomesRecord
-  const partitions = of.filter((each) => each === name).length
   const incoming = move?.to === name ? copiesIn(layout, name).length : 0
+  return { name, partitions: of.filter((each) => each === name).length, incoming }
+}
+
+async function readHome(access: HomeAccess, layout: Layout, name: string, call: CallOptions) {
+  const share = shareOf(layout, name)
   const timeoutMs = Math.min(homeTimeoutMs, call.timeoutMs ?? Infinity)
   const late = () => refusal('timeout', `no answer within ${timeoutMs} ms`)
   const limit = new WaitLimit().endWith(call.signal).endAfter(access.world, timeoutMs, late)
   try {
     const opening = new Locator(access, layout.keys, layout.homes).open(name)
     const reading = opening.then((store) => readBacklog(store, layout, name, { timeoutMs }))
-    const backlog = await untilAborted(reading, limit.signal, ({ reason }) => reason)
-    return { name, partitions, incoming, ...backlog }
+    return { ...share, ...(await untilAborted(reading, limit.signal, ({ reason }) => reason)) }
   } catch (error) {
     if (call.signal?.aborted === true) throw error
-    return { name, partitions, incoming, tells: 0, effects: 0, deadLetters: 0, error: errorText(error) }
+    return { ...share, tells: 0, effects: 0, deadLetters: 0, error: errorText(error) }
   } finally {
     limit.dispose()
   }

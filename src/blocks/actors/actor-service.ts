@@ -18,7 +18,6 @@ import { assertGuarantees, type Requirements } from '../../core/block/guarantees
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import type { NamedSchemas } from '../../core/schemas/standard-schema.ts'
 import type { TopicService } from '../topics/topic-service.ts'
-import type { EffectRecord } from './actor-keys.ts'
 import { ActorKind, type AnyOptions } from './actor-kind.ts'
 import { type ActorParts, builtIn, traceInChain, type ClientState } from './actor-parts.ts'
 import type {
@@ -319,12 +318,7 @@ class OpenActors {
     return this.#callOnceLoaded(id, method, input, options)
   }
 
-  async #callOnceLoaded(
-    id: string,
-    method: string,
-    input: unknown,
-    options?: ActorCallOptions,
-  ): Promise<unknown> {
+  async #callOnceLoaded(...[id, method, input, options]: Parameters<OpenActors['call']>): Promise<unknown> {
     const given = asGiven(input)
     return await (await this.#load()).call(id, method, given, options)
   }
@@ -344,10 +338,8 @@ class OpenActors {
     const flushed = this.#caller?.local?.silo?.writer.flushed()
     if (flushed !== undefined)
       await settledWithin(this.#parts.world, flushed, call.timeoutMs ?? this.#parts.kind.callMs)
-    const { deliverPendingStarts } = await lateModule(() => import('./delivery/starts.ts'))
-    const isWanted = (effect: EffectRecord, workId: string) =>
-      workId === id && effect.type === kind && effect.target === name
-    await deliverPendingStarts(this.#parts, isWanted, call, { urgency })
+    const { deliverPendingStarts, startOf } = await lateModule(() => import('./delivery/starts.ts'))
+    await deliverPendingStarts(this.#parts, startOf({ kind, name, id }), call, { urgency })
   }
 
   async #loadPeeker(): Promise<Peeker> {

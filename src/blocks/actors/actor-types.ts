@@ -25,17 +25,11 @@ import type {
 export interface Actor<State extends object, Memory = undefined> {
   /** The id that the actor was called with. */
   readonly id: string
-  /**
-   * A fencing token that increases whenever the actor moves to another host. Send it with writes to other
-   * systems.
-   */
+  /** A fencing token that increases whenever the actor moves to another host. Send it with writes to other systems. */
   readonly token: number
   /** The durable state, including this call's changes. It is frozen: change it with {@link Actor.set}. */
   readonly state: Readonly<State>
-  /**
-   * The value that `wake` returned. It lasts while the actor is loaded, and is neither stored nor rolled
-   * back.
-   */
+  /** The value that `wake` returned. It lasts while the actor is loaded, and is neither stored nor rolled back. */
   readonly memory: Memory
   /**
    * Fires if the method is cancelled, exceeds its `timeout`, or its host loses the actor. The method's changes
@@ -152,9 +146,8 @@ export interface ActorsOptions<
   /** The methods, by name. Each receives the actor and the caller's input. */
   readonly methods: Methods
   /**
-   * How long a method may run before `self.signal` fires and the call fails with `timeout`. Setting it also
-   * lets calls wait that long. At most `'1d'`. Default: no limit, but a method is reported as stuck after
-   * five minutes.
+   * How long a method may run before `self.signal` fires and the call fails with `timeout`. Setting it also lets
+   * calls wait that long. At most `'1d'`. Default: no limit, but a method is reported as stuck after five minutes.
    */
   readonly timeout?: Duration
   /**
@@ -220,9 +213,7 @@ export interface ActorHostOptions {
    * Deno then reach only the type that was hosted last.
    */
   readonly listen?: string
-  /**
-   * The address that other processes connect to, if it differs from `listen`. Port 0 means the bound port.
-   */
+  /** The address that other processes connect to, if it differs from `listen`. Port 0 means the bound port. */
   readonly advertise?: string
   /**
    * This process's instance id in service discovery. A gateway rule with `actor` then sends requests straight
@@ -236,14 +227,11 @@ export interface ActorHostOptions {
   readonly ttl?: Duration
   /** An actor is unloaded after this long without a call. Default `'1m'`. */
   readonly idle?: Duration
-  /**
-   * The maximum number of loaded actors. Beyond it, the least recently used are unloaded. Default 100,000.
-   */
+  /** The maximum number of loaded actors. Beyond it, the least recently used are unloaded. Default 100,000. */
   readonly maxAwake?: number
   /**
-   * How long a write, or the loading of an actor, may wait to be batched under load. Higher values save CPU
-   * time. At most `'1s'`. Default: 10 ms, or 20 ms while commits take more than 2.5 ms. A lone caller never
-   * waits.
+   * How long a write, or the loading of an actor, may wait to be batched under load. Higher values save CPU time. At
+   * most `'1s'`. Default: 10 ms, or 20 ms while commits take more than 2.5 ms. A lone caller never waits.
    */
   readonly linger?: Duration
   /**
@@ -354,8 +342,7 @@ export interface Actors<Methods extends Readonly<Record<string, (self: never, in
     options?: ActorCallOptions,
   ): Promise<Awaited<ReturnType<Methods[Name]>>>
   /**
-   * Stores a one-way call, and resolves without waiting for the actor. The method runs even if this process
-   * exits.
+   * Stores a one-way call, and resolves without waiting for the actor. The method runs even if this process exits.
    *
    * @example
    * ```ts

@@ -3,7 +3,7 @@ import { putJson } from '../../core/block/key-operations.ts'
 import { overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
-import { ActorKeys } from './actor-keys.ts'
+import { actorKeys } from './actor-keys.ts'
 import { ActorKind } from './actor-kind.ts'
 import { type ActorParts, builtIn } from './actor-parts.ts'
 import { clientStateOf } from './actor-service.ts'
@@ -68,7 +68,7 @@ test('a stored destroy discards an earlier tell that a move has given the same r
     let runs = 0
     script((self) => (++runs === 1 ? Promise.reject(new Error('busy')) : self.set('count', 100)))
     await host.close()
-    const keyOf = (index: number) => new ActorKeys('counters').of('mail', 0, `${index}`)
+    const keyOf = (index: number) => actorKeys('counters').of('mail', 0, `${index}`)
     const then = mail.map((each, index) => putJson(keyOf(index), { id: 'ada', from: `${index}`, ...each }))
     await app.store.txn({ then })
     await counters.host()
@@ -117,7 +117,7 @@ test('a process that has told very many actors finds its unhandled tells in the 
     await counters.tell('ada', 'add', 1)
     const kind = new ActorKind('counters', { state: {}, methods: {} })
     const sent = SentTells.of({ ...app, kind, client: clientStateOf(app.store) } as unknown as ActorParts)
-    for (const id of idsOf(10_000)) sent.add(id, new ActorKeys('counters').of('mail', 0, sent.nextOrder()), 1)
+    for (const id of idsOf(10_000)) sent.add(id, actorKeys('counters').of('mail', 0, sent.nextOrder()), 1)
     let isHandled = false
     const handled = sent.untilHandled('ada', new AbortController().signal).then(() => (isHandled = true))
     await sleep(app.world, 3_000)

@@ -35,9 +35,7 @@ export interface StreamServiceOptions extends ServiceOptions {
 
 /** Options for `streams.savepoint`. */
 export interface SavepointOptions extends CallOptions {
-  /**
-   * Stops the job permanently at the savepoint, so that its successor repeats no results. Default: `false`.
-   */
+  /** Stops the job permanently at the savepoint, so that its successor repeats no results. Default: `false`. */
   readonly stop?: boolean
 }
 
@@ -54,9 +52,7 @@ const eventId = /^(@\d{1,16}\/.{0,1024}|[^@].{0,254}\/\d{1,6}\/\d{1,16})$/s
 const loadOverview = () => lateModule(() => import('./jobs/job-overview.ts'))
 const loadSavepoints = () => lateModule(() => import('./jobs/savepoints.ts'))
 
-/**
- * Runs stateful pipelines over topics, by default with exactly-once results. Available as `althing.streams`.
- */
+/** Runs stateful pipelines over topics, by default with exactly-once results. Available as `althing.streams`. */
 export class StreamService extends Service {
   readonly #options: StreamServiceOptions
   readonly #paneAggregates: JobParts['paneAggregates'] = new Map()
@@ -103,8 +99,7 @@ export class StreamService extends Service {
   }
 
   /**
-   * Returns a job's stages with their rates, lag, watermarks and backpressure. Throws `not-found` for an
-   * unknown job.
+   * Returns a job's stages with their rates, lag, watermarks and backpressure. Throws `not-found` for an unknown job.
    */
   async describe(name: string, options: CallOptions = {}): Promise<JobDescription> {
     checkStreamName('name', name)
@@ -189,9 +184,7 @@ export class StreamService extends Service {
     )
   }
 
-  /**
-   * Deletes a savepoint. Throws `conflict` while a job that started from it has yet to copy its state.
-   */
+  /** Deletes a savepoint. Throws `conflict` while a job that started from it has yet to copy its state. */
   async removeSavepoint(savepoint: string, options: CallOptions = {}): Promise<void> {
     checkStreamName('savepoint', savepoint)
     await this.#withCall(options, async (call) =>

@@ -131,10 +131,7 @@ export interface DeadLetter extends BadEvent {
   readonly stage: string
   /** The error message. */
   readonly error: string
-  /**
-   * The failing function's input, with non-JSON values tagged as in `althing streams state`. Omitted above
-   * 500 kB.
-   */
+  /** The failing function's input, with non-JSON values tagged as in `althing streams state`. Omitted above 500 kB. */
   readonly data?: unknown
 }
 
@@ -171,9 +168,7 @@ export interface ProcessContext<State, Out> extends EventInfo {
 
 /** Options for `streams.run`. */
 export interface JobOptions {
-  /**
-   * The number of parallel instances of each operator after `keyBy(fn)`. Fixed at the first run. Default: 4.
-   */
+  /** The number of parallel instances of each operator after `keyBy(fn)`. Fixed at the first run. Default: 4. */
   readonly partitions?: number
   /** Where state is kept: `'store'` (default), or `'file:FOLDER'`, which every process of the job must reach. Fixed when the job first runs. */
   readonly checkpoints?: string
@@ -186,9 +181,8 @@ export interface JobOptions {
   /** `'end'`: a batch run. It reads what the topics held when the job first ran, closes all windows, and finishes. */
   readonly until?: 'end'
   /**
-   * The delivery guarantee. Default: `'exactly-once'`. `'at-least-once'` lets a job run on Redis or NATS, or
-   * on Kafka without transactions; events may then count twice after a crash. Built-in logs are always
-   * exactly-once.
+   * The delivery guarantee. Default: `'exactly-once'`. `'at-least-once'` lets a job run on Redis or NATS, or on Kafka
+   * without transactions; events may then count twice after a crash. Built-in logs are always exactly-once.
    */
   readonly delivery?: 'exactly-once' | 'at-least-once'
   /**
@@ -213,18 +207,13 @@ export interface JobOptions {
 /** The status of one operator or source in a job. */
 export interface StageDescription {
   readonly name: string
-  /**
-   * The type of stage: `source`, `window`, `session`, `aggregate`, `distinct`, `process`, `join` or `lookup`.
-   */
+  /** The type of stage: `source`, `window`, `session`, `aggregate`, `distinct`, `process`, `join` or `lookup`. */
   readonly kind: string
   /** The topics and stages that this stage reads from. */
   readonly inputs: readonly ({ readonly topic: string } | { readonly stage: string })[]
   /** The topics that this stage publishes to. */
   readonly sinks: readonly string[]
-  /**
-   * The backpressure status: `'origin'` if this stage is the bottleneck, or `'held'` if it waits for a later
-   * one.
-   */
+  /** The backpressure status: `'origin'` if this stage is the bottleneck, or `'held'` if it waits for a later one. */
   readonly pressure: 'none' | 'origin' | 'held'
   /** The partition that holds back the watermark. Absent if no input partition is behind. */
   readonly slowest?: SlowestPartition | undefined

@@ -30,10 +30,7 @@ export class Flow {
     this.#graph = graph
   }
 
-  /**
-   * Reads a topic as a stream. Throws `invalid-argument` if called twice for a topic; reuse the stream
-   * instead.
-   */
+  /** Reads a topic as a stream. Throws `invalid-argument` if called twice for a topic; reuse the stream instead. */
   from<Data>(topic: Topic<Data>, options: SourceOptions<Data> = {}): Stream<Data> {
     const origin = { topic, settings: sourceSettings(options as SourceOptions<unknown>) }
     return new Stream(this.#graph, [{ origin, steps: [], isPartitioned: true }])
@@ -106,9 +103,8 @@ export class Stream<Data> {
   }
 
   /**
-   * Groups events by key, for stateful operators. With a function, events are repartitioned through an
-   * internal topic. Without one they keep their keys, which avoids that step if the source topic is
-   * partitioned by key.
+   * Groups events by key, for stateful operators. With a function, events are repartitioned through an internal
+   * topic. Without one they keep their keys, which avoids that step if the source topic is partitioned by key.
    */
   keyBy(keyOf?: (data: Data, event: EventInfo) => string | number): KeyedStream<Data> {
     if (keyOf !== undefined) checkFunction('keyBy', keyOf)
@@ -193,9 +189,7 @@ export class KeyedStream<Data> extends Stream<Data> {
     })
   }
 
-  /**
-   * Deduplicates by key: keeps the first event, and drops others less than `within` from it in event time.
-   */
+  /** Deduplicates by key: keeps the first event, and drops others less than `within` from it in event time. */
   distinct(name: string, options: { readonly within: Duration }): Results<Data, Data> {
     const withinMs = withinMsOf(options, 1)
     return this.#operator(name, { shape: { kind: 'distinct' }, create: (parts) => distinct(parts, withinMs) })

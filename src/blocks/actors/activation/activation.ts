@@ -21,8 +21,9 @@ export class ActivationExtras {
   records: Map<string, unknown> | undefined
   /** Read-only methods that are running. */
   readers: TransientSet<Attempt> | undefined
-  /** Requests to cancel, which wait for the end of the running method. */
+  /** Requests to cancel the running method. They are answered once it has ended. */
   cancels: Request[] | undefined
+  /** Set while the actor stays on this host to finish a method. It then fences the actor's writes. */
   fence: LateFence | undefined
   /** How many redo logs the actor has written. A reader that sees it change reads again. */
   redoCount = 0

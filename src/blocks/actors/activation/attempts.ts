@@ -1,5 +1,5 @@
-// Runs actors' methods. An attempt is one run of a method, and gets exactly one outcome. Its changes go to the
-// `Writer`, which answers the caller once they are stored. A request with a `mailKey` is a stored tell or timer.
+// Runs actors' methods. An attempt is one run of a method, and gets exactly one outcome. Its `Turn` collects its
+// changes. They go to the `Writer`, which answers the caller once they are stored. A `mailKey` marks a tell or timer.
 import { TransientSet } from '../../../core/base/transient.ts'
 import type { AlthingError } from '../../../core/contracts/errors.ts'
 import { noteFailure } from '../../../core/contracts/tracing.ts'
@@ -38,7 +38,7 @@ export interface Attempt {
   unname?: (() => void) | undefined
 }
 
-/** A `stopped` method was cancelled or timed out. */
+/** How a method ended: within `quickMs`, later, or `stopped` by a cancel or a timeout. */
 type Ending = 'quick' | 'slow' | 'stopped'
 
 /** A method that takes less than this is cheap to run again. */
@@ -183,35 +183,27 @@ export class Attempts {
     }, fail)
   }
 
-  /** Turns an HTTP error response that a tell or timer returns into a failure, since no caller would read it. */
-  #failIfErrorResponse(answer: Answer): Answer {
-    const { request, isThrown, value } = answer
-    if (isThrown || request.mailKey === undefined) return answer
-    const error = responseError(value)
-    return error === undefined ? answer : answerOf(request, true, error)
-  }
-
+  /** Commits the changes of a method that has ended, unless it threw, and has the request answered. */
   #finish(actor: Activation, turn: Turn, original: Answer, ending: Ending, isReader: boolean): void {
-    const returned = this.#failIfErrorResponse(original)
+    const returned = failIfErrorResponse(original)
     const { request, isThrown, value } = returned
+    const { method, mailKey } = request
     const write = isReader ? undefined : Turn.end(turn)
     if (isThrown) noteFailure(value, request.operation)
     // Log only what nobody else reports: a local caller gets the stack, and a tell is logged by its delivery.
     // A `reject` is a deliberate answer.
     const isUnexpected = isThrown && ending !== 'stopped' && retryHintOf(value).reason !== 'rejected'
-    if (isUnexpected && request.isAwaitedHere !== true && request.mailKey === undefined)
-      this.#silo.warn('a method of an actor threw', value, {
-        id: actor.id,
-        method: shownMethod(request.method),
-      })
+    if (isUnexpected && request.isAwaitedHere !== true && mailKey === undefined)
+      this.#silo.warn('a method of an actor threw', value, { id: actor.id, method: shownMethod(method) })
     if (actor.phase === 'gone') return request.again(false)
     const key = isReader || (ending === 'quick' && isLongCall(request)) ? undefined : request.key
-    const commits = !isThrown && (write ?? key ?? request.mailKey) !== undefined
-    const answer = commits ? this.#commit(turn, returned) : returned
+    // Even without changes, a keyed call must store its receipt, and a tell must be deleted.
+    const mustCommit = !isThrown && (write ?? key ?? mailKey) !== undefined
+    const answer = mustCommit ? this.#commit(turn, returned) : returned
     const followUp = answer.isThrown ? request.afterFailure?.(answer.value) : undefined
     if (followUp !== undefined) return this.start(actor, followUp, false)
     // A failed tell is refused at once, so that the sender's next tell does not overtake it.
-    if (answer.isThrown && request.mailKey !== undefined) request.refuse(answer.value)
+    if (answer.isThrown && mailKey !== undefined) request.refuse(answer.value)
     else if (ending === 'stopped') request.fail(value)
     else this.#silo.writer.answer(actor, answer)
     if (isReader) return
@@ -229,12 +221,13 @@ export class Attempts {
     }
   }
 
-  /** Stores the outcome of a remote call that left no receipt, and then confirms the requests to cancel it. */
+  /** Stores the outcome of a remote call that left no receipt, so that a resend gets it. Then confirms any cancels. */
   #record(actor: Activation, answer: Answer, ending: Ending): void {
     const { request, isThrown, receipt } = answer
     const cancels = actor.takeCancels()
     const isUnrecorded = request.isRemote === true && receipt === undefined
-    // A second run would be costly or wrong, or the caller is already resending. So the next owner must know.
+    // A deadline of 0 means that the caller is already resending. Then, or after a costly run, the next owner must
+    // know.
     const mustBeStored = isUnrecorded && (ending !== 'quick' || request.deadlineMs === 0)
     const isRemembered = mustBeStored || (isUnrecorded && isThrown)
     if (!isRemembered && cancels === undefined) return
@@ -252,4 +245,11 @@ export class Attempts {
 function isPlainRead({ phase, lastWrite }: Activation, { key, mailKey }: Request, turn: Turn): boolean {
   if (phase !== 'running' || Turn.end(turn) !== undefined) return false
   return lastWrite === undefined && key === undefined && mailKey === undefined
+}
+
+/** Turns an HTTP error response that a tell or timer returns into a failure, since no caller would read it. */
+function failIfErrorResponse(answer: Answer): Answer {
+  const { request, isThrown, value } = answer
+  const error = isThrown || request.mailKey === undefined ? undefined : responseError(value)
+  return error === undefined ? answer : answerOf(request, true, error)
 }

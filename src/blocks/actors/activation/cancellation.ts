@@ -29,7 +29,7 @@ export function stopForDestroy(silo: Silo, actor: Activation, request: Request):
   interrupt(silo, actor, request)
 }
 
-/** Checks one attempt at each tick. Without a `request` it is a `wake`, and without a `turn` it runs no method. */
+/** Ends an overdue attempt, at each tick. Without a `request` it is a `wake`; without a `turn`, a receipt lookup. */
 export function enforceTimeout(silo: Silo, attempt: Attempt, nowMs: number): void {
   const { actor, request, turn, stop, isReader } = attempt
   if (stop !== undefined) {
@@ -41,6 +41,7 @@ export function enforceTimeout(silo: Silo, attempt: Attempt, nowMs: number): voi
   if (request === undefined && nowMs - attempt.sinceMs >= actorLimits.unwindMs && awaitsDestroy(actor))
     return silo.attempts.end(attempt, true, lostChanges(actor.id, 'it is being destroyed'))
   if (silo.kind.timeoutMs === Infinity) return reportIfSlow(silo, attempt, nowMs - attempt.sinceMs)
+  // A `wake` or a receipt lookup gets at least the time of the longest call.
   const limitMs = Math.max(silo.kind.timeoutMs, turn === undefined ? actorLimits.maxTimeoutMs : 0)
   if (nowMs - attempt.sinceMs < limitMs || (turn === undefined && actor.lastWrite !== undefined)) return
   const error = methodTimeout(actor.id, request?.method ?? 'wake', limitMs)
@@ -72,13 +73,13 @@ function reportIfSlow({ parts, kind }: Silo, attempt: Attempt, forMs: number): v
 }
 
 /** Fires the running method's signal. Returns false if nothing is running that the request `by` may stop. */
-function interrupt(silo: Silo, actor: Activation, by: Request): boolean {
+function interrupt(silo: Silo, actor: Activation, cause: Request): boolean {
   const { attempt } = actor
   if (attempt?.turn === undefined || attempt.request === undefined) return false
   const { method, input } = attempt.request
   if (method === builtIn.destroy || method === builtIn.recordFailure) return false
   const isFindingTimer = method === builtIn.fireTimer && (input as Firing).timer === undefined
-  if (isFindingTimer && by.method === builtIn.cancel) return false
+  if (isFindingTimer && cause.method === builtIn.cancel) return false
   attempt.stop = { error: cancellation(actor.id, method), atMs: attempt.stop?.atMs ?? silo.nowMs }
   silo.catalog.apply(actor, 'cancel')
   Turn.lose(attempt.turn, attempt.stop.error)

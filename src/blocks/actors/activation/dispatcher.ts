@@ -18,7 +18,7 @@ import { cancel, stopForDestroy } from './cancellation.ts'
 import { Mailboxes } from './mailboxes.ts'
 import { Scheduler } from './scheduler.ts'
 
-/** The first character of every built-in method's name. */
+/** The first character of every built-in method's name. Built-ins and resends may bypass the mailbox. */
 const builtInMark = builtIn.cancel.charCodeAt(0)
 const recallPollMs = 20
 
@@ -117,7 +117,7 @@ export class Dispatcher {
     request.refuse(refusal('overloaded', message, { place: place.name, retryAfterMs: 1_000 }))
   }
 
-  /** A tell is durable and must never be shed. Its backlog waits in the store. */
+  /** Starts a request, or queues it while the host is saturated. A tell always starts: its backlog is in the store. */
   #schedule(actor: Activation, request: Request): void {
     if (request.mailKey !== undefined || this.scheduler.tryEnter(request)) this.#start(actor, request)
     else this.scheduler.wait(actor, request, this.#silo.attempts.depth > 0)
@@ -130,6 +130,7 @@ export class Dispatcher {
     if (actor.mailbox !== undefined) this.runQueued(actor)
   }
 
+  /** `isLookedUp` means that the store was already searched for the result of the request's key. */
   #run(actor: Activation, request: Request, isLookedUp = false): void {
     const { attempts, lease, shutdown } = this.#silo
     // While the lease holds, no other host can have changed the actor. So a read need not ask the store.
@@ -148,10 +149,10 @@ export class Dispatcher {
       return this.#lookUp(actor, request, () => this.#silo.pause(recallPollMs), isLookedUp)
     const names = request.isRepeat ? [outcomeName(request), receiptName(request)] : [receiptName(request)]
     for (const name of names) {
-      const text = partition.receipts.get(name)
-      if (text !== undefined && isReference(text))
-        return this.#lookUp(actor, request, () => this.#joinParts(partition, text), isLookedUp)
-      if (text !== undefined) return this.#answerRepeat(actor, request, text)
+      const recorded = partition.receipts.get(name)
+      if (recorded !== undefined && isReference(recorded))
+        return this.#lookUp(actor, request, () => this.#joinParts(partition, recorded), isLookedUp)
+      if (recorded !== undefined) return this.#answerRepeat(actor, request, recorded)
       const unread = partition.receipts.unreadWith(name)
       if (unread !== undefined) return this.#lookUp(actor, request, () => unread.read(), isLookedUp)
     }
@@ -162,17 +163,19 @@ export class Dispatcher {
   }
 
   /** Answers a request that has already run. `text` is its recorded result. */
-  #answerRepeat(actor: Activation, request: Request, text: string): void {
+  #answerRepeat(actor: Activation, request: Request, recorded: string): void {
     const { writer, attempts, lease } = this.#silo
-    if (request.asRepeat === undefined) writer.answer(actor, recordedAnswer(request, text))
+    if (request.asRepeat === undefined) writer.answer(actor, recordedAnswer(request, recorded))
     else if (!actor.partition.isOpen || !lease.isValid) request.again(false)
-    else attempts.start(actor, isOfTell(text) ? request : request.asRepeat(), false)
+    else attempts.start(actor, isOfTell(recorded) ? request : request.asRepeat(), false)
   }
 
   async #keptResult(partition: Partition, key: string): Promise<string | undefined> {
     const bytes = await this.#keptResults.get(partition, key)
-    const text = bytes && textFromBytes(bytes)
-    return text !== undefined && isReference(text) ? await this.#joinParts(partition, text) : text
+    const recorded = bytes && textFromBytes(bytes)
+    return recorded !== undefined && isReference(recorded)
+      ? await this.#joinParts(partition, recorded)
+      : recorded
   }
 
   #joinParts(partition: Partition, reference: string): Promise<string> {
@@ -184,12 +187,12 @@ export class Dispatcher {
     const { catalog, attempts } = this.#silo
     catalog.apply(actor, 'start')
     const attempt = attempts.add(actor, request)
-    const end = (found: unknown, error?: unknown): void => {
+    const end = (recordedResult: unknown, error?: unknown): void => {
       if (!attempts.remove(attempt)) return
       catalog.apply(actor, 'finish')
       if (request.deadlineMs <= this.#silo.nowMs) request.again(false)
       else if (error !== undefined) request.refuse(error)
-      else if (typeof found === 'string') this.#answerRepeat(actor, request, found)
+      else if (typeof recordedResult === 'string') this.#answerRepeat(actor, request, recordedResult)
       else this.#run(actor, request, isLookedUp)
       this.runQueued(actor)
     }

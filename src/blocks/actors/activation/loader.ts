@@ -1,3 +1,6 @@
+import { builtIn } from '../actor-parts.ts'
+import { Draft } from '../methods/draft.ts'
+import { workRecord } from '../methods/owned-work.ts'
 import { AdmissionQueue } from '../../../core/admission/admission-queue.ts'
 import { byteStringFromText, textFromBytes } from '../../../core/base/bytes.ts'
 import { freezeIfPlain, parseExactJson } from '../../../core/base/exact-json.ts'
@@ -9,7 +12,6 @@ import { inTraceOf } from '../storage/batch-trace.ts'
 import { Batcher, beatsMs } from '../storage/batcher.ts'
 import { type PartitionStore, readInGroups } from '../storage/partition-store.ts'
 import type { Activation, Unpacked } from './activation.ts'
-import { firstRecordsOf, keepFirstRecords } from './first-records.ts'
 import type { OtherVersion } from './migration.ts'
 import { failWake, wake } from './wake-and-sleep.ts'
 
@@ -18,7 +20,7 @@ const slowHomeMs = 250
 /** Concurrent reads. Each loads only a few dozen actors, and after a takeover nearly every call loads one. */
 const lanes = 8
 
-/** Reads the state fields ("parts") of activating actors, many in one transaction. The rest wait for admission. */
+/** Loads actors: reads their state fields ("parts"), many actors in one transaction, and then wakes them. */
 export class Loader {
   readonly #silo: Silo
   readonly #batcher: Batcher<Activation>
@@ -34,19 +36,7 @@ export class Loader {
       fullCount,
       lingerMs: (silo.settings.lingerMs ?? beatsMs.short) / 2,
       leader: () => silo.writer.beat,
-      fit: (actors) => {
-        const former = this.#formerParts()
-        const keysPerActor = Math.max(
-          1,
-          silo.kind.parts.size + (former === undefined ? 0 : former.length + 1),
-        )
-        let room = txnOperationsMax
-        for (const [index, actor] of actors.entries()) {
-          room -= keysPerActor + firstRecordsOf(silo, actor).length
-          if (room < 0) return Math.max(1, index)
-        }
-        return actors.length
-      },
+      fit: (actors) => this.#countThatFit(actors),
       run: async (actors) => {
         const waking = actors.filter(({ phase }) => phase === 'activating')
         await readInGroups(silo, waking, slowHomeMs, (some, store) => this.#load(some, store))
@@ -78,6 +68,21 @@ export class Loader {
     this.#queue.refuseAll(refusal('closed', 'the actor host has stopped'))
   }
 
+  /** How many of the first actors one transaction can read. */
+  #countThatFit(actors: readonly Activation[]): number {
+    const { kind, limits } = this.#silo
+    const former = this.#formerParts()
+    // A type with versions also reads the removed fields, and the key of the actor's version.
+    const keysPerActor = Math.max(1, kind.parts.size + (former === undefined ? 0 : former.length + 1))
+    let room = limits.txnOperationsMax
+    for (const [index, actor] of actors.entries()) {
+      room -= keysPerActor + firstRecordsOf(this.#silo, actor).length
+      if (room < 0) return Math.max(1, index)
+    }
+    return actors.length
+  }
+
+  /** One transaction reads the fields of all actors, and after them the first records of those that need any. */
   async #load(actors: readonly Activation[], store: PartitionStore): Promise<void> {
     const former = this.#formerParts()
     const keys: string[] = []
@@ -116,8 +121,7 @@ export class Loader {
     }
   }
 
-  // The removed fields that a migration may need. Returns `undefined` while no host has had a `version`, so that most
-  // types read nothing extra.
+  // The fields that older versions had, which a migration may need. `undefined` while no host has had a `version`.
   #formerParts(): string[] | undefined {
     const { kind } = this.#silo
     const { version = 1, parts = [] } = this.#silo.view.schema ?? {}
@@ -186,4 +190,25 @@ function parseField({ key, value }: KeyValue): { readonly text: string; readonly
     const message = `the actor cannot be loaded, because the value of ${key} is not JSON; repair that key or destroy the actor`
     throw refusal('corrupt', message)
   }
+}
+
+// A timer, or the ending of a job or workflow, needs more records than the actor's state. When such a request wakes
+// an actor, the read of its state fetches those records too.
+
+function firstRecordsOf({ kind }: Silo, { id, partition, mailbox }: Activation): string[] {
+  const method = mailbox?.[0]?.method
+  if (method !== builtIn.fireTimer && method !== builtIn.ended) return []
+  const timers = kind.keys.of('timers', partition.index, id)
+  return kind.ports.length === 0 ? [timers] : [timers, kind.keys.data(partition.index, id, workRecord)]
+}
+
+/** Caches the records in the actor. `found` has one entry for each key from {@link firstRecordsOf}. */
+function keepFirstRecords(
+  actor: Activation,
+  keys: readonly string[],
+  found: readonly (KeyValue | undefined)[],
+): void {
+  for (const [index, key] of keys.entries()) Draft.preload(actor, key, found[index])
+  // The second record exists once the actor has started work, which also wrote its key for listings.
+  if (found[1] !== undefined) Draft.noteListed(actor)
 }

@@ -20,6 +20,7 @@ export class Mailboxes {
     this.#metrics = place
   }
 
+  /** Appends a request. If a long mailbox cannot be served in time, this sheds some of its calls, but never a tell. */
   add(actor: Activation, request: Request): void {
     const nowMs = this.#changeCount(1)
     const mailbox = (actor.mailbox ??= [])

@@ -1,7 +1,7 @@
 // Migrates an actor's stored state to this host's `version`, and records the type's versions and fields in the store.
 import { byteStringFromText } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
-import { putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
+import { isAsRead, putJson, readKeys } from '../../../core/block/key-operations.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { Operation } from '../../../core/contracts/store.ts'
 import type { PartsRecord, SchemaRecord } from '../actor-keys.ts'
@@ -39,7 +39,7 @@ export async function migrated(
   return turn
 }
 
-/** Makes every later owner read the version of each actor that it loads. That version also signals a redo log. */
+/** Raises the type's version to 2, so that every later owner reads each actor's version. That marks a redo log. */
 export async function enableVersions(silo: Silo): Promise<void> {
   await silo.insist(() => updateSchema(silo, 2, [], silo.signal))
   // Wait for the directory to show it. A host that was replaced meanwhile learns of that first.
@@ -59,21 +59,22 @@ export async function updateSchema(
 ): Promise<void> {
   const { keys } = kind
   for (;;) {
-    const [first, latest] = await readKeys(store, [keys.parts, keys.schema], { signal })
-    const initial = (first && objectFromBytes<PartsRecord>(first.value)?.parts) ?? [...kind.parts.keys()]
-    const known = { version: 1, parts: initial, ...(latest && objectFromBytes<SchemaRecord>(latest.value)) }
+    const [partsKv, schemaKv] = await readKeys(store, [keys.parts, keys.schema], { signal })
+    const initial = (partsKv && objectFromBytes<PartsRecord>(partsKv.value)?.parts) ?? [...kind.parts.keys()]
+    const known = {
+      version: 1,
+      parts: initial,
+      ...(schemaKv && objectFromBytes<SchemaRecord>(schemaKv.value)),
+    }
     const parts = [...new Set([...known.parts, ...initial, ...kind.parts.keys()])]
     const version = Math.max(known.version, minVersion)
     const then = [...writes]
-    if (first === undefined) then.push(putJson(keys.parts, { parts: initial } satisfies PartsRecord))
+    if (partsKv === undefined) then.push(putJson(keys.parts, { parts: initial } satisfies PartsRecord))
     const hasNewParts =
-      parts.length > known.parts.length || (latest === undefined && parts.length > kind.parts.size)
+      parts.length > known.parts.length || (schemaKv === undefined && parts.length > kind.parts.size)
     if (version > known.version || hasNewParts)
       then.push(putJson(keys.schema, { version, parts } satisfies SchemaRecord))
-    const compare = [
-      writtenAt(keys.parts, first?.modRevision ?? 0),
-      writtenAt(keys.schema, latest?.modRevision ?? 0),
-    ]
+    const compare = [isAsRead(keys.parts, partsKv), isAsRead(keys.schema, schemaKv)]
     if ((await store.txn({ compare, then }, { signal })).succeeded) return
   }
 }

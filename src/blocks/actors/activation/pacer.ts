@@ -36,6 +36,7 @@ export class Pacer {
     this.#resume = resume
   }
 
+  /** Books the method's estimated cost. `isAhead` holds back new calls while the booked time is too far ahead. */
   started(method: string, nowMs: number): void {
     const cost = this.#costs.get(method)
     if (cost === undefined) return
@@ -64,7 +65,7 @@ export class Pacer {
     this.#lastEndMs = nowMs
   }
 
-  /** A cost applies at once: the calls that piled up during a long turn arrive before that turn ends. */
+  /** Adds a gap, and updates the method's cost at once: calls that piled up in a long turn arrive before it ends. */
   #measure(method: string, gapMs: number, nowMs: number): void {
     const gaps = this.#gaps.get(method)
     if (gaps === undefined) return void this.#gaps.set(method, { count: 0, totalMs: 0, longestMs: gapMs })

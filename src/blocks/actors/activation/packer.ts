@@ -8,7 +8,7 @@ import { type AnyState, frozenJson } from '../actor-kind.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import type { Activation, Unpacked } from './activation.ts'
 
-/** Separates the fields. No JSON text contains it. */
+/** Separates the fields' JSON texts, none of which contains it. A tab in such a text marks a date or a similar type. */
 const separator = '\0'
 /** A larger state takes too long to parse for a call. */
 const maxPackedBytes = 16 * 1024

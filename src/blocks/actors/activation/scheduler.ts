@@ -66,14 +66,14 @@ const cheapCall = { ms: 0.01, maxCreditMs: 50 }
 /** Decides when calls to a host's loaded actors start. They wait here while the CPU or the store is saturated. */
 export class Scheduler {
   readonly queue: AdmissionQueue
-  /** True while the queue's only permit is withheld, because `isBehind` was true. */
+  /** True while no queued call may start, because `isBehind` was true. The queue's only permit is then withheld. */
   isPaused = false
   readonly #clock: Clock
   readonly #work: Work
   readonly #flows = new TransientMap<Activation, Map<unknown, Flow>>()
   readonly #events: SlotEvents = {
     start: (slot) => {
-      this.#entered()
+      this.#releasePermitUnlessBehind()
       this.#startOldest(slot)
     },
     remove: ({ actor, flow, request }) => this.#remove(actor, flow, request),
@@ -104,13 +104,11 @@ export class Scheduler {
     if (this.isPaused || this.queue.waiting > 0) return false
     const nowMs = this.#clock.monotonicMs()
     const runMs = nowMs - this.#checkedMs
-    this.#creditMs = Math.max(
-      0,
-      Math.min(cheapCall.maxCreditMs, this.#creditMs + this.#runLength * cheapCall.ms - runMs),
-    )
+    const savedMs = this.#runLength * cheapCall.ms - runMs
+    this.#creditMs = Math.max(0, Math.min(cheapCall.maxCreditMs, this.#creditMs + savedMs))
     if (this.#creditMs > 0 && request.isAwaitedHere === true && !this.#work.isBehind())
       this.queue.place.admitted++
-    else if (this.queue.tryEnter()) this.#entered()
+    else if (this.queue.tryEnter()) this.#releasePermitUnlessBehind()
     else return false
     const isFast = runMs < uncheckedRun.ms && !this.isPaused
     this.#runLength = isFast ? Math.min(uncheckedRun.max, 2 * this.#runLength + 1) : 0
@@ -144,9 +142,7 @@ export class Scheduler {
 
   /** Takes the calls of an actor out of the queue. */
   withdraw(actor: Activation): Request[] {
-    const flows = this.#flows.get(actor)
-    if (flows === undefined) return []
-    return [...flows.values()].flatMap((flow) =>
+    return [...(this.#flows.get(actor)?.values() ?? [])].flatMap((flow) =>
       [...flow].map(([request, { ticket }]) => {
         this.queue.cancel(ticket)
         this.#remove(actor, flow, request)
@@ -155,12 +151,12 @@ export class Scheduler {
     )
   }
 
-  #entered(): void {
+  #releasePermitUnlessBehind(): void {
     this.isPaused = this.#work.isBehind()
     if (!this.isPaused) this.queue.leave()
   }
 
-  /** The queue may pick a flow's slots in any order. Swapping their requests keeps the calls in order. */
+  /** Starts the oldest call of the slot's flow, whichever slot the queue picked. The two slots swap their requests. */
   #startOldest(slot: Slot): void {
     const { actor, flow } = slot
     const oldest = flow.oldest.next().value as Slot

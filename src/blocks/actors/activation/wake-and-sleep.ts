@@ -34,10 +34,8 @@ export function runSleep(silo: Silo, actor: Activation): void {
   const { kind, catalog } = silo
   if (kind.sleep === undefined) return
   const { id, memory } = actor
-  const warn = (error: unknown): void =>
-    silo.warn("an actor's sleep function failed while the actor was being unloaded from memory", error, {
-      id,
-    })
+  const message = "an actor's sleep function failed while the actor was being unloaded from memory"
+  const warn = (error: unknown): void => silo.warn(message, error, { id })
   try {
     const result: unknown = detached(() => kind.sleep?.({ id, state: catalog.packer.stateOf(actor), memory }))
     if (isThenable(result)) result.then(undefined, warn)

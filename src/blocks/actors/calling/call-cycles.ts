@@ -80,7 +80,7 @@ export function answerProbe({ dispatcher }: Silo, actor: Activation | undefined,
   request.succeed(isCycle, undefined)
 }
 
-/** Awaits the attempt in a function of this name, which then shows in the async stack of all that it awaits. */
+/** Starts an async function of this name that awaits the attempt. The async stacks of its calls then show that name. */
 function waitsOf(name: string, ended: Promise<void>): Waits {
   void Object.defineProperty(async () => await ended, 'name', { value: name })()
   return { name, calls: new Map(), origins: new Set() }

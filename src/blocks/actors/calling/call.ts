@@ -68,7 +68,7 @@ export class Call implements Request {
     )
   }
 
-  /** Runs `look` where the async stack shows who awaits this call: at `minAgeMs`, and whenever its age doubles. */
+  /** To find cycles, runs `look` where the async stack shows who awaits this call, at `minAgeMs` and each doubling. */
   inspect(minAgeMs: number, nowMs: number, look: () => void): void {
     const ageMs = nowMs - this.deadlineMs + this.timeoutMs
     if (ageMs <= Math.max(minAgeMs, 2 * this.#inspectedAgeMs)) return
@@ -96,7 +96,7 @@ export class Call implements Request {
     return this.#owner.name
   }
 
-  /** The timeout does not start while a new call waits only for its own process's CPU, so any burst succeeds. */
+  /** The timeout starts at the first read of this, but not while the call only waits for this process's CPU. */
   get deadlineMs(): number {
     const deadlineMs = this.#deadlineMs ?? this.#owner.clock.monotonicMs() + this.timeoutMs
     if (this.#scheduler?.isPaused !== false) this.#deadlineMs = deadlineMs

@@ -217,6 +217,7 @@ export class Caller {
     return refusal('closed', `the actor type '${this.type}' has been closed in this process`)
   }
 
+  /** If the actor is finishing a method on its former host, only calls that skip the mailbox go there. Others wait. */
   #send(call: Call, leftMs: number): void {
     const owners = this.view?.owners
     if (owners === undefined) this.follow()

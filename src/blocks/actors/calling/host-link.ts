@@ -157,7 +157,7 @@ export class HostLink {
   }
 }
 
-/** Serializes a `WireRequest`. */
+/** Serializes a `WireRequest`, in which 0 means absent. `flags` also carries how many seconds the key is kept. */
 function requestJson(call: Call, partition: number, token: number, leftMs: number): string {
   const input = messageJson('input', call.input)
   const trace = call.operation?.context

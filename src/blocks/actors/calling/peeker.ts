@@ -13,7 +13,6 @@ import {
   limitsOf,
   type Operation,
   type Store,
-  type TxnReply,
   type TxnRequest,
 } from '../../../core/contracts/store.ts'
 import { pause, untilAborted, WaitLimit } from '../../../core/contracts/waiting.ts'
@@ -77,7 +76,7 @@ export class Peeker {
       const partition = partitionOf(checkedName('id', address?.id), partitions)
       return { partition, operation: { op: 'range', key: this.#keyOf(address, partition) } }
     })
-    if (reads.length > 0) await this.#share(reads, settings)
+    if (reads.length > 0) await this.#runInBatch(reads, settings)
     return reads.map(({ found }) => found?.[0] && valueOf(found[0]))
   }
 
@@ -116,7 +115,7 @@ export class Peeker {
     return this.#parts.kind.keys.data(partition, address.id, entry)
   }
 
-  #share(reads: readonly Read[], settings: Settings): Promise<void> {
+  #runInBatch(reads: readonly Read[], settings: Settings): Promise<void> {
     const { lingerMs, maxStaleMs, timeoutMs, signal } = settings
     if (lingerMs === undefined) return this.#run(reads, settings)
     const { homes } = this.#locator
@@ -159,7 +158,7 @@ export class Peeker {
     return [...grouped(reads, ({ partition }) => homeOf(this.#locator.homes, partition)).values()]
   }
 
-  /** Returns false if one of the partitions is not in the same home as the first. */
+  /** Fills in `found` for reads at one home. Returns false if a partition is not, or no longer, in that home. */
   async #readHome(reads: readonly Read[], settings: Settings): Promise<boolean> {
     const { keys } = this.#parts.kind
     const { store, guard } = await this.#locator.locate(reads[0]?.partition ?? 0)
@@ -184,11 +183,8 @@ export class Peeker {
     return true
   }
 
-  async #txn(
-    store: Store,
-    request: TxnRequest,
-    { maxStaleMs, signal, timeoutMs }: Settings,
-  ): Promise<TxnReply> {
+  /** Within `maxStaleMs` of a linearizable read, any replica that has reached that read's revision may answer. */
+  async #txn(store: Store, request: TxnRequest, { maxStaleMs, signal, timeoutMs }: Settings) {
     const nowMs = this.#parts.world.clock.monotonicMs()
     const seen = this.#seen.get(store) ?? { revision: 0, atMs: -Infinity }
     const minRevision = nowMs - seen.atMs < maxStaleMs ? seen.revision : undefined

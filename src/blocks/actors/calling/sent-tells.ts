@@ -5,7 +5,7 @@ import { insist } from '../../../core/block/insist.ts'
 import { kvsOf } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { forUpkeep } from '../../../core/contracts/beat.ts'
-import type { KeyValue, RangeRequest } from '../../../core/contracts/store.ts'
+import type { RangeRequest } from '../../../core/contracts/store.ts'
 import { untilAborted, WaitLimit } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { type MailRecord, partitionOf, sortable } from '../actor-keys.ts'
@@ -43,7 +43,7 @@ export class SentTells {
   readonly #world: World
   readonly #spans = new Map<number, Span>()
   readonly #byActor: ByActor = new Map()
-  #room = maxRemembered
+  #addsUntilFold = maxRemembered
   #name: string | undefined
   #lastMs = 0
   #count = 0
@@ -73,7 +73,7 @@ export class SentTells {
 
   add(id: string, key: string, revision: number | undefined): void {
     remember(this.#byActor, id, { key, revision })
-    if (--this.#room <= 0) this.#foldIntoSpans()
+    if (--this.#addsUntilFold <= 0) this.#foldIntoSpans()
   }
 
   mayHave(id: string): boolean {
@@ -97,7 +97,7 @@ export class SentTells {
     }
   }
 
-  /** The calls that wait for one tell share a watch. */
+  /** Waits until one tell is handled. The calls that wait for it share a watch, which ends with the last of them. */
   async #join(partition: number, sent: Sent, signal: AbortSignal): Promise<void> {
     const stop = sent.wait?.stop ?? new AbortController()
     const watch = () =>
@@ -144,7 +144,7 @@ export class SentTells {
       }
     }
     this.#byActor.clear()
-    this.#room = maxRemembered
+    this.#addsUntilFold = maxRemembered
   }
 
   #find(partition: number, span: Span): Promise<ByActor> {
@@ -159,9 +159,8 @@ export class SentTells {
   async #scan(partition: number, span: Span): Promise<ByActor> {
     const found: ByActor = new Map()
     for (let key: string | undefined = span.first; key !== undefined && key <= span.last; ) {
-      const kvs: readonly KeyValue[] = (
-        await this.#read(partition, { key, end: `${span.last}\0`, limit: pageSize })
-      ).kvs
+      const page: RangeRequest = { key, end: `${span.last}\0`, limit: pageSize }
+      const { kvs } = await this.#read(partition, page)
       for (const kv of kvs) {
         const id = kv.key.endsWith(this.sender) ? objectFromBytes<MailRecord>(kv.value)?.id : undefined
         if (id !== undefined) remember(found, id, { key: kv.key, revision: kv.modRevision })
@@ -171,7 +170,7 @@ export class SentTells {
     if (this.#spans.get(partition) !== span) return found
     this.#spans.delete(partition)
     for (const [id, all] of found) this.#byActor.set(id, [...all, ...(this.#byActor.get(id) ?? [])])
-    this.#room += 2 * found.size
+    this.#addsUntilFold += 2 * found.size
     return found
   }
 
@@ -186,6 +185,5 @@ function remember(byActor: ByActor, id: string, sent: Sent): void {
   const { key, revision = -Infinity } = sent
   const mayBeLater = (each: Sent): boolean =>
     each.key > key || each.revision === undefined || each.revision > revision
-  const others = byActor.get(id)?.filter(mayBeLater)
-  byActor.set(id, [...(others ?? []), sent])
+  byActor.set(id, [...(byActor.get(id)?.filter(mayBeLater) ?? []), sent])
 }

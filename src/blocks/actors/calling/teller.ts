@@ -69,6 +69,7 @@ export class Teller {
     }
   }
 
+  /** Stores the tell in its partition's home. With an idempotency key, it does so only once within `keepKeysMs`. */
   async #put(
     partition: number,
     put: Operation,

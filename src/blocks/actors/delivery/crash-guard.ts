@@ -147,7 +147,7 @@ export class CrashGuard {
     })
     const start = (): void => this.#start(letter, watched)
     if (crashes < suspectCrashes) return start()
-    // The first crash came before there was a record.
+    // This letter was running alone in the last crash, so it is the cause. One more crash came before the first record.
     if (alone === letter.kv.key)
       return watched.failed(reject(crashReason(`this ${letter.type}`, crashes + 1, true)))
     const suspects = this.#suspects
@@ -157,6 +157,7 @@ export class CrashGuard {
     await suspects.starts
   }
 
+  /** Waits for the running suspects, and records that this one is alone. After `untilMs` it runs unmarked. */
   async #waitToRunAlone(recovery: Recovery, { kv }: Letter, ended: Promise<void>): Promise<void> {
     const suspects = this.#suspects
     const { running } = suspects

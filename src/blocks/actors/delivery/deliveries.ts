@@ -56,7 +56,7 @@ export class Deliveries {
       if (value === undefined || !key.startsWith(this.#keys.root)) continue
       const stored = key.startsWith(this.#keys.mail) ? partition.store.keyOf(key) : key
       if (stored === key) this.#effects.stored(partition, key, value, revision)
-      else this.relay.ring(partition, stored)
+      else this.relay.notify(partition, stored)
     }
   }
 }

@@ -12,7 +12,7 @@ import type { Timer } from '../../../core/contracts/world.ts'
 import type { Activation } from '../activation/activation.ts'
 import { orderOf, sortable, type Tray } from '../actor-keys.ts'
 import { shownMethod } from '../actor-parts.ts'
-import { deadLetterEntries } from '../dead-letters.ts'
+import { deadLetterEntries, type Failure } from '../dead-letters.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { Partition } from '../placement/partition.ts'
 import type { HomeLink } from '../storage/home-link.ts'
@@ -147,7 +147,7 @@ export class DeliveryLoop {
     watch.add(address, addressee)
   }
 
-  /** Handles a new letter. Revisions of different stores or shards are not comparable, so those force a pass. */
+  /** Handles a new letter. It goes out without a read only if revisions order it, which they do not across shards. */
   #arrive(queue: DeliveryQueue, kv: KeyValue): void {
     if (queue.upcoming !== undefined && kv.key > queue.upcoming.lastKey) return
     if (!queue.partition.store.isOrdered || kv.version > 1 || this.#tray === 'due')
@@ -178,10 +178,10 @@ export class DeliveryLoop {
     return this.#tray === 'mail' ? withEndingsInTurn(kvs) : kvs
   }
 
-  /** Fires timers left from the last read. Returns false if the queue must be read. */
+  /** Fires up to `share` timers that are left from the last read. Returns false if the queue must be read. */
   #fireUpcoming(queue: DeliveryQueue, share: number): boolean {
     const { upcoming } = queue
-    if (upcoming === undefined || queue.isDirty) return false
+    if (upcoming === undefined || queue.needsPass) return false
     const skipped = new Set(queue.partition.elsewhere.keys())
     queue.forgetDone()
     for (let kv = upcoming.first; kv !== undefined; kv = upcoming.first) {
@@ -192,7 +192,7 @@ export class DeliveryLoop {
       upcoming.delete(kv.key)
       this.#take(queue, skipped, kv)
     }
-    queue.isDirty = true
+    queue.needsPass = true
     return false
   }
 
@@ -216,7 +216,7 @@ export class DeliveryLoop {
   /** Asks for a pass after the delay. Each pass asks for the next one that it knows to be needed. */
   #requestPass(queue: DeliveryQueue, delayMs = 0): void {
     if (!(delayMs > 0)) {
-      queue.isDirty = true
+      queue.needsPass = true
       return this.#resume(queue)
     }
     const atMs = this.#silo.nowMs + delayMs
@@ -243,11 +243,14 @@ export class DeliveryLoop {
   }
 
   #wantsRead(queue: DeliveryQueue): boolean {
-    const { isDirty, hasArrivals, isRipe, pass, recent } = queue
+    const { needsPass, hasArrivals, hasDueTimer, pass, recent } = queue
     const hasRoom = recent.size < maxRecent && this.#inFlight < maxInFlight
-    return (isDirty || hasArrivals || isRipe || pass !== undefined) && hasRoom && this.#mayDeliver(queue)
+    return (
+      (needsPass || hasArrivals || hasDueTimer || pass !== undefined) && hasRoom && this.#mayDeliver(queue)
+    )
   }
 
+  /** The main loop. Each round delivers what the queues already know, reads the others together, and pauses. */
   async #readDue(): Promise<void> {
     const { world, limits, settings, signal } = this.#silo
     this.#isReading = true
@@ -283,7 +286,10 @@ export class DeliveryLoop {
     const { replies, revision } = await store.read(queues.map((queue) => this.#nextPage(queue)))
     for (const [index, queue] of queues.entries()) {
       // The pass may have begun in another store, whose revisions mean nothing here.
-      if (queue.pass?.epoch !== queue.partition.store.epoch) [queue.pass, queue.isDirty] = [undefined, true]
+      if (queue.pass?.epoch !== queue.partition.store.epoch) {
+        queue.pass = undefined
+        queue.needsPass = true
+      }
       const reply = replies[index]
       const pass = queue.pass
       if (reply?.op !== 'range' || pass === undefined || !this.#mayDeliver(queue)) continue
@@ -295,6 +301,7 @@ export class DeliveryLoop {
     }
   }
 
+  /** Returns the read for the next page of the queue's pass, and begins a pass if none is in progress. */
   #nextPage(queue: DeliveryQueue): Operation {
     const { kind, world } = this.#silo
     const tray = this.#tray
@@ -303,7 +310,7 @@ export class DeliveryLoop {
     if (queue.pass === undefined) {
       const nowMs = world.clock.monotonicMs()
       const skipped = new Set(tray === 'outbox' ? [] : queue.partition.elsewhere.keys())
-      queue.isDirty = false
+      queue.needsPass = false
       queue.dropUpcoming()
       queue.pass = {
         next: key,
@@ -326,7 +333,7 @@ export class DeliveryLoop {
     const takenBefore = queue.taken.size
     for (const [index, kv] of kvs.entries()) {
       if (this.#inFlight >= maxInFlight) {
-        queue.isDirty = true
+        queue.needsPass = true
         return false
       }
       const waitMs = this.#untilDueMs(kv)
@@ -337,7 +344,8 @@ export class DeliveryLoop {
         return false
       }
       if (kv.key >= pass.next) pass.next = `${kv.key}\0`
-      if (kv.modRevision > (pass.revision ?? Infinity)) queue.isDirty = true
+      const isNewerThanPass = pass.revision !== undefined && kv.modRevision > pass.revision
+      if (isNewerThanPass) queue.needsPass = true
       else if (!queue.taken.has(kv.key)) this.#take(queue, pass.skipped, kv, pass.isFirst)
     }
     pass.limit = queue.taken.size > takenBefore || kvs.length === 0 ? pageSize.min : pageSize.max
@@ -349,10 +357,8 @@ export class DeliveryLoop {
     const letter = this.#letterOf(kv)
     if (letter === undefined) {
       queue.taken.add(kv.key)
-      return world.logger.log('warn', 'a stored message to an actor is corrupt; delete its key', {
-        actors: kind.name,
-        key: kv.key,
-      })
+      const message = 'a stored message to an actor is corrupt; delete its key'
+      return world.logger.log('warn', message, { actors: kind.name, key: kv.key })
     }
     if (!queue.take(letter, skipped)) {
       queue.completeAt = undefined
@@ -378,7 +384,7 @@ export class DeliveryLoop {
   #end(queue: DeliveryQueue, letter: Letter): void {
     this.#inFlight--
     this.#window?.leave(letter.kv.key)
-    if (queue.end(letter)) queue.isDirty = true
+    if (queue.end(letter)) queue.needsPass = true
     this.#resume(queue)
   }
 
@@ -388,6 +394,7 @@ export class DeliveryLoop {
     this.#requestPass(queue, delayMs)
   }
 
+  /** Retries a letter, or makes it a dead letter. One behind a retry, or of a closed partition, uses no attempt. */
   #onFailure(queue: DeliveryQueue, letter: Letter, error: unknown): void {
     const { kind, world } = this.#silo
     if (queue.isHeld(letter) || !queue.partition.isOpen) return this.#postpone(queue, letter, retryMs)
@@ -401,18 +408,14 @@ export class DeliveryLoop {
     this.#silo.logFailure(`could not deliver ${what}`, error, { id: letter.actor, ...target }, verdict)
     if (delayMs !== undefined) return this.#postpone(queue, letter, delayMs)
     queue.hold(letter, Infinity)
-    detached(() => void this.#storeDeadLetter(queue, letter, attempts, error))
+    detached(
+      () => void this.#storeDeadLetter(queue, { ...letter, attempts, error, tray: this.#tray }, letter),
+    )
   }
 
-  async #storeDeadLetter(
-    queue: DeliveryQueue,
-    letter: Letter,
-    attempts: number,
-    error: unknown,
-  ): Promise<void> {
+  async #storeDeadLetter(queue: DeliveryQueue, failure: Failure, letter: Letter): Promise<void> {
     const { index, store } = queue.partition
     const { kv } = letter
-    const failure = { ...letter, attempts, error, tray: this.#tray }
     try {
       const entries = deadLetterEntries(this.#silo, index, orderOf(kv.key), kv.value, failure)
       await store.write({

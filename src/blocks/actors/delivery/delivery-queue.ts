@@ -37,7 +37,7 @@ export interface TellRetry {
   readonly waitMs: number
 }
 
-/** A flow waits until the letter at `key` can be tried again. */
+/** A hold: the flow waits until the letter at `key` can be tried again. */
 interface Hold {
   readonly key: string
   readonly untilMs: number
@@ -79,7 +79,7 @@ export class DeliveryQueue {
   readonly attempts = new Map<string, Failures & { readonly failure: string }>()
   pass: Pass | undefined
   /** True if another pass is needed. */
-  isDirty = false
+  needsPass = false
   /** The last pass took every letter up to this revision. `undefined` if some may be waiting in the store. */
   completeAt: number | undefined
   isReading = false
@@ -102,7 +102,7 @@ export class DeliveryQueue {
   }
 
   /** True if `upcoming` needs attention: its first timer is due, or none is left. */
-  get isRipe(): boolean {
+  get hasDueTimer(): boolean {
     return this.upcoming !== undefined && this.upcoming.alarm === undefined
   }
 
@@ -119,7 +119,7 @@ export class DeliveryQueue {
 
   arrive(kv: KeyValue): void {
     this.#arrivedBytes += kv.key.length + kv.value.length
-    if (this.#arrivedBytes > maxArrivedBytes) this.isDirty = true
+    if (this.#arrivedBytes > maxArrivedBytes) this.needsPass = true
     else this.#arrived.push(kv)
   }
 
@@ -129,7 +129,7 @@ export class DeliveryQueue {
     const { completeAt } = this
     this.#arrived = []
     this.#arrivedBytes = 0
-    if (this.isDirty || completeAt === undefined || this.partition.elsewhere.size > 0) return undefined
+    if (this.needsPass || completeAt === undefined || this.partition.elsewhere.size > 0) return undefined
     // A report can come after a pass has delivered its letter.
     return arrived.filter((kv) => kv.modRevision > completeAt).sort((a, b) => (a.key < b.key ? -1 : 1))
   }
@@ -217,11 +217,8 @@ export class DeliveryQueue {
   }
 
   #lettersOf({ actor }: Letter): ActorLetters {
-    const letters = this.#byActor.get(actor) ?? {
-      inFlight: new TransientSet(),
-      holds: new Map(),
-      hasBacklog: false,
-    }
+    let letters = this.#byActor.get(actor)
+    letters ??= { inFlight: new TransientSet(), holds: new Map(), hasBacklog: false }
     this.#byActor.set(actor, letters)
     return letters
   }

@@ -18,11 +18,11 @@ export function tellLetter(silo: Silo, kv: KeyValue): Letter | undefined {
   if (typeof id !== 'string' || typeof method !== 'string') return undefined
   const notice = method === builtIn.ended ? (input as Notice) : undefined
   const deliver = (delivery: Delivery): void => {
-    const consume = (): Request => failureRequest(silo, letter, delivery, () => {})
+    const deleteOnly = (): Request => failureRequest(silo, letter, delivery, () => {})
     // Nothing else would inform the actor, so an ending is retried even after a cancellation.
     const afterFailure = (error: unknown): Request | undefined =>
-      notice === undefined && isCancellation(error) ? consume() : undefined
-    const request = requestOf(silo, kv.key, record as MailRecord, delivery, afterFailure, consume)
+      notice === undefined && isCancellation(error) ? deleteOnly() : undefined
+    const request = requestOf(silo, kv.key, record as MailRecord, delivery, afterFailure, deleteOnly)
     silo.dispatcher.deliver(request, delivery.partition)
   }
   const type = isTimer ? 'timer' : 'tell'
@@ -63,6 +63,7 @@ function failureRequest(silo: Silo, letter: Letter, delivery: Delivery, input: B
   return requestOf(silo, letter.kv.key, record, delivery, undefined)
 }
 
+/** Builds the request for a letter, whose outcome goes to `delivery`. See `Request` for the last two parameters. */
 function requestOf(
   silo: Silo,
   mailKey: string,
@@ -71,9 +72,8 @@ function requestOf(
   afterFailure: Request['afterFailure'],
   asRepeat?: Request['asRepeat'],
 ): Request {
-  const name = isTimer === true ? 'althing.actors.timer' : 'althing.actors.tell'
   const span = {
-    name,
+    name: isTimer === true ? 'althing.actors.timer' : 'althing.actors.tell',
     subject: silo.kind.name,
     kind: 'consumer',
     remote: parseTraceparent(traceparent),

@@ -116,13 +116,12 @@ export class Outbox {
       this.#hasRelayed = true
     }
     const key = kind.keys.of('relay', from.index, `${keySegment('name', target)}/${to}/${orderOf(kv.key)}`)
-    await from.store.write({
-      compare: [from.store.isWaiting(kv)],
-      then: [deleteKey(kv.key), putJson(key, input)],
-    })
-    deliveries.relay.ring(from, key)
+    const then = [deleteKey(kv.key), putJson(key, input)]
+    await from.store.write({ compare: [from.store.isWaiting(kv)], then })
+    deliveries.relay.notify(from, key)
   }
 
+  /** Publishes a message, or starts a job or workflow, and deletes the effect. `isLast`: its flow has no other. */
   async #perform(from: Partition, kv: KeyValue, record: EffectRecord, isLast: () => boolean): Promise<void> {
     const { kind, writer, homes, parts, view } = this.#silo
     const { type, target, input, settings = {} } = record
@@ -140,7 +139,7 @@ export class Outbox {
     if (mark !== undefined) await this.#silo.insist(() => homes.main.txn({ then: [deleteKey(mark)] }))
   }
 
-  /** Publishes once. A topic's transaction cannot delete an effect in another store, so it returns a mark's key. */
+  /** Publishes once, in a transaction that deletes the effect. If that is in another store, it returns a mark's key. */
   async #publish(
     from: Partition,
     kv: KeyValue,

@@ -11,7 +11,7 @@ import { bytesFromText, prefixRange, textFromBytes } from '../../../core/base/by
 import { deleteKey, isAbsent, kvsOf } from '../../../core/block/key-operations.ts'
 import { nameOfSegment } from '../../../core/block/names.ts'
 import { type KeyValue, limitsOf, type Operation } from '../../../core/contracts/store.ts'
-import { ActorKeys, orderOf } from '../actor-keys.ts'
+import { actorKeys, orderOf } from '../actor-keys.ts'
 import { Locator, passes } from '../homes/locator.ts'
 import { sizeOf } from '../homes/mover-link.ts'
 import type { Silo } from '../hosting/silo.ts'
@@ -45,8 +45,8 @@ export class Relay {
     this.#locators = new Map([['', silo.homes.locator]])
   }
 
-  /** Call it when this key under `relay/` has been stored. */
-  ring(from: Partition, key: string): void {
+  /** Call it when a key `relay/PARTITION/TYPE/TO/ORDER` has been stored. All but `ORDER` names its channel. */
+  notify(from: Partition, key: string): void {
     const channel = this.#channelOf(from, key)
     channel.isDirty = true
     if (!channel.isRunning) detached(() => void this.#run(channel))
@@ -62,7 +62,7 @@ export class Relay {
       async () => {
         const { kvs } = await from.store.range({ ...span, limit: batchSize, keysOnly: true })
         for (const { key } of kvs) {
-          this.ring(from, key)
+          this.notify(from, key)
           span = { ...span, key: prefixRange(prefixOf(key)).end }
         }
         hasMore = kvs.length === batchSize
@@ -78,20 +78,10 @@ export class Relay {
     if (known !== undefined) return known
     const [type = '', number] = prefix.split('/').slice(-3)
     const to = Number(number)
-    const locator =
-      this.#locators.get(type) ?? new Locator(this.#silo.parts, new ActorKeys(nameOfSegment(type)))
+    const locator = this.#locators.get(type) ?? new Locator(this.#silo.parts, actorKeys(nameOfSegment(type)))
     const cursorKey = locator.keys.of('heard', to, `${type === '' ? '' : this.#silo.kind.name}/${from.index}`)
-    const channel = {
-      from,
-      prefix,
-      locator,
-      to,
-      cursorKey,
-      cursor: undefined,
-      isCleared: false,
-      isDirty: false,
-      isRunning: false,
-    }
+    const idle = { cursor: undefined, isCleared: false, isDirty: false, isRunning: false }
+    const channel = { from, prefix, locator, to, cursorKey, ...idle }
     this.#locators.set(type, locator)
     this.#channels.set(from, channels.set(prefix, channel))
     return channel
@@ -119,6 +109,7 @@ export class Relay {
     }
   }
 
+  /** Runs the channel's two transactions once. After a failure, the cursor is unknown and must be read again. */
   async #step(channel: Channel): Promise<boolean> {
     const { from, prefix } = channel
     const cursor = channel.cursor ?? (await this.#readCursor(channel))
@@ -136,7 +127,7 @@ export class Relay {
     return channel.cursor !== undefined
   }
 
-  /** Returns `undefined` while the receiver accepts no tells. */
+  /** Reads the receiver's cursor. Returns `undefined` while its partition is moving, or paused for a backup. */
   async #readCursor(channel: Channel): Promise<string | undefined> {
     const { locator, to, cursorKey } = channel
     const { store, guard } = await locator.locate(to)
@@ -149,7 +140,7 @@ export class Relay {
     return undefined
   }
 
-  /** Returns the new cursor, or `undefined` if nothing was delivered. */
+  /** Adds as many tells as fit to the receiver's mail. Returns the new cursor, or `undefined` if none was added. */
   async #deliver(
     { locator, to, cursorKey: key }: Channel,
     cursor: string,

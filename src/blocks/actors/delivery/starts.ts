@@ -13,7 +13,7 @@ import { keysIn } from '../../../core/block/range-pages.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { keepingAlive, pollUntil } from '../../../core/contracts/waiting.ts'
-import { type EffectRecord, orderOf, ActorKeys, actorsPrefix } from '../actor-keys.ts'
+import { type EffectRecord, orderOf, actorKeys, actorsPrefix } from '../actor-keys.ts'
 import type { ActorKind } from '../actor-kind.ts'
 import { findLayout, type Layout, withLayout } from '../actor-listing.ts'
 import type { View } from '../directory.ts'
@@ -33,15 +33,15 @@ export function hookOf({ name }: Pick<ActorKind, 'name'>): string {
   return `actors/${name}`
 }
 
-/** Idempotent. `start` is the effect's id. `isInherited` means that a former owner may have delivered it. */
+/** Starts the job or workflow, idempotently. `start` is the effect's id. If inherited, it may have been delivered. */
 export async function deliverStart(
   { store, world, kind }: StartParts,
   record: EffectRecord,
   start: string,
   { view, isInherited }: { readonly view?: View; readonly isInherited?: boolean } = {},
 ): Promise<void> {
-  const { input, onEnd, atMs } = record
-  const [type, name] = [record.type === 'job' ? 'job' : 'workflow', record.target] as const
+  const { target: name, input, onEnd, atMs } = record
+  const type = record.type === 'job' ? 'job' : 'workflow'
   const handle = kind.target(type, name)
   const port = kind.portOf(type, name)
   const ownership: Ownership = {
@@ -102,6 +102,12 @@ export async function deliverPendingStarts(
   if (layout !== undefined) await withLayout(parts, name, call, deliver, layout)
 }
 
+/** Selects the effects that start this job or workflow run. */
+export function startOf({ kind, name, id }: Pick<Work, 'kind' | 'name' | 'id'>) {
+  return (effect: EffectRecord, workId: string) =>
+    workId === id && effect.type === kind && effect.target === name
+}
+
 /** Delivers one work's starts without any actor definition, through its handle. Skips types the role may not use. */
 export async function deliverStoredStarts(
   access: HomeAccess,
@@ -113,11 +119,9 @@ export async function deliverStoredStarts(
     target: () => work.handle as never,
     portOf: () => work.handle && workPortOf(work.handle),
   }
-  const isWanted = (effect: EffectRecord, id: string): boolean =>
-    id === work.id && effect.type === work.kind && effect.target === work.name
   for (const name of names) {
-    const parts = { ...access, kind: { name, keys: new ActorKeys(name), ...handles } }
-    await deliverPendingStarts(parts, isWanted, call, { urgency: 'deliver' }).catch(
+    const parts = { ...access, kind: { name, keys: actorKeys(name), ...handles } }
+    await deliverPendingStarts(parts, startOf(work), call, { urgency: 'deliver' }).catch(
       ifError('permission-denied'),
     )
   }

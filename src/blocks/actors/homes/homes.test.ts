@@ -14,7 +14,7 @@ import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Store, TxnRequest } from '../../../core/contracts/store.ts'
 import { dataOf } from '../../topics/topic-bed.test-support.ts'
 import { TopicService } from '../../topics/topic-service.ts'
-import { ActorKeys, partitionOf } from '../actor-keys.ts'
+import { actorKeys, partitionOf } from '../actor-keys.ts'
 import { readLayout } from '../actor-listing.ts'
 import {
   type Counter,
@@ -28,7 +28,7 @@ import {
 import { planHomes } from './home-map.ts'
 import { startHomes, type Wrap } from './homes.test-support.ts'
 
-const keys = new ActorKeys('counters')
+const keys = actorKeys('counters')
 /** One actor of each partition. With the homes a and b, the first four are in a. */
 const ids = Array.from(
   { length: 8 },

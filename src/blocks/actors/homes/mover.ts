@@ -14,7 +14,7 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import type { Compare } from '../../../core/contracts/store.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
-import { ActorKeys } from '../actor-keys.ts'
+import { type ActorKeys, actorKeys } from '../actor-keys.ts'
 import { type Layout, readLayout } from '../actor-listing.ts'
 import type { HomesRecord, Move } from './home-map.ts'
 import { type HomeAccess, Locator } from './locator.ts'
@@ -41,7 +41,7 @@ export class Mover implements MoverContext {
     this.parts = parts
     this.world = parts.world
     this.name = name
-    this.keys = new ActorKeys(name)
+    this.keys = actorKeys(name)
     this.#lease = lease
     this.signal = signal
   }
@@ -53,7 +53,7 @@ export class Mover implements MoverContext {
     signal: AbortSignal,
     work?: (mover: Mover) => Promise<void>,
   ): Promise<boolean> {
-    const key = new ActorKeys(name).mover
+    const key = actorKeys(name).mover
     if ((await parts.store.range({ key }, { signal })).count > 0) return false
     const lease = await parts.keeper.keep(lockTtlMs, { signal })
     const over = new AbortController()

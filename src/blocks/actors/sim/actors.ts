@@ -1,4 +1,4 @@
-import { ActorKeys } from '../actor-keys.ts'
+import { actorKeys } from '../actor-keys.ts'
 import { actorLimits } from '../actor-parts.ts'
 import { ActorService } from '../actor-service.ts'
 import type { ActorContext, ActorHost } from '../actor-types.ts'
@@ -29,7 +29,7 @@ interface Change {
 type Self = ActorContext<JournalState>
 type Journals = ReturnType<ActorWorkload['open']>
 
-const keys = new ActorKeys('journals')
+const keys = actorKeys('journals')
 const pending = ['mail', 'due', 'timers', 'outbox'].map((family) => `${keys.root}${family}/`)
 const ids = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
 /** Well within the minute for which a key is remembered. */
