@@ -33,6 +33,7 @@ export async function loadDefinitions(world: World, module: string): Promise<App
   const now = (): number => world.clock.monotonicMs()
   const startMs = now()
   let lastCallMs: number | undefined
+  // The application's own copy of Althing finds this hook, and reports to it instead of connecting.
   Reflect.set(globalThis, dryStartKey, {
     opened(url) {
       if (lastCallMs === undefined) application.url = url
@@ -56,12 +57,10 @@ export async function loadDefinitions(world: World, module: string): Promise<App
   for (;;) {
     await pause(world, 50)
     if (failure) throw refusal('failed', `could not load ${module}: ${errorText(failure.error)}`)
+    const isStarting = lastCallMs === undefined && !application.isLoaded
     const isDone = application.isLoaded && application.definitions.size > 0
-    const endMs =
-      lastCallMs === undefined && !application.isLoaded
-        ? startMs + loadMs
-        : (lastCallMs ?? startMs) + (isDone ? quietMs.loaded : quietMs.waiting)
-    if (now() >= endMs) break
+    const quietForMs = isDone ? quietMs.loaded : quietMs.waiting
+    if (now() - (lastCallMs ?? startMs) >= (isStarting ? loadMs : quietForMs)) break
   }
   // The application's shutdown handlers would wait for the store.
   for (const signal of ['SIGINT', 'SIGTERM']) process.removeAllListeners(signal)

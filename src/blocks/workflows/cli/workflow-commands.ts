@@ -52,6 +52,7 @@ export function registerWorkflowCommands(parent: Command): void {
       })
 }
 
+/** Replays the store's open runs against the module's workflows, prints the findings, and returns the exit code. */
 async function check(
   module: string,
   names: readonly string[] | undefined,
@@ -60,11 +61,11 @@ async function check(
   const { definitions, url, isLoaded } = await loadDefinitions(commandWorld(), module)
   if (definitions.size === 0)
     throw refusal('not-found', `${module} has defined no workflow.${isLoaded ? '' : ` ${waitingHint}`}`)
-  let place = ''
-  const found = await withStore(
+  let storeName = ''
+  const finishedCheck = await withStore(
     { ...target, url: target.url ?? url },
     async ({ raw: store, world }, opened) => {
-      place = withoutCredentials(opened)
+      storeName = withoutCredentials(opened)
       const service = new OperatorService({ store, world, accept: guarantees })
       const runCheck = new RunCheck(service[engine].parts, definitions)
       const progressText = (): string =>
@@ -77,15 +78,15 @@ async function check(
     },
     { [dryStartKey]: true } as object,
   )
-  const { checked, failed } = found
-  const problems = [...found.problems.values()]
-  const warnings = [...found.warnings.values()]
+  const { checked, failed } = finishedCheck
+  const problems = [...finishedCheck.problems.values()]
+  const warnings = [...finishedCheck.warnings.values()]
   const lacksCode = !isLoaded && problems.some(({ name }) => !definitions.has(name))
   const text = textLines([
     ...problems.flatMap((each) => linesOf(each, '')),
     ...warnings.flatMap((each) => linesOf(each, 'warning: ')),
     ...(lacksCode ? [waitingHint] : []),
-    `replayed ${counted(checked, 'open run')} of ${place}: ${failed === 0 ? 'none' : failed} would stop with this code`,
+    `replayed ${counted(checked, 'open run')} of ${storeName}: ${failed === 0 ? 'none' : failed} would stop with this code`,
   ])
   await print(target.json, { checked, failed, problems, warnings }, text)
   return failed === 0 ? 0 : 1

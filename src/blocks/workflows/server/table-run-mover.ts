@@ -30,16 +30,16 @@ type Write = Parameters<RunMover['copy']>[1]
 /** Moves runs in a migration between stores, if either has tables. Runs always travel as keys. */
 export class TableRunMover implements RunMover {
   readonly #options: TopicMoverOptions
-  readonly #isCovered: boolean
+  readonly #includesRuns: boolean
 
   constructor(options: TopicMoverOptions) {
     this.#options = options
-    this.#isCovered = covers(options.range, transactionsPrefix)
+    this.#includesRuns = covers(options.range, transactionsPrefix)
   }
 
   async assertNew(): Promise<void> {
-    if (!this.#isCovered) return
-    const { runs = 0 } = (await this.#using(this.#options.to, (tables) => tables.survey())) ?? {}
+    if (!this.#includesRuns) return
+    const { runs = 0 } = (await this.#withTables(this.#options.to, (tables) => tables.survey())) ?? {}
     if (runs === 0) return
     const advice = 'use an empty store, or overwrite them (--replace)'
     throw refusal('conflict', `the new store has ${counted(runs, 'workflow run')} already: ${advice}`)
@@ -47,8 +47,8 @@ export class TableRunMover implements RunMover {
 
   async survey(): Promise<RunSurvey> {
     const { runs = 0, state = '' } =
-      (await this.#using(this.#options.from, (tables) => tables.survey())) ?? {}
-    if (this.#isCovered) return { runs, left: [], state }
+      (await this.#withTables(this.#options.from, (tables) => tables.survey())) ?? {}
+    if (this.#includesRuns) return { runs, left: [], state }
     return {
       runs: 0,
       left: runs === 0 ? [] : [`${counted(runs, 'workflow run')} outside the prefix`],
@@ -56,15 +56,16 @@ export class TableRunMover implements RunMover {
     }
   }
 
+  /** Writes the old store's runs to the new one as keys, and then into its tables, if any. False if a copy differs. */
   async copy(move: Move, write: Write): Promise<boolean> {
-    if (!this.#isCovered) return true
+    if (!this.#includesRuns) return true
     const { from, to, world } = this.#options
-    if ((await this.#using(from, (tables) => this.#export(tables, move, write))) === false) return false
-    await this.#using(to, async (tables) => {
+    if ((await this.#withTables(from, (tables) => this.#export(tables, move, write))) === false) return false
+    await this.#withTables(to, async (tables) => {
       await tables.clear()
       await write([putJson(formatLevelKey, { level: newestFormatLevel, isMoving: true })])
       const parts = { store: to, world: world as World }
-      await this.#patiently(() => moveAllRuns(parts, () => {}))
+      await this.#withRetries(() => moveAllRuns(parts, () => {}))
     })
     return true
   }
@@ -73,11 +74,12 @@ export class TableRunMover implements RunMover {
     for await (const page of tables.runs()) {
       for (const { run } of page) await moveFences(run.record.steps, move)
       const contents = page.map(({ run }) => contentOf(run.record))
+      // Each run's writes must commit in order. So round `i` holds the `i`th transaction of every run.
       const rounds = page.map(putRun)
       for (let i = 0; rounds.some((each) => i < each.length); i++)
         await write(rounds.flatMap((each) => each[i] ?? []))
       await write(page.flatMap((whole) => this.#jobOf(whole)))
-      const copies = await Promise.all(page.map(({ run }) => this.#patiently(() => this.#readBack(run))))
+      const copies = await Promise.all(page.map(({ run }) => this.#withRetries(() => this.#readBack(run))))
       if (copies.some((copy, i) => copy !== contents[i])) return false
     }
     for await (const page of tables.receipts()) await write(page.flatMap(putReceipt))
@@ -103,8 +105,8 @@ export class TableRunMover implements RunMover {
   }
 
   /** Calls `use` with the store's tables. Does nothing if the store keeps its runs in keys. */
-  async #using<T>(store: Store, use: (tables: RunContents) => Promise<T>): Promise<T | undefined> {
-    const found = await this.#patiently(() => store.range({ key: formatLevelKey })).catch(
+  async #withTables<T>(store: Store, use: (tables: RunContents) => Promise<T>): Promise<T | undefined> {
+    const found = await this.#withRetries(() => store.range({ key: formatLevelKey })).catch(
       ifError('permission-denied'),
     )
     if (formatLevelIn(found?.kvs[0]).level === 1) return undefined
@@ -113,7 +115,7 @@ export class TableRunMover implements RunMover {
     throw refusal('incompatible-peer', 'a store keeps its workflows in tables: give its postgres:// URL')
   }
 
-  #patiently<T>(attempt: () => Promise<T>): Promise<T> {
+  #withRetries<T>(attempt: () => Promise<T>): Promise<T> {
     return patiently(this.#options.world, undefined, attempt)
   }
 }

@@ -1,3 +1,4 @@
+// The metrics of workflows, and their findings for `althing doctor`.
 import { byField } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics.ts'
 import { type Finding, ok, stuck, stuckFinding, warning } from '../../../server/diagnosis/finding.ts'
@@ -27,21 +28,24 @@ async function examine(search: RunSearch, scrape: Scrape): Promise<Finding[]> {
         'workflows list',
       ]),
     ),
-    ...[...(await countFailed(search, { timeoutMs }))].map(([name, { exhausted, rejected }]) =>
-      // Declined cards and the like are part of a healthy application.
-      exhausted === 0
-        ? ok(
-            'parked-workflows',
-            `'${name}' has at least ${counted(rejected, 'failed run')} that its code or a final HTTP error rejected`,
-          )
-        : stuck(
-            'parked-workflows',
-            `${name} (failed)`,
-            `'${name}' has at least ${counted(exhausted + rejected, 'failed workflow')} to resume or cancel${rejected > 0 ? `; its own code rejected ${rejected}` : ''}`,
-            ['workflows search --state failed --name', name],
-          ),
-    ),
+    ...[...(await countFailed(search, { timeoutMs }))].map(([name, counts]) => failedFinding(name, counts)),
   ]
+}
+
+/** Runs that their own code rejected, as for a declined card, are healthy. Runs that used up their retries are not. */
+function failedFinding(
+  name: string,
+  { exhausted, rejected }: Record<'exhausted' | 'rejected', number>,
+): Finding {
+  const message =
+    exhausted === 0
+      ? `'${name}' has at least ${counted(rejected, 'failed run')} that its code or a final HTTP error rejected`
+      : `'${name}' has at least ${counted(exhausted + rejected, 'failed workflow')} to resume or cancel${rejected > 0 ? `; its own code rejected ${rejected}` : ''}`
+  if (exhausted === 0) return ok('parked-workflows', message)
+  return stuck('parked-workflows', `${name} (failed)`, message, [
+    'workflows search --state failed --name',
+    name,
+  ])
 }
 
 /** The metrics of one workflow name. It has one reading for its open runs, and one for its failed runs. */

@@ -25,7 +25,7 @@ export type TransactionOf<Database> = Database extends { $transaction(work: Take
 type Work = (transaction: object) => Promise<unknown>
 
 /** The methods that open a transaction. Each ORM has only one of them. */
-interface Root {
+interface Openable {
   transaction(): { execute(work: Work): Promise<unknown> }
   transaction(work: Work): Promise<unknown>
   begin(work: Work): Promise<unknown>
@@ -33,7 +33,7 @@ interface Root {
 }
 
 interface Opener {
-  open(root: Root, work: Work, limitMs: number | undefined): Promise<unknown>
+  open(orm: Openable, work: Work, limitMs: number | undefined): Promise<unknown>
   /**
    * Whether a finished transaction refuses statements. Otherwise they would run on a connection that is back
    * in the pool, so an aborted transaction must keep its connection until the user's function returns.
@@ -42,12 +42,12 @@ interface Opener {
 }
 
 export const openers: Partial<Record<SqlLibrary, Opener>> = {
-  Kysely: { open: (root, work) => root.transaction().execute(work) },
-  Drizzle: { open: (root, work) => root.transaction(work) },
-  'postgres.js': { open: (root, work) => root.begin(work) },
-  Knex: { open: (root, work) => root.transaction(work), refusesLateUse: true },
+  Kysely: { open: (orm, work) => orm.transaction().execute(work) },
+  Drizzle: { open: (orm, work) => orm.transaction(work) },
+  'postgres.js': { open: (orm, work) => orm.begin(work) },
+  Knex: { open: (orm, work) => orm.transaction(work), refusesLateUse: true },
   Prisma: {
-    open: (root, work, ms) => root.$transaction(work, ms === undefined ? {} : { timeout: ms, maxWait: ms }),
+    open: (orm, work, ms) => orm.$transaction(work, ms === undefined ? {} : { timeout: ms, maxWait: ms }),
     refusesLateUse: true,
   },
 }
@@ -65,8 +65,9 @@ where pid = $1::text::int and extract(epoch from xact_start)::text = $2::text`
 /** Makes the transaction fail, so that it releases its locks at once and refuses further statements. */
 const failSql = "do 'begin raise ''the transaction timed out or was cancelled''; end'"
 
+/** Runs `work` in the ORM's transaction. If `signal` fires, the running statement is cancelled and all rolls back. */
 export async function ormTransaction<T>(
-  root: object,
+  orm: object,
   { open, refusesLateUse }: Opener,
   work: (transaction: object) => T | Promise<T>,
   { signal, isolation, signalWithinMs }: SqlTransactionSettings = {},
@@ -76,7 +77,7 @@ export async function ormTransaction<T>(
   const run: Work = async (transaction) => {
     const query = queryThrough(transaction)
     if (isolation !== undefined) await query(`set transaction isolation level ${isolation}`)
-    const interrupt = signal && (await interrupter(root, query, limitMs))
+    const interrupt = signal && (await interrupter(orm, query, limitMs))
     signal?.throwIfAborted()
     const working = Promise.resolve(work(transaction))
     try {
@@ -91,16 +92,17 @@ export async function ormTransaction<T>(
       throw error
     }
   }
-  const outcome = (await open(root as Root, run, limitMs)) as { result: T } | undefined
+  // `run` wraps the result, since an ORM also resolves, without one, if `work` has ended the transaction itself.
+  const outcome = (await open(orm as Openable, run, limitMs)) as { result: T } | undefined
   if (outcome !== undefined && 'result' in Object(outcome)) return outcome.result
   throw new Error('the function ended its own transaction; return to commit it, or throw to roll it back')
 }
 
 /** Returns a function that cancels the transaction's running statement, and makes the transaction fail. */
-async function interrupter(root: object, query: SqlQuery, limitMs?: number): Promise<() => Promise<void>> {
+async function interrupter(orm: object, query: SqlQuery, limitMs?: number): Promise<() => Promise<void>> {
   const { rows } = await query<{ pid: string; began: string }>(identifySql, [limitMs?.toString() ?? null])
   return async () => {
-    for (const { pid, began } of rows) queryThrough(root)(cancelSql, [pid, began]).catch(() => {})
+    for (const { pid, began } of rows) queryThrough(orm)(cancelSql, [pid, began]).catch(() => {})
     await query(failSql).catch(() => {})
   }
 }

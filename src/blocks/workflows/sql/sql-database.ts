@@ -138,6 +138,7 @@ export function postgres(source: object, options?: SqlDatabaseOptions): SqlDatab
   if (schema !== undefined && !(typeof schema === 'string' && /^[a-z_][a-z\d_]{0,62}$/.test(schema)))
     throw invalidArgument('schema', schema, "up to 63 lower-case letters, digits and '_'")
   const pool = source as Parameters<typeof onPool>[0]
+  // A single `pg` client has `connect` too, but only it has `connectionParameters`.
   if (typeof pool?.connect === 'function' && !('connectionParameters' in pool))
     return { ...onPool(pool), source, schema }
   const opener = openers[sqlLibraryOf(source) ?? 'pg']
@@ -154,14 +155,10 @@ export function postgres(source: object, options?: SqlDatabaseOptions): SqlDatab
     query: (connection, sql, values) =>
       queryThrough(connection as object)(withNumberedPlaceholders(sql), values),
     transaction: (work, options) => ormTransaction(source, opener, work, options),
-    borrow: () =>
-      Promise.reject(
-        refusal(
-          'invalid-argument',
-          `preparedParticipant and borrow need postgres(pool) with a pg Pool, not ${sqlLibraryOf(source)}`,
-          { field: 'database' },
-        ),
-      ),
+    borrow() {
+      const message = `preparedParticipant and borrow need postgres(pool) with a pg Pool, not ${sqlLibraryOf(source)}`
+      return Promise.reject(refusal('invalid-argument', message, { field: 'database' }))
+    },
   }
 }
 
@@ -230,6 +227,7 @@ export function mysql(pool: {
 export function sqlite<Connection extends SqliteConnection>(database: Connection): SqlDatabase<Connection> {
   if (typeof database?.prepare !== 'function')
     throw invalidArgument('database', typeof database, 'a DatabaseSync of node:sqlite')
+  // Borrowers take turns with the one connection.
   let free: Promise<unknown> = Promise.resolve()
   const lend: Lend<Connection> = () =>
     new Promise((lent) => {
@@ -258,7 +256,8 @@ function databaseOf<Connection>(
       const commit = async (connection: Connection) => {
         const result = await work(dialect === 'sqlite' ? connection : withNesting(connection, dialect))
         if (loan.cancel !== undefined) signal?.throwIfAborted()
-        // Cancelling a commit would end its wait for a synchronous replica.
+        // From here on, an abort must not cancel the statement: that would end the commit's wait for a synchronous
+        // replica.
         loan.cancel &&= async () => {}
         await query(connection, 'commit', [])
         return result
@@ -275,6 +274,7 @@ function beginStatements(dialect: string, isolation: string | undefined): readon
   return dialect === 'mysql' ? [`set transaction ${level}`, 'begin'] : [`begin ${level}`]
 }
 
+/** Runs `begin` and `work`, and returns the connection. An error rolls back; an abort cancels and closes it. */
 async function useLoan<Connection, T>(
   loan: Loan<Connection>,
   query: Query<Connection>,
@@ -287,12 +287,12 @@ async function useLoan<Connection, T>(
     loan.giveBack(false)
     throw signal.reason
   }
-  let discarded: Promise<void> | undefined
+  let closing: Promise<void> | undefined
   const close = (): void => loan.giveBack(true)
-  const discard = (): void => {
-    discarded = loan.cancel?.().then(close, close)
+  const cancelAndClose = (): void => {
+    closing = loan.cancel?.().then(close, close)
   }
-  signal?.addEventListener('abort', discard)
+  signal?.addEventListener('abort', cancelAndClose)
   let isBroken = true
   try {
     // If `begin` fails, any open transaction belongs to other code, and must not be rolled back.
@@ -301,15 +301,15 @@ async function useLoan<Connection, T>(
     return await work(connection)
   } catch (error) {
     // Closing the connection rolls back. After an explicit rollback, late statements of `work` would each commit.
-    if (discarded !== undefined) throw signal?.reason
+    if (closing !== undefined) throw signal?.reason
     isBroken ||= await query(connection, 'rollback', []).then(
       () => false,
       () => true,
     )
     throw error
   } finally {
-    signal?.removeEventListener('abort', discard)
-    if (discarded === undefined) loan.giveBack(isBroken)
-    else await discarded
+    signal?.removeEventListener('abort', cancelAndClose)
+    if (closing === undefined) loan.giveBack(isBroken)
+    else await closing
   }
 }

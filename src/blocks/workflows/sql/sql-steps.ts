@@ -14,7 +14,8 @@ interface Row {
   readonly result: string | null
 }
 
-type Found = { readonly result: unknown } | undefined
+/** A step's committed result, if it has one. The wrapper is needed because the result itself may be `undefined`. */
+type Committed = { readonly result: unknown } | undefined
 
 /** How long a step's row is kept. An attempt that comes even later could commit again. */
 const rowKeptMs = 30 * 86_400_000
@@ -27,7 +28,7 @@ export class SqlSteps<Connection> {
   readonly #table: SqlTable<Connection>
   #created: Promise<unknown> | undefined
 
-  /** Throws `invalid-argument`. */
+  /** Returns the database's one instance. Throws `invalid-argument` if it is no adapter. */
   static of<Connection>(world: World, database: SqlDatabase<Connection>): SqlSteps<Connection> {
     const steps =
       (stepsByDatabase.get(database) as SqlSteps<Connection> | undefined) ?? new SqlSteps(world, database)
@@ -50,12 +51,8 @@ export class SqlSteps<Connection> {
       if (row?.result === null) throw reject('the SQL step was abandoned, and can no longer commit')
       if (row !== undefined) return valueIn(row.result)
       const result = textWithin('its result', await work(connection), payloadBytesMax, dialect)
-      await this.#table.afterWork(
-        connection,
-        'update TABLE set result = ? where id = ?',
-        result,
-        digestOf(key),
-      )
+      const storeResult = 'update TABLE set result = ? where id = ?'
+      await this.#table.afterWork(connection, storeResult, result, digestOf(key))
       signal.throwIfAborted()
       return valueIn(result)
     }).catch((error: unknown) => {
@@ -64,8 +61,8 @@ export class SqlSteps<Connection> {
   }
 
   /** Fences off the step's earlier attempts, so that it has committed or never will. Returns any committed result. */
-  shutOut(key: string, settings: SqlTransactionSettings = {}): Promise<Found> {
-    return this.#withRow(key, settings, (_, row) => Promise.resolve(foundIn(row)))
+  shutOut(key: string, settings: SqlTransactionSettings = {}): Promise<Committed> {
+    return this.#withRow(key, settings, (_, row) => Promise.resolve(committedIn(row)))
   }
 
   /** Deletes the step's result. Its row stays, so that a late attempt cannot commit. */
@@ -78,13 +75,13 @@ export class SqlSteps<Connection> {
   /** Runs the compensation once. `done` is the result in the run's history, since the step's row may have expired. */
   undo(
     key: string,
-    done: Found,
+    done: Committed,
     work: (connection: Connection, result: unknown) => unknown,
     settings: SqlTransactionSettings = {},
   ): Promise<void> {
     return this.#withRow(`undo ${key}`, settings, async (connection, row) => {
       if (row !== undefined) return
-      const found = done ?? foundIn(await this.#lock(connection, key))
+      const found = done ?? committedIn(await this.#lock(connection, key))
       if (found !== undefined) await work(connection, found.result)
     })
   }
@@ -125,6 +122,6 @@ function violatesConstraint(error: unknown): boolean {
   return isViolation && !('delayMs' in retryHintOf(error))
 }
 
-function foundIn(row: Row | undefined): Found {
+function committedIn(row: Row | undefined): Committed {
   return row === undefined || row.result === null ? undefined : { result: valueIn(row.result) }
 }

@@ -43,7 +43,7 @@ interface Settings {
 }
 
 /** The state that the variants of one table share. See `withTimeout` and `qualified`. */
-interface Place {
+interface SharedState {
   /** The full name, if the table is in our own schema. */
   home?: string
   columns?: string
@@ -57,8 +57,8 @@ const types = {
 } as const
 
 /**
- * One of Althing's tables in the user's database, such as an outbox. Each has the columns `id` and `due_ms`.
- * Statements write `TABLE` in place of its name.
+ * One of Althing's tables in the user's database, such as an outbox. Each has the columns `id` and `due_ms`, the time
+ * at which a row is to be sent or deleted. Statements write `TABLE` in place of its name.
  */
 export class SqlTable<Connection> {
   readonly #name: string
@@ -67,19 +67,16 @@ export class SqlTable<Connection> {
   readonly world: World
   /** For each connection, the role and search path with which its open transaction added its row. */
   readonly #settings = new WeakMap<object, Settings>()
-  #place: Place = {}
+  #shared: SharedState = {}
   #prunedMs = -Infinity
   #hasTimeout = false
   /** Until this time the database counts as slow, and gets the longer timeout. */
   #slowUntilMs = -Infinity
 
   constructor(world: World, database: SqlDatabase<Connection>, name: string, schema?: string) {
-    if (typeof database?.borrow !== 'function')
-      throw invalidArgument(
-        'database',
-        typeof database,
-        'postgres(pool), mysql(pool) or sqlite(db) from althing/transactions; wrap an ORM as postgres(db)',
-      )
+    const expected =
+      'postgres(pool), mysql(pool) or sqlite(db) from althing/transactions; wrap an ORM as postgres(db)'
+    if (typeof database?.borrow !== 'function') throw invalidArgument('database', typeof database, expected)
     if (!/^[a-z_]\w{0,62}$/i.test(name))
       throw invalidArgument('table', name, "up to 63 letters, digits and '_'")
     this.world = world
@@ -89,7 +86,7 @@ export class SqlTable<Connection> {
   }
 
   get name(): string {
-    return this.#place.home ?? this.#name
+    return this.#shared.home ?? this.#name
   }
 
   /** The same table for a background loop: {@link alone} gives up after 10 seconds, or 30 on a slow database. */
@@ -105,12 +102,12 @@ export class SqlTable<Connection> {
     const { rows } = await this.alone<{ schema: string }>(
       "select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass('TABLE')",
     )
-    return this.#variant(this.#place.home === undefined ? rows[0]?.schema : undefined)
+    return this.#variant(this.#shared.home === undefined ? rows[0]?.schema : undefined)
   }
 
   #variant(schema?: string): SqlTable<Connection> {
     const table = new SqlTable(this.world, this.database, this.#unqualifiedName, schema)
-    table.#place = this.#place
+    table.#shared = this.#shared
     return table
   }
 
@@ -126,13 +123,13 @@ export class SqlTable<Connection> {
 
   /** Creates the table if it is missing. If it exists, no permission to create tables is needed. */
   async create(columns: string): Promise<this> {
-    const { dialect } = this.database
+    const { database } = this
+    const { dialect } = database
     const typed = columns.replace(/SERIAL|TEXT/g, (type) => types[dialect][type as 'SERIAL' | 'TEXT'])
     const suffix = dialect === 'mysql' ? ' engine InnoDB character set utf8mb4 collate utf8mb4_bin' : ''
     const definition = `(${typed}, due_ms bigint not null, unique (due_ms, id))${suffix}`
-    const { database } = this
-    this.#place.columns = columns
-    if (database.source) this.#place.home = await placeTable(this, this.#unqualifiedName, definition)
+    this.#shared.columns = columns
+    if (database.source) this.#shared.home = await placeTable(this, this.#unqualifiedName, definition)
     const run = (sql: string) => database.transaction((connection) => database.query(connection, sql, []))
     const exists = (): Promise<boolean> =>
       run(`select id, due_ms from ${this.name} where 1 = 0`).then(
@@ -164,16 +161,16 @@ export class SqlTable<Connection> {
 
   /** Finds a table that has moved, or creates one that a migration has dropped. */
   #repair(): void {
-    const place = this.#place
-    const { columns } = place
-    if (columns === undefined || place.repair !== undefined) return
+    const shared = this.#shared
+    const { columns } = shared
+    if (columns === undefined || shared.repair !== undefined) return
     const subject = { table: this.name }
     const text =
       'a SQL table of Althing was dropped or moved; if its rows are lost, work may repeat or be missing'
-    place.repair = withinTime(this.world, backgroundTimeoutMs.slow, undefined, () => this.create(columns))
+    shared.repair = withinTime(this.world, backgroundTimeoutMs.slow, undefined, () => this.create(columns))
       .then(() => this.world.logger.log('warn', text, subject))
       .catch((error: unknown) => reportFailure(this.world, 'could not create a SQL table', error, subject))
-      .finally(() => (place.repair = undefined))
+      .finally(() => (shared.repair = undefined))
   }
 
   /**
@@ -198,13 +195,13 @@ export class SqlTable<Connection> {
   alone<Row = never>(sql: string, ...values: SqlValue[]): Promise<SqlResult<Row>> {
     const run = (signal?: AbortSignal): Promise<SqlResult<Row>> =>
       this.database.transaction((connection) => this.query<Row>(connection, sql, ...values), { signal })
-    const attempt = () => this.#inTime(run)
+    const attempt = () => this.#withinTimeout(run)
     return attempt().catch((error: unknown) =>
-      isMissingTable(error) ? Promise.resolve(this.#place.repair).then(attempt) : Promise.reject(error),
+      isMissingTable(error) ? Promise.resolve(this.#shared.repair).then(attempt) : Promise.reject(error),
     )
   }
 
-  #inTime<T>(run: (signal?: AbortSignal) => Promise<T>): Promise<T> {
+  #withinTimeout<T>(run: (signal?: AbortSignal) => Promise<T>): Promise<T> {
     if (!this.#hasTimeout) return run()
     const { usual, slow } = backgroundTimeoutMs
     const { clock } = this.world
@@ -221,8 +218,9 @@ export class SqlTable<Connection> {
     const sql =
       this.database.dialect === 'mysql' ? `insert ignore ${into}` : `insert ${into} on conflict do nothing`
     if (this.database.source === undefined) return (await this.query(connection, sql, ...values)).changed > 0
-    const [added] = (await this.query<Settings>(connection, `${sql} returning ${currentSettings}`, ...values))
-      .rows
+    // On PostgreSQL, the insert also returns the role and search path that `afterWork` needs.
+    const returning = `${sql} returning ${currentSettings}`
+    const [added] = (await this.query<Settings>(connection, returning, ...values)).rows
     const settings = added ?? (await this.#settingsOf(connection))
     if (settings !== undefined) this.#settings.set(connection as object, settings)
     return added !== undefined
@@ -241,30 +239,26 @@ export class SqlTable<Connection> {
     const pool = this.database.source ?? this.database
     const gate = gates.get(pool) ?? new EntryGate(maxConnecting)
     gates.set(pool, gate)
-    for (let conflicts = 1; ; conflicts++) {
+    for (let attempt = 1; ; attempt++) {
       let hasBegun = false
       try {
-        return await gate.pass(this.world.clock, settings.signal, (served) =>
+        return await gate.pass(this.world.clock, settings.signal, (onConnected) =>
           this.database.transaction(async (connection) => {
-            served()
+            onConnected()
             const row = await lock(connection)
             hasBegun = true
             return await work(connection, row)
           }, settings),
         )
       } catch (error) {
-        if (conflicts === 1 && !hasBegun && isMissingTable(error)) {
-          await this.#place.repair
+        if (attempt === 1 && !hasBegun && isMissingTable(error)) {
+          await this.#shared.repair
           continue
         }
-        const mayRestart = conflicts < maxConflicts && (!hasBegun || settings.isolation !== undefined)
+        const mayRestart = attempt < maxConflicts && (!hasBegun || settings.isolation !== undefined)
         if (!mayRestart || !conflictStates.includes(sqlFailureOf(error).state)) throw withIsolationHint(error)
-        await pause(
-          this.world,
-          backoffMs(this.world.random, { minMs: 2, maxMs: 200 }, conflicts),
-          settings.signal,
-          true,
-        )
+        const delayMs = backoffMs(this.world.random, { minMs: 2, maxMs: 200 }, attempt)
+        await pause(this.world, delayMs, settings.signal, true)
       }
     }
   }
@@ -294,11 +288,8 @@ export class SqlTable<Connection> {
       `select id from TABLE where due_ms < ? limit ${maxPruned}`,
       this.inMs(0),
     )
-    await this.remove(
-      'id',
-      rows.map(({ id }) => id),
-      this.inMs(0),
-    )
+    const ids = rows.map(({ id }) => id)
+    await this.remove('id', ids, this.inMs(0))
     if (rows.length === maxPruned) this.#prunedMs = -Infinity
   }
 

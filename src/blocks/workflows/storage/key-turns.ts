@@ -24,9 +24,9 @@ export class KeyTurns {
   readonly #worker: JobWorker<string>
   /** The number of waiting runs. They count for their key, but not towards this process's `concurrency`. */
   #waiting = 0
-  #lent = 0
+  #waitingForBudget = 0
   /** In a serverless client: for each handler that only waits for its run to change, a function that rereads it. */
-  readonly #reads = new Set<() => Promise<void>>()
+  readonly #rereads = new Set<() => Promise<void>>()
   readonly #removeDuty: (() => void) | undefined
 
   constructor(parts: TurnParts, queues: QueueService, queue: string, limits: TurnLimits) {
@@ -42,9 +42,9 @@ export class KeyTurns {
     this.#worker = queues
       .open<string>(turnQueueOf(queue), { ...turnQueue, perKey })
       .process(handler, { concurrency })
-    this.#worker.setWaiting(() => this.#reads.size)
+    this.#worker.setWaiting(() => this.#rereads.size)
     // A serverless call of `work()` must not end before the turn of a run that has just ended is passed on.
-    const look = () => Promise.all([...this.#reads].map((read) => read())).then(() => Infinity)
+    const look = () => Promise.all([...this.#rereads].map((read) => read())).then(() => Infinity)
     this.#removeDuty = world.shifts?.add({ look })
   }
 
@@ -55,32 +55,32 @@ export class KeyTurns {
   }
 
   lend(count: number): void {
-    this.#lent = count
+    this.#waitingForBudget = count
     void this.#countWaiting(0)
   }
 
+  /** Handles a turn's job: wakes the queued run, and returns once the run no longer counts towards the limits. */
   async #holdTurn(job: RunJob): Promise<void> {
     const { runs, world } = this.#parts
     const record = await this.#until(job, () => true)
     // This only adds a job, and leaves the record alone, since a worker without limits may be advancing the run.
-    const wake = record?.dispatch.job === queuedJob && {
-      queue: record.dispatch.queue,
-      path: job.data,
-      id: job.id,
-      priority: record.dispatch.priority,
+    if (record?.dispatch.job === queuedJob) {
+      const { queue, priority } = record.dispatch
+      await insist(world, job.signal, () =>
+        runs.commit({ wake: { queue, path: job.data, id: job.id, priority } }),
+      )
     }
-    if (wake) await insist(world, job.signal, () => runs.commit({ wake }))
     const waitingRun = record && (await this.#until(job, (run) => run.dispatch.job === undefined))
     if (waitingRun === undefined || this.#limits.perKey.concurrency === undefined) return
+    // The run now sleeps or awaits a signal. It keeps its key's turn until it ends, but takes no slot.
     await this.#countWaiting(1)
     await this.#until(job, () => false).finally(() => void this.#countWaiting(-1))
   }
 
   #countWaiting(change: number): Promise<void> {
     this.#waiting += change
-    return this.#worker.setConcurrency(
-      Math.min(maxHandlers, this.#limits.concurrency + this.#waiting + this.#lent),
-    )
+    const concurrency = this.#limits.concurrency + this.#waiting + this.#waitingForBudget
+    return this.#worker.setConcurrency(Math.min(maxHandlers, concurrency))
   }
 
   /** Waits until the run's record is as wanted. Returns `undefined` once the run has ended or given up this turn. */
@@ -90,30 +90,30 @@ export class KeyTurns {
   ): Promise<RunRecord | undefined> {
     const { runs, world } = this.#parts
     const found = createDeferred<RunRecord | undefined>()
-    const ownRun = (record: RunRecord | undefined): RunRecord | undefined =>
+    const ifOfThisTurn = (record: RunRecord | undefined): RunRecord | undefined =>
       record?.dispatch.turn?.job === id ? record : undefined
     let isOver = false
     const read = async (): Promise<void> => {
-      const run = ownRun((await insist(world, signal, () => runs.open(data)))?.record)
+      const run = ifOfThisTurn((await insist(world, signal, () => runs.open(data)))?.record)
       if (run === undefined || isWanted(run)) {
         isOver = true
-        this.#reads.delete(read)
+        this.#rereads.delete(read)
         found.resolve(run)
-      } else if (world.shifts !== undefined && !isOver && !this.#reads.has(read)) {
-        this.#reads.add(read)
+      } else if (world.shifts !== undefined && !isOver && !this.#rereads.has(read)) {
+        this.#rereads.add(read)
         world.shifts.changed()
       }
     }
     found.promise.catch(() => {})
     // A notification may be late, and concern an earlier run of this id. So only a read decides.
     const stop = runs.follow(data, (record) => {
-      const run = ownRun(record)
+      const run = ifOfThisTurn(record)
       if (run === undefined || isWanted(run)) read().catch(found.reject)
     })
     if (world.shifts !== undefined) read().catch(found.reject)
     return await untilAborted(found.promise, signal).finally(() => {
       isOver = true
-      this.#reads.delete(read)
+      this.#rereads.delete(read)
       stop()
     })
   }

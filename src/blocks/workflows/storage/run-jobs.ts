@@ -20,7 +20,7 @@ export interface TurnLimits {
 
 export const turnQueueOf = (queue: string): string => `${queue}/@turns`
 
-/** The dependencies of `KeyTurns`, which gives keyed runs their turns. */
+/** The dependencies of `KeyTurns`. A run with a `key` waits for its "turn": until the `perKey` limits let it begin. */
 export interface TurnParts {
   readonly world: World
   readonly runs: RunStore
@@ -177,7 +177,7 @@ interface RunWorkers {
 
 /** The queues as the engine sees them. `RunCommit.wake` adds their jobs. The test kit's version skips time. */
 export interface RunJobs extends RunWorkers {
-  /** By hook: how a run that ends in this process can tell its owner without a job. */
+  /** For each `onEnd` hook or actor type: how a run that ends in this process can notify it without a job. */
   readonly shortcuts?: Map<string, Shortcut>
   /** Generates a job id that sorts after all earlier ones. */
   newId(): string

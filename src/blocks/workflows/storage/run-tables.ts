@@ -1,4 +1,5 @@
 // The contract of a store that keeps runs in tables, beyond `RunStore`. The store's format level says if it does.
+// A "held" run has no job: the process that started it runs its first task, under that process's lease (`owner`).
 import type { JobToAdd } from '../../../core/contracts/job-store.ts'
 import type { Fence, Store } from '../../../core/contracts/store.ts'
 import type { RunRecord } from '../model/run-record.ts'

@@ -26,8 +26,8 @@ const maxTried = 10_000
 export class JobOffers implements Offers {
   readonly #links: QueueLinks
   readonly #stop = new AbortController()
-  /** When this process first failed to replay each job. Beyond `maxTried`, the oldest are offered again. */
-  readonly #tried = new Map<string, number>()
+  /** When this process first offered each job to all. Beyond `maxTried` jobs, the oldest may be offered again. */
+  readonly #offeredAtMs = new Map<string, number>()
   #name: string | undefined
   #isListening = false
 
@@ -48,7 +48,7 @@ export class JobOffers implements Offers {
     if (this.#isListening) return
     this.#isListening = true
     const failure = 'could not watch for workflows that other workers cannot replay; retrying'
-    this.#takeOffers(offerKey, failure, ({ queue, id }) => worksOn(queue) && !this.#tried.has(id))
+    this.#takeOffers(offerKey, failure, ({ queue, id }) => worksOn(queue) && !this.#offeredAtMs.has(id))
   }
 
   async offerTo(worker: string, queue: string, job: RunJob): Promise<boolean> {
@@ -64,12 +64,17 @@ export class JobOffers implements Offers {
     return true
   }
 
-  /** False if the queue has no other worker, or if the others have already had their chance. */
+  /**
+   * Whether to offer a job that this worker cannot replay. False if it is alone, or the others have had their chance.
+   */
   async mayOfferToAll(queue: string, { id, signal }: RunJob): Promise<boolean> {
     const { store, world } = this.#links
-    const sinceMs = this.#tried.get(id)
+    const sinceMs = this.#offeredAtMs.get(id)
     if (sinceMs !== undefined) {
-      if (world.clock.monotonicMs() - sinceMs >= offerMs.toAll) return !this.#tried.delete(id)
+      if (world.clock.monotonicMs() - sinceMs >= offerMs.toAll) {
+        this.#offeredAtMs.delete(id)
+        return false
+      }
       // The job came back early: a busy worker made it due, but could not claim it.
       await pause(world, retryPauseMs, signal)
       return true
@@ -77,8 +82,9 @@ export class JobOffers implements Offers {
     if (!this.#isListening) return false
     if ((await store.range({ ...new QueueKeys(queue).range('members'), countOnly: true })).count < 2)
       return false
-    if (this.#tried.size >= maxTried) this.#tried.delete(this.#tried.keys().next().value as string)
-    this.#tried.set(id, world.clock.monotonicMs())
+    if (this.#offeredAtMs.size >= maxTried)
+      this.#offeredAtMs.delete(this.#offeredAtMs.keys().next().value as string)
+    this.#offeredAtMs.set(id, world.clock.monotonicMs())
     return true
   }
 
@@ -114,18 +120,18 @@ export class JobOffers implements Offers {
 
 /** Releases the job, then delays it. A direct change from `active` to `delayed` would count as a failure. */
 async function postpone(link: QueueLink, claim: Claim, release: JobChange, delayMs: number): Promise<void> {
-  const delay = change(link, { id: release.id, ifState: ['waiting'], state: 'delayed', delayMs })
-  await link.run({ commands: [change(link, release), delay] })
+  const delay = changeCommand(link, { id: release.id, ifState: ['waiting'], state: 'delayed', delayMs })
+  await link.run({ commands: [changeCommand(link, release), delay] })
   claim.isOver = true
 }
 
 /** Takes a postponed job for this process. */
 function claimOffered(link: QueueLink, id: string): void {
-  const due = change(link, { id, ifState: ['delayed'], state: 'waiting' })
+  const due = changeCommand(link, { id, ifState: ['delayed'], state: 'waiting' })
   // A call that adds jobs, even none, also carries this process's claim. So no other worker gets in between.
   link.run({ commands: [due, { queue: link.queue, type: 'add', jobs: [] }] }).catch(() => {})
 }
 
-function change({ queue }: QueueLink, one: JobChange): JobCommand {
+function changeCommand({ queue }: QueueLink, one: JobChange): JobCommand {
   return { queue, type: 'change', changes: [one] }
 }

@@ -1,5 +1,5 @@
 // A run's inbox in the keys: one key for each entry, ordered by create revision, and a "mailbox" key that every send
-// writes.
+// overwrites with its entry's id. A large entry is a stub, whose content is in the parts of an "attachment".
 import { prefixRange } from '../../../../core/base/bytes.ts'
 import { digestOf } from '../../../../core/block/digest.ts'
 import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
@@ -69,11 +69,13 @@ export async function attachSignal(
   attachment: string,
 ): Promise<Write> {
   const parts = putParts(path, attachment, whole)
+  // The recipient's end deletes all parts at once, so the first part stands for all.
   const compare = parts.slice(0, 1).map(({ key }) => isPresent(key))
   for (const [part, put] of parts.entries()) {
     const guards = [isPresent(keys.open + path), ...(part === 0 ? [] : compare)]
     const then = [put, putJson(keys.mailboxes + path, 0)]
     if ((await store.txn({ compare: guards, then })).succeeded) continue
+    // The run has ended. Requiring the missing part makes the caller's commit fail too.
     compare.push(isPresent(put.key))
     break
   }
@@ -91,7 +93,7 @@ function putParts(path: string, attachment: string, whole: StoredSignal): Operat
   return partsOf(JSON.stringify(whole)).map((part, i) => putJson(key + String(i).padStart(4, '0'), part))
 }
 
-/** The small entry that refers to an attachment. */
+/** The small entry that refers to an attachment. For the end of a child, `@` stands in for its large result. */
 function stubOf({ signal, value = '' }: StoredSignal, attachment: string): KeyedSignal {
   return { signal, value: signal === undefined ? '@' : value, attachment }
 }
@@ -101,6 +103,7 @@ export class KeyInbox implements InboxReader {
   readonly #store: Store
   readonly #reads: SharedReads
   readonly #path: string
+  // The mailbox's revision and version (its count of writes), as last seen, and as of the last `read`.
   #seenRevision = 0
   #seenVersion = 0
   #readRevision = 0
@@ -133,11 +136,11 @@ export class KeyInbox implements InboxReader {
     this.#seenRevision = (task as KeyedTaskStart).inboxRevision
   }
 
-  seeKeys(inbox: KeyValue | undefined, named: KeyValue | undefined): this {
+  seeKeys(mailbox: KeyValue | undefined, named: KeyValue | undefined): this {
     this.named = new Map(named && recordIn<[string, string][]>(named))
     this.#namedRevision = named?.modRevision ?? 0
-    this.#seenRevision = inbox?.modRevision ?? 0
-    this.#seenVersion = inbox?.version ?? 0
+    this.#seenRevision = mailbox?.modRevision ?? 0
+    this.#seenVersion = mailbox?.version ?? 0
     return this
   }
 
@@ -150,27 +153,29 @@ export class KeyInbox implements InboxReader {
   async read(heldCount: number, isKnown: (id: string) => boolean): Promise<InboxEntry[]> {
     const path = this.#path
     const entries = [] as InboxEntry[]
-    const [inbox, named] = await this.#reads.read([keys.mailboxes + path, keys.signals + path])
-    if (inbox !== undefined && inbox.modRevision !== this.#readRevision) {
+    const [mailbox, named] = await this.#reads.read([keys.mailboxes + path, keys.signals + path])
+    if (mailbox !== undefined && mailbox.modRevision !== this.#readRevision) {
       const prefix = entryKey(path, '')
-      const ids = (await this.#newIds(inbox, Math.ceil(heldCount / entriesPerRequest))) ?? ['']
-      const reads = [...ids].map((id) => readWholeRange(this.#store, prefixRange(prefix + id)))
+      const ids = await this.#newIds(mailbox, Math.ceil(heldCount / entriesPerRequest))
+      const prefixes = ids === undefined ? [prefix] : [...ids].map((id) => prefix + id)
+      const reads = prefixes.map((each) => readWholeRange(this.#store, prefixRange(each)))
       for (const kv of byCreation((await Promise.all(reads)).flatMap(({ kvs }) => kvs))) {
         const id = kv.key.slice(prefix.length)
         if (!isKnown(id)) entries.push([id, await this.#unpack(recordIn(kv))])
       }
-      this.#readVersion = inbox.version
+      this.#readVersion = mailbox.version
     }
-    this.#readRevision = this.seeKeys(inbox, named).#seenRevision
+    this.#readRevision = this.seeKeys(mailbox, named).#seenRevision
     return entries
   }
 
   /** The ids of the new entries, from the mailbox's history, or `undefined` if reading the whole inbox is better. */
-  async #newIds(inbox: KeyValue, max: number): Promise<Set<string> | undefined> {
-    if (inbox.version - this.#readVersion > max) return undefined
+  async #newIds(mailbox: KeyValue, max: number): Promise<Set<string> | undefined> {
+    if (mailbox.version - this.#readVersion > max) return undefined
     const ids = new Set<string>()
-    let write: KeyValue | undefined = inbox
+    let write: KeyValue | undefined = mailbox
     while (write !== undefined && write.version > this.#readVersion) {
+      // A batch of sends writes a list of ids. The part of an attachment writes 0.
       for (const id of [recordIn<unknown>(write)].flat())
         if (typeof id !== 'string' || ids.add(id).size > max) return undefined
       if (write.version === this.#readVersion + 1) return ids

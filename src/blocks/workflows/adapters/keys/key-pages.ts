@@ -1,5 +1,5 @@
 // Reads one page of a search of runs in the keys. It takes candidates from the narrowest list (see `run-lists.ts`),
-// and checks each against its record.
+// and checks each against its record. A run's "place" is `open` or `ended`, and a "label" is a key, tag or parent.
 //
 // A short list is read whole and sorted. A long one is read in batches, so it must already have the page's order.
 import { prefixRange } from '../../../../core/base/bytes.ts'
@@ -28,9 +28,9 @@ type Rows = AsyncGenerator<readonly Row[]>
 const batchSize = 500
 /** The most batches that one page reads. */
 const maxBatches = 40
-const shortList = 250
+const maxShortList = 250
 /** Open runs have no list in start order, which would cost each two more writes. So more of them count as short. */
-const shortPlace = 1_000
+const maxShortOpenList = 1_000
 const endedStates: readonly SearchState[] = ['completed', 'aborted', 'failed', 'terminated', 'unresolved']
 const cursorForms = { byPath: /^(open|ended)\/[!-~]+$/, newest: /^newest\/[\da-z]{9}\/[!-.0-~]+\/[!-.0-~]+$/ }
 
@@ -47,10 +47,10 @@ export class KeyPage {
   readonly #places: readonly Place[]
   readonly #labels: readonly Label[]
   /** The query's state, if that state has lists. */
-  readonly #listed: RareState | 'failed' | undefined
+  readonly #listedState: RareState | 'failed' | undefined
   #batches = 0
   /** For the order `newest`: the last position that has been read. */
-  #before: string | undefined
+  #lastPosition: string | undefined
 
   /** Throws `invalid-argument`. */
   constructor(store: Store, query: RunQuery, call: CallOptions) {
@@ -58,11 +58,11 @@ export class KeyPage {
     this.#store = store
     this.#query = query
     this.#call = call
-    this.#before = cursor
+    this.#lastPosition = cursor
     this.#namePrefix = name === undefined ? '' : `${keySegment('name', name)}/`
     this.#places = state === undefined ? ['open', 'ended'] : [placeOfState(state)]
     this.#labels = labelsOf(query)
-    this.#listed = state === 'failed' || isRare(state) ? state : undefined
+    this.#listedState = state === 'failed' || isRare(state) ? state : undefined
     if (cursor !== undefined && !cursorForms[order].test(cursor))
       throw invalidArgument('cursor', cursor, 'the cursor of an earlier page in the same order')
   }
@@ -84,35 +84,35 @@ export class KeyPage {
   /** Unfinished runs first, then by name and id. */
   async *#byPath(): Rows {
     const [label] = this.#labels
-    const built = (label ?? this.#listed) && (await builtIndexes(this.#store, this.#call))
-    const hasLists = label !== undefined && built?.hasLists === true
-    const entries = hasLists
-      ? ((await this.#shortLabelList()) ?? (await this.#childEntries(label)))
-      : undefined
+    const built = (label ?? this.#listedState) && (await builtIndexes(this.#store, this.#call))
+    const listedLabel = built?.hasLists === true ? label : undefined
+    const entries = listedLabel && ((await this.#shortLabelList()) ?? (await this.#childEntries(listedLabel)))
+    // The candidates are these paths, or else the state's index, the label's list, or all records.
     const paths = entries && [...new Set(entries.map((key) => entryIn(key).path))].sort()
     const index = built?.hasStates === true ? this.#stateIndex() : undefined
-    const [, after, afterPath = ''] = /^(\w+)\/(.+)$/.exec(this.#query.cursor ?? '') ?? []
+    const [, cursorPlace, cursorPath = ''] = /^(\w+)\/(.+)$/.exec(this.#query.cursor ?? '') ?? []
     for (const place of this.#places) {
-      if (after === 'ended' && place === 'open') continue
-      const from = after === place ? `${afterPath}\0` : ''
+      if (cursorPlace === 'ended' && place === 'open') continue
+      const from = cursorPlace === place ? `${cursorPath}\0` : ''
       if (paths === undefined)
-        yield* this.#walk(place, index ?? (hasLists ? listOf(place, label) : keys[place]), from)
+        yield* this.#walk(place, index ?? (listedLabel ? listOf(place, listedLabel) : keys[place]), from)
       else
         for (const some of this.#inBatches(paths.filter((path) => path >= from)))
           yield await this.#rowsIn(place, some)
     }
   }
 
+  /** Newest first. It sorts a short list of a label or state if there is one, and otherwise walks a list backwards. */
   async *#newest(): Rows {
     if (!(await builtIndexes(this.#store, this.#call)).hasLists) return yield await this.#scanned()
     const entries = await this.#shortLabelList()
     if (entries !== undefined) {
-      const positions = entries.map(positionOfEntry).filter((each) => this.#isAhead(each))
+      const positions = entries.map(positionOfEntry).filter((each) => this.#isUnread(each))
       for (const some of this.#inBatches(positions.sort().reverse())) yield await this.#rowsAt(some)
       return
     }
-    const walk = this.#walkBack(listOf(this.#listed ?? 'any', this.#labels[0]))
-    if (this.#listed === undefined) {
+    const walk = this.#walkBack(listOf(this.#listedState ?? 'any', this.#labels[0]))
+    if (this.#listedState === undefined) {
       // The newest runs of any state often fill the page.
       const first = await walk.next()
       if (first.done === true) return
@@ -125,9 +125,9 @@ export class KeyPage {
 
   /** The entries of a short list for a key, tag or parent. Lists of any state go first: no state outdates them. */
   async #shortLabelList(): Promise<string[] | undefined> {
-    for (const state of this.#listed ? (['any', this.#listed] as const) : (['any'] as const))
+    for (const state of this.#listedState ? (['any', this.#listedState] as const) : (['any'] as const))
       for (const label of this.#labels) {
-        const entries = await this.#readIfShort(listOf(state, label), shortList)
+        const entries = await this.#readIfShort(listOf(state, label), maxShortList)
         if (entries !== undefined) return entries
       }
     return undefined
@@ -139,21 +139,26 @@ export class KeyPage {
     const place = this.#places[0] as Place
     const label = this.#labels.find(({ hasPlaces }) => hasPlaces)
     const list = this.#stateIndex() ?? (label === undefined ? keys[place] : listOf(place, label))
-    const entries = await this.#readIfShort(list, this.#listed || place === 'ended' ? shortList : shortPlace)
+    const entries = await this.#readIfShort(
+      list,
+      this.#listedState || place === 'ended' ? maxShortList : maxShortOpenList,
+    )
     return entries?.map((key) => key.slice(list.length))
   }
 
   /** The entries of a parent's children. They have no list in path order, so all are read and sorted. */
   async #childEntries(label: Label): Promise<string[] | undefined> {
     if (label.hasPlaces) return undefined
-    const range = prefixRange(listOf(this.#listed ?? 'any', label) + this.#namePrefix)
+    const range = prefixRange(listOf(this.#listedState ?? 'any', label) + this.#namePrefix)
     const entries: string[] = []
     for await (const { key } of keysIn(this.#store, range, this.#call)) entries.push(key)
     return entries
   }
 
   #stateIndex(): string | undefined {
-    return this.#listed && `${keys.index}${this.#listed === 'failed' ? 'aborted' : this.#listed}/`
+    return (
+      this.#listedState && `${keys.index}${this.#listedState === 'failed' ? 'aborted' : this.#listedState}/`
+    )
   }
 
   async #readIfShort(list: string, limit: number): Promise<string[] | undefined> {
@@ -166,7 +171,8 @@ export class KeyPage {
   async *#walk(place: Place, list: string, from: string): Rows {
     const range = prefixRange(list + this.#namePrefix)
     const isRecords = list === keys[place]
-    for (let key = list + from > range.key ? list + from : range.key, more = key < range.end; more; ) {
+    const firstKey = list + from > range.key ? list + from : range.key
+    for (let key = firstKey, more = key < range.end; more; ) {
       const limit = this.#batchSize()
       const page = await this.#store.range({ key, end: range.end, limit, skipCount: true }, this.#call)
       const paths = page.kvs.map((kv) => kv.key.slice(list.length))
@@ -181,30 +187,29 @@ export class KeyPage {
 
   /** Reads a list in start order backwards. Each name has its own part of the list, and the parts are merged. */
   async *#walkBack(list: string): Rows {
-    let names =
-      this.#namePrefix === ''
-        ? await storedSegments(this.#store, list, this.#call)
-        : [this.#namePrefix.slice(0, -1)]
+    const onlyName = this.#namePrefix.slice(0, -1)
+    let names = onlyName === '' ? await storedSegments(this.#store, list, this.#call) : [onlyName]
     while (names.length > 0) {
       const limit = this.#batchSize()
       const parts = await inRounds(names, (name) => this.#lastOf(list, name, limit))
       const positions = parts.flat().sort().reverse()
       const taken = positions.slice(0, limit)
-      this.#before = taken.at(-1)
+      this.#lastPosition = taken.at(-1)
       if (taken.length > 0) yield await this.#rowsAt(taken)
       if (positions.length < limit) return
       names = names.filter((_, i) => parts[i]?.length !== 0)
     }
   }
 
+  /** The positions of one name's newest entries that are in the query's time range and have not been read yet. */
   async #lastOf(list: string, name: string, limit: number): Promise<string[]> {
     const namePrefix = `${list}${name}/`
     const { fromMs, toMs } = this.#query.started
     const key = namePrefix + timeOf(fromMs)
     let { end } = prefixRange(`${namePrefix}${timeOf(toMs)}/`)
-    if (this.#before !== undefined) {
+    if (this.#lastPosition !== undefined) {
       // Runs of one millisecond are in descending order of their paths.
-      const [, time, otherName, id] = this.#before.split('/')
+      const [, time, otherName, id] = this.#lastPosition.split('/')
       const tied = `${namePrefix}${time}/`
       const otherNameBound = `${name}/` < `${otherName}/` ? prefixRange(tied).end : tied
       const bound = otherName === name ? tied + id : otherNameBound
@@ -226,18 +231,18 @@ export class KeyPage {
     return newest
   }
 
-  /** A run that has ended between two reads counts once, as the later one saw it. */
+  /** Sorts the matches, newest first. A run that has ended between two reads counts once, as the later one saw it. */
   #newestOf(runs: readonly (FoundRun | undefined)[]): Row[] {
     const matching = runs.flatMap((run) => (run && this.#query.matches(run.record) ? run : []))
     return [...new Map(matching.map((run) => [positionOfRun(run), run]))]
       .map(([position, run]) => ({ position, run }))
-      .filter(({ position }) => this.#isAhead(position))
+      .filter(({ position }) => this.#isUnread(position))
       .sort((a, b) => (a.position < b.position ? 1 : -1))
       .slice(0, this.#query.limit)
   }
 
-  #isAhead(position: string): boolean {
-    return this.#before === undefined || position < this.#before
+  #isUnread(position: string): boolean {
+    return this.#lastPosition === undefined || position < this.#lastPosition
   }
 
   async #rowsIn(place: Place, paths: readonly string[]): Promise<Row[]> {
@@ -246,7 +251,7 @@ export class KeyPage {
     return paths.map((path, i) => ({ position: `${place}/${path}`, run: runs[i] }))
   }
 
-  /** An entry may be that of an earlier run with the same id. */
+  /** Reads the runs at these positions. An entry of an earlier run with the same id gives no run. */
   async #rowsAt(positions: readonly string[]): Promise<Row[]> {
     const runs = await this.#records(positions.map((each) => each.split('/').slice(2).join('/')))
     return runs.map((run, i) => {
@@ -265,7 +270,7 @@ export class KeyPage {
     while (items.length > 0) yield items.splice(0, this.#batchSize())
   }
 
-  /** The first batch usually fills the page. */
+  /** The first batch is the page's size and 16 more, for stale entries. That usually fills the page. */
   #batchSize(): number {
     return this.#batches === 0 ? Math.min(batchSize, this.#query.limit + 16) : batchSize
   }

@@ -24,7 +24,7 @@ import { inRounds } from '../../../../core/base/in-rounds.ts'
 /** Until the lists are built, one sweep repairs this many pages. */
 const maxFirstPages = 4
 const tidyMs = { first: 60_000, every: 600_000 }
-const places = { open: keys.open, ended: keys.ended }
+const placePrefixes = { open: keys.open, ended: keys.ended }
 
 /** The operators' listings of the runs that are stored in keys. */
 export class KeySearch implements RunSearch {
@@ -46,11 +46,16 @@ export class KeySearch implements RunSearch {
 
   /** This reads two ranges of keys for each workflow name. */
   async byId(prefix: string, limit: number, call: CallOptions): Promise<FoundRun[]> {
-    const start = keySegment('prefix', prefix)
+    const idPrefix = keySegment('prefix', prefix)
     const found: { readonly key: string; readonly path: string }[] = []
     for (const name of await this.#segments(call))
-      for (const place of Object.values(places)) {
-        const range = { ...prefixRange(`${place}${name}/${start}`), limit, keysOnly: true, skipCount: true }
+      for (const place of Object.values(placePrefixes)) {
+        const range = {
+          ...prefixRange(`${place}${name}/${idPrefix}`),
+          limit,
+          keysOnly: true,
+          skipCount: true,
+        }
         for (const { key } of (await this.#store.range(range, call)).kvs)
           found.push({ key, path: key.slice(place.length) })
       }
@@ -71,6 +76,7 @@ export class KeySearch implements RunSearch {
     return countParked(this.#store, call)
   }
 
+  /** Finds the runs by the index's expiry keys, which end in `TIME/STATE/NAME/ID`. */
   async lastFailed(call: CallOptions): Promise<FoundRun[]> {
     const newest = { ...prefixRange(endedEntriesByExpiry), limit: fewRuns, skipCount: true }
     const { kvs } = await this.#store.range({ ...newest, order: 'descending' }, call)
@@ -79,8 +85,8 @@ export class KeySearch implements RunSearch {
     const failed = (await readHeads(this.#store, wanted, call)).flatMap((run) =>
       run && isFailure(run.record) ? run : [],
     )
-    const notes = failed.map(({ record }) => lateCancelOf(record))
-    const cancels = notes.length === 0 ? [] : await readKeys(this.#store, notes, call)
+    const cancelKeys = failed.map(({ record }) => lateCancelOf(record))
+    const cancels = cancelKeys.length === 0 ? [] : await readKeys(this.#store, cancelKeys, call)
     return failed.filter((_, i) => cancels[i] === undefined)
   }
 
@@ -100,8 +106,9 @@ export class KeySearch implements RunSearch {
     await indexUpkeep.tidy(this.#store, signal)
   }
 
+  /** The names of the workflows that have runs, as they appear in keys. */
   async #segments(call: CallOptions): Promise<string[]> {
-    const names = Object.values(places).map((prefix) => storedSegments(this.#store, prefix, call))
+    const names = Object.values(placePrefixes).map((prefix) => storedSegments(this.#store, prefix, call))
     return [...new Set((await Promise.all(names)).flat())]
   }
 }

@@ -4,7 +4,7 @@ import { deleteKey, isAbsent, putJson, readKeys } from '../../../../core/block/k
 import { type Compare, type KeyValue, limitsOf, type Store } from '../../../../core/contracts/store.ts'
 import { inChunks } from '../../../../core/messages/in-chunks.ts'
 import type { FoundRun } from '../../storage/run-search.ts'
-import { isUnchanged, type KeyedHead, readHeads, readRuns } from './paged-run.ts'
+import { inGroups, isUnchanged, type KeyedHead, readHeads, readRuns } from './paged-run.ts'
 import { keys } from './run-keys.ts'
 import { entriesOf, entriesOfEnded, entryIn } from './run-lists.ts'
 
@@ -23,7 +23,7 @@ export async function addMissing(
   signal: AbortSignal,
 ): Promise<void> {
   const entries = runs.flatMap((run) => entriesOf(run))
-  for (const some of inChunks(entries, () => 1, { bytesMax: operationsMaxOf(store) })) {
+  for (const some of inGroups(entries, operationsMaxOf(store))) {
     const found = await readKeys(store, some, { signal })
     const then = some.filter((_, i) => found[i] === undefined).map((key) => putJson(key, 0))
     if (then.length > 0) await store.txn({ then }, { signal })
@@ -68,6 +68,7 @@ function removalOf(run: KeyedHead, entries: readonly string[]): Removal {
   return { compare: [isUnchanged(run)], entries }
 }
 
+/** Sends the removals in groups. One changed run refuses its whole group, whose removals are then sent one by one. */
 async function remove(store: Store, removals: readonly Removal[], signal: AbortSignal): Promise<void> {
   const send = async (group: readonly Removal[]): Promise<boolean> => {
     const then = group.flatMap(({ entries }) => entries.map(deleteKey))

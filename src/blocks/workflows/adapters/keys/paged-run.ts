@@ -1,10 +1,11 @@
-// A run's steps are a log. Its record holds the end of the log; the rest lies in pages that are never rewritten.
+// A run's steps are a log. Its record holds the end of the log; the rest is in pages that are never rewritten. A
+// value that is too large for a key also moves to pages, and leaves a reference. NONCE identifies the run's history.
 //
 //   history/NONCE/0   history/NONCE/1   ...   open/PATH      a later entry of a step replaces an earlier one
 import { bytesFromText, prefixRange } from '../../../../core/base/bytes.ts'
 import { sortable } from '../../../../core/block/expiry.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
-import { readWholeRange } from '../../../../core/block/range-pages.ts'
+import { pagesIn, readWholeRange } from '../../../../core/block/range-pages.ts'
 import type { CallOptions, Compare, KeyValue, Operation, Store } from '../../../../core/contracts/store.ts'
 import { inChunks } from '../../../../core/messages/in-chunks.ts'
 import { stepWithoutCodes, withCodes } from '../../migrations/record-codes.ts'
@@ -13,6 +14,7 @@ import { resetFailures } from '../../model/lifecycle.ts'
 import {
   type Attempts,
   awaitsRepair,
+  type RunRecord,
   stepNonceOf,
   type StepRecord,
   unknownRun,
@@ -21,7 +23,7 @@ import { isSettled, type RareState, rareStatesOf, workInFlight } from '../../mod
 import { isLarge } from '../../model/values.ts'
 import type { RunHead, StoredRun } from '../../storage/run-store.ts'
 import { endedRuns, historyPrefixOf, keys, transactionsPrefix } from './run-keys.ts'
-import { decodeRecord, type StoredRecord } from './stored-record.ts'
+import { asListed, decodeRecord, type StoredRecord } from './stored-record.ts'
 import { joinParts, partsOf, referencedPages, referenceTo } from './value-parts.ts'
 import { inRounds } from '../../../../core/base/in-rounds.ts'
 import { fromFlatRun, toFlatRun } from '../../model/flat-run.ts'
@@ -67,13 +69,16 @@ export function isUnchanged(run: RunHead): Compare {
 /** This many of the largest records fit into one reply. */
 const recordsPerReply = 12
 
+export function inGroups<Item>(items: readonly Item[], maxCount: number): Item[][] {
+  return [...inChunks(items, () => 0, { maxCount, bytesMax: Infinity })]
+}
+
 export async function readHeads(
   store: Store,
   wanted: readonly string[],
   call: CallOptions,
 ): Promise<(KeyedHead | undefined)[]> {
-  const groups = [...inChunks(wanted, () => 1, { bytesMax: recordsPerReply })]
-  const found = await inRounds(groups, (group) => readKeys(store, group, call))
+  const found = await inRounds(inGroups(wanted, recordsPerReply), (group) => readKeys(store, group, call))
   return found.flat().map((kv) => kv && headIn(kv))
 }
 
@@ -83,8 +88,9 @@ export async function readRuns(
   paths: readonly string[],
   call: CallOptions,
 ): Promise<(KeyedHead | undefined)[]> {
-  const groups = [...inChunks(paths, () => 1, { bytesMax: recordsPerReply })]
-  const wanted = groups.map((group) => group.flatMap((path) => [keys.open + path, keys.ended + path]))
+  const wanted = inGroups(paths, recordsPerReply).map((group) =>
+    group.flatMap((path) => [keys.open + path, keys.ended + path]),
+  )
   const kvs = (await inRounds(wanted, (group) => readKeys(store, group, call))).flat()
   return paths.map((_, i) => kvs[2 * i] ?? kvs[2 * i + 1]).map((kv) => kv && headIn(kv))
 }
@@ -107,6 +113,7 @@ export class PagedRun implements StoredRun, KeyedHead {
   #pageBytes: number
   #isInputPaged = false
 
+  /** Reads the pages of a head, except those that `earlier` has in memory. Returns `undefined` if some are gone. */
   static async read(
     store: Store,
     head: KeyedHead,
@@ -152,7 +159,7 @@ export class PagedRun implements StoredRun, KeyedHead {
     this.indexed = rareStatesOf(this.record)
   }
 
-  /** Resolves the references to large values, and derives the codes and quirks that only all steps reveal. */
+  /** Resolves the references to large values, and derives the error codes and older behaviours that need all steps. */
   #wholeRecord(head: StoredRecord, input: string, steps: StepRecord[], pages: readonly Page[]): StoredRecord {
     for (const step of steps) step.result &&= this.#loaded(step.result, pages)
     const whole = Object.assign(toFlatRun(head), { input: this.#loaded(input, pages), steps })
@@ -169,7 +176,7 @@ export class PagedRun implements StoredRun, KeyedHead {
     return this.record.extra?.pages !== undefined
   }
 
-  /** Thousands of failing steps would not fit in one transaction, so those in pages are reset as they are read. */
+  /** Notes an operator's retry. Resetting thousands of steps would not fit a commit, so paged ones reset on read. */
   markRetried(): void {
     this.record.extra = { ...this.record.extra, retriedPages: this.record.extra?.pages }
   }
@@ -188,10 +195,8 @@ export class PagedRun implements StoredRun, KeyedHead {
   #loaded(stored: string, pages: readonly Page[]): string {
     const range = referencedPages(stored)
     if (range === undefined) return stored
-    const text = pages
-      .slice(...range)
-      .map((page) => page.text)
-      .join('')
+    const parts = pages.slice(...range)
+    const text = parts.map((page) => page.text).join('')
     this.#references.set(text, stored)
     return text
   }
@@ -249,6 +254,12 @@ export class PagedRun implements StoredRun, KeyedHead {
   }
 }
 
+/** A run that no key holds yet, so that all its pages are still to be written. */
+export function unwrittenRun(path: string, record: RunRecord): PagedRun {
+  const kv = { key: keys.open + path, value: new Uint8Array() }
+  return new PagedRun({ path, record: asListed(record), kv })
+}
+
 export async function readResult(
   store: Store,
   { path, record }: RunHead,
@@ -261,34 +272,29 @@ export async function readResult(
   return joinParts(kvs)
 }
 
+/** Whether the run may have keys under its history prefix: pages, or the late requests of a failed run. */
+const hasHistory = (record: StoredRecord): boolean =>
+  record.extra?.pages !== undefined || awaitsRepair(record)
+
 export function deleteHistory(record: StoredRecord): Operation[] {
-  return record.extra?.pages === undefined && !awaitsRepair(record) ? [] : [deletePages(stepNonceOf(record))]
+  return hasHistory(record) ? [deletePages(stepNonceOf(record))] : []
 }
 
 export function expireHistory(record: StoredRecord, untilMs: number): Operation[] {
-  if (record.extra?.pages === undefined && !awaitsRepair(record)) return []
+  if (!hasHistory(record)) return []
   return [putJson(`${expiryPrefix}${sortable(untilMs)}/${stepNonceOf(record)}`, 0)]
 }
 
-export const endedHistories = {
-  async sweep(store: Store, nowMs: number, signal: AbortSignal): Promise<void> {
-    const due = {
-      key: expiryPrefix,
-      end: expiryPrefix + sortable(nowMs),
-      limit: sweptAtOnce,
-      skipCount: true,
-    }
-    for (let more = true; more; ) {
-      const page = await store.range(due, { signal })
-      if (page.kvs.length === 0) return
-      // Their records are due too, and are deleted first, since no record may outlive its pages.
-      await endedRuns.sweep(store, nowMs, signal)
-      const entries = page.kvs.map(({ key }) => key)
-      const nonces = new Set(entries.map((key) => key.slice(key.lastIndexOf('/') + 1)))
-      await store.txn({ then: [...entries.map(deleteKey), ...[...nonces].map(deletePages)] }, { signal })
-      more = page.more
-    }
-  },
+/** Deletes the pages of the runs whose retention is over. */
+export async function sweepHistories(store: Store, nowMs: number, signal: AbortSignal): Promise<void> {
+  const due = { key: expiryPrefix, end: expiryPrefix + sortable(nowMs), limit: sweptAtOnce }
+  for await (const kvs of pagesIn(store, due, { signal })) {
+    // Their records are due too, and are deleted first, since no record may outlive its pages.
+    await endedRuns.sweep(store, nowMs, signal)
+    const entries = kvs.map(({ key }) => key)
+    const nonces = new Set(entries.map((key) => key.slice(key.lastIndexOf('/') + 1)))
+    await store.txn({ then: [...entries.map(deleteKey), ...[...nonces].map(deletePages)] }, { signal })
+  }
 }
 
 function deletePages(nonce: string): Operation {

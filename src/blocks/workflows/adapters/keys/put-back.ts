@@ -5,7 +5,7 @@ import { hasEnded } from '../../model/run-record.ts'
 import type { InboxEntry } from '../../storage/run-store.ts'
 import type { StoredReceipt, WholeRun } from '../../storage/run-tables.ts'
 import { needsAttachment, putAttached, putSignal } from './key-inbox.ts'
-import { expireHistory, PagedRun } from './paged-run.ts'
+import { expireHistory, unwrittenRun } from './paged-run.ts'
 import {
   endedRuns,
   keptSignalsOf,
@@ -17,7 +17,7 @@ import {
 } from './run-keys.ts'
 import { entriesOf, relist } from './run-lists.ts'
 import { reindex } from './state-index.ts'
-import { asListed, encodeRecord } from './stored-record.ts'
+import { encodeRecord } from './stored-record.ts'
 import { reasonTexts } from '../../model/run-status.ts'
 
 /** Signals are ordered by their revisions, so each list of writes must commit after the one before. */
@@ -46,13 +46,12 @@ export function putReceipt({ isReply, id, untilMs, body }: StoredReceipt): Opera
 }
 
 function putRecord({ run: { path, record }, untilMs = 0 }: WholeRun): Operation[] {
-  const key = keys.open + path
-  const run = new PagedRun({ path, record: asListed(record), kv: { key, value: new Uint8Array() } })
+  const run = unwrittenRun(path, record)
   const result = record.status.result && run.stored(record.status.result)
   const head = run.head()
   // Only a record with `pages` has its history range, and so its kept signals, deleted with it.
   if (record.status.hasKeptSignals) head.extra = { pages: 0, ...head.extra }
   const value = { ...encodeRecord(head), result }
-  if (!hasEnded(record)) return [...run.unwritten, putJson(key, value)]
+  if (!hasEnded(record)) return [...run.unwritten, putJson(keys.open + path, value)]
   return [...run.unwritten, ...endedRuns.put(path, value, untilMs), ...expireHistory(head, untilMs)]
 }

@@ -45,10 +45,12 @@ import { KeyTurns } from '../../storage/key-turns.ts'
 import type { TableJobs } from '../../storage/run-tables.ts'
 import { JobOffers } from './job-offers.ts'
 
-/** A write of keys, with the jobs to add, that waits for its batch. */
+type QueuedJob = { readonly queue: string; readonly job: Addition['job'] }
+
+/** A write of keys that waits for its batch. It adds the run's job, and for a keyed run a job in the queue of turns. */
 interface PendingWrite extends Write {
   readonly addition: Addition
-  readonly turn?: { readonly queue: string; readonly job: Addition['job'] } | undefined
+  readonly turn?: QueuedJob | undefined
   resolve(isWritten: boolean): void
   reject(error: unknown): void
 }
@@ -73,6 +75,9 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   readonly #batchers = new WeakMap<QueueLink, Batcher<PendingWrite>>()
   readonly #workers = new Map<string, JobWorker<string>>()
   readonly #handlers = new Map<string, Handler<RunJob>>()
+  /**
+   * Each worker's concurrency, less the slots `reserved` for tasks without a job, plus those `lent` by waiting tasks.
+   */
   readonly #limits = new Map<string, { readonly concurrency: number; reserved: number; lent: number }>()
   readonly #stopping = new Set<JobWorker<string>>()
   readonly #draining = new Set<string>()
@@ -88,7 +93,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
 
   readonly openNotices: OpenNotices = (name, settings) => this.#queues.open(name, settings)
 
-  /** Only a worker passes settings: an outbox adds jobs to the application's queues. */
+  /** Opens a queue. Only a worker passes settings, since an outbox also uses this for the application's own queues. */
   queue(name: string, settings?: typeof runQueue): Queue<string> {
     // A run's jobs only wake it, so a postponed one must not delay the next.
     if (settings) this.#link(name).keepsPlaces = false
@@ -121,7 +126,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     return (await store.txn({ compare: write.compare, then }, options)).succeeded
   }
 
-  additionsOf(wake: Wake): NonNullable<PendingWrite['turn']>[] {
+  additionsOf(wake: Wake): QueuedJob[] {
     const link = this.#link(wake.queue)
     const own = { queue: link.queue, job: jobOf(link, wake, wakeText(wake)).job }
     return wake.turn === undefined ? [own] : [own, this.#turnOf(wake, wake.turn)]
@@ -147,10 +152,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     return QueueService.worksOf(this.#queues)
   }
 
-  #turnOf(
-    { queue, path, priority }: Wake,
-    { key, job }: NonNullable<Wake['turn']>,
-  ): NonNullable<PendingWrite['turn']> {
+  #turnOf({ queue, path, priority }: Wake, { key, job }: NonNullable<Wake['turn']>): QueuedJob {
     const link = this.#link(turnQueueOf(queue))
     return { queue: link.queue, job: jobOf(link, { id: job, path: key, priority }, JSON.stringify(path)).job }
   }
@@ -193,32 +195,29 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     this.#limits.set(queue, { concurrency, reserved, lent: 0 })
     if (hasWorker) return this.reserve(queue, reserved)
     this.#draining.delete(queue)
-    const { world } = this.#options
-    if (world.isServerless !== true) this.offers.listen((each) => this.#workers.has(each))
+    if (this.#options.world.isServerless !== true) this.offers.listen((each) => this.#workers.has(each))
     // A job's data is either the path of a run to advance, or something to store, such as a scheduled start.
     const handler = (delivery: RunJob): Promise<void> => {
       const data = workIn(delivery.data as JobData)
-      const { id } = delivery
-      const attempt = id.startsWith(redeliveryPrefix) ? delivery.attempt + 1 : delivery.attempt
-      const isPath = typeof data === 'string'
-      const needsCopy = isPath && (data !== delivery.data || attempt !== delivery.attempt)
-      const job: RunJob = needsCopy
-        ? { id, data, attempt, fence: delivery.fence, signal: delivery.signal }
-        : delivery
-      job.isHeld = () => ActiveDelivery.isHeld(delivery as ActiveDelivery<string>)
-      if (isPath) this.#running.add(job)
-      return (isPath ? (this.#handlers.get(queue) ?? handle)(job) : store(data, id))
+      if (typeof data !== 'string')
+        return store(data, delivery.id).catch((error: unknown) => this.#failed(queue, delivery, error))
+      const job = runJobOf(delivery, data)
+      this.#running.add(job)
+      return (this.#handlers.get(queue) ?? handle)(job)
         .finally(() => this.#running.delete(job))
-        .catch((error: unknown) => {
-          if (error instanceof Misfit) return this.offers.offerToAll(queue, delivery)
-          if (error instanceof LeftToOthers) throw retryAfter(error.delayMs, error.message, { counts: false })
-          // The job must be redelivered however long the failure lasts, so this usually uses no attempt.
-          reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
-          throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
-        })
+        .catch((error: unknown) => this.#failed(queue, delivery, error, job.mustCount))
     }
     const options = { concurrency, [coStatement]: stated }
     this.#workers.set(queue, this.queue(queue, runQueue).process(handler, options))
+  }
+
+  /** Has a job whose handler has failed delivered again, to this worker or another. */
+  #failed(queue: string, delivery: RunJob, error: unknown, mustCount = false): Promise<void> {
+    if (error instanceof Misfit) return this.offers.offerToAll(queue, delivery)
+    if (error instanceof LeftToOthers) throw retryAfter(error.delayMs, error.message, { counts: false })
+    // The job must be redelivered however long the failure lasts, so this usually uses no attempt.
+    reportFailure(this.#options.world, 'a workflow was interrupted; retrying', error, { queue })
+    throw retryAfter(againMs, errorText(error), { counts: mustCount })
   }
 
   schedules(queue: string): Schedules {
@@ -271,8 +270,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
       new Batcher<PendingWrite>({
         lanes: 3,
         bytesMax: 256 * 1024,
-        bytesOf: ({ then }) =>
-          then.reduce((sum, each) => sum + (each.op === 'put' ? each.value.length : 0), 0),
+        bytesOf: ({ then }) => then.reduce((sum, op) => sum + (op.op === 'put' ? op.value.length : 0), 0),
         maxCount: (due) => groupLength(link, due),
         defer: (start) => detached(() => microtask(start)),
         run: (group) => send(link, group),
@@ -300,7 +298,7 @@ function groupLength(link: QueueLink, due: readonly PendingWrite[]): number {
       then.some(
         (each) => 'end' in each || read.has(each.key) || (written.has(each.key) && !isMailboxWrite(each)),
       )
-    if (collides || jobs > link.maxStepJobs || Math.max(compares, operations) > maxOperations) break
+    if (collides || jobs > link.maxAtomicJobs || Math.max(compares, operations) > maxOperations) break
     for (const { key } of compare) read.add(key)
     for (const { key } of then) written.add(key)
     count += 1
@@ -308,17 +306,27 @@ function groupLength(link: QueueLink, due: readonly PendingWrite[]): number {
   return Math.max(1, count)
 }
 
+/** A delivery as the engine sees it. A job that replaces an interrupted task begins at the second attempt. */
+function runJobOf(delivery: RunJob, path: string): RunJob {
+  const { id } = delivery
+  const attempt = id.startsWith(redeliveryPrefix) ? delivery.attempt + 1 : delivery.attempt
+  const isSame = path === delivery.data && attempt === delivery.attempt
+  const job: RunJob = isSame
+    ? delivery
+    : { id, data: path, attempt, fence: delivery.fence, signal: delivery.signal }
+  job.isHeld = () => ActiveDelivery.isHeld(delivery as ActiveDelivery<string>)
+  return job
+}
+
 function isMailboxWrite({ op, key }: Operation): boolean {
   return op === 'put' && key.startsWith(keys.mailboxes)
 }
 
-/** One write of a mailbox that names the signals of both. */
+/** Merges two writes of a mailbox, the key that lists a run's newest signals, into one that names both. */
 function joinMailboxWrites(first: Operation | undefined, second: Operation): Operation {
   if (first?.op !== 'put' || second.op !== 'put') return second
-  return putJson(
-    second.key,
-    [first, second].flatMap(({ value }) => JSON.parse(textFromBytes(value)) as unknown),
-  )
+  const ids = [first, second].flatMap(({ value }) => JSON.parse(textFromBytes(value)) as unknown)
+  return putJson(second.key, ids)
 }
 
 /** Commits a batch. If it is refused, each of its writes is tried alone. */

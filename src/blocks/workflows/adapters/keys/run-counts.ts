@@ -6,18 +6,15 @@ import { isInState } from '../../model/run-states.ts'
 import type { RunCounts } from '../../storage/run-search.ts'
 import { headIn } from './paged-run.ts'
 import { keys } from './run-keys.ts'
-import { fewRuns } from './unfinished.ts'
+import { countUnder, fewRuns } from './unfinished.ts'
 
 const indexed = ['compensating', 'failing', 'parked', 'aborted', 'terminated'] as const
 const lists = [keys.open, keys.ended, ...indexed.map((state) => `${keys.index}${state}/`)]
 
 /** Counts the runs of one name, given as its key segment. Every engine counts a prefix cheaply, so there is no cap. */
 export async function countRuns(store: Store, segment: string, call: CallOptions): Promise<RunCounts> {
-  const rangeOf = (list: string) => prefixRange(`${list}${segment}/`)
-  const then = lists.map((list) => ({ op: 'range', ...rangeOf(list), countOnly: true }) as const)
-  const { replies } = await store.txn({ then }, call)
   const [open = 0, ended = 0, compensating = 0, failing = 0, parked = 0, aborted = 0, terminated = 0] =
-    replies.map((reply) => (reply.op === 'range' ? reply.count : 0))
+    await countUnder(store, lists, segment, call)
   const counts = {
     name: nameOfSegment(segment),
     ...{ running: Math.max(0, open - compensating), failing, parked, compensating },
@@ -26,7 +23,7 @@ export async function countRuns(store: Store, segment: string, call: CallOptions
   }
   if (open > fewRuns) return counts
   // Only the records show which runs are queued. They are also exact in a small store, whose index is not repaired.
-  const few = { ...rangeOf(keys.open), limit: fewRuns, skipCount: true }
+  const few = { ...prefixRange(`${keys.open}${segment}/`), limit: fewRuns, skipCount: true }
   const { kvs = [], more = false } = open === 0 ? {} : await store.range(few, call)
   if (more) return counts
   const records = kvs.map((kv) => headIn(kv).record)

@@ -48,13 +48,9 @@ export function reindex(path: string, before: readonly RareState[], record: RunR
     endMs === undefined
       ? [putJson(keys.index + id, 0)]
       : endedEntries.put(id, {}, endMs + record.retention.keepMs)
-  return [
-    ...unindex(
-      path,
-      before.filter((state) => !after.includes(state)),
-    ),
-    ...after.filter((state) => !before.includes(state)).flatMap((state) => put(`${state}/${path}`)),
-  ]
+  const left = before.filter((state) => !after.includes(state))
+  const entered = after.filter((state) => !before.includes(state))
+  return [...unindex(path, left), ...entered.flatMap((state) => put(`${state}/${path}`))]
 }
 
 export function unindex(path: string, states: readonly RareState[]): Operation[] {
@@ -79,24 +75,25 @@ export const indexUpkeep = {
     const repair: Repair = kv === undefined ? { dueMs: 0 } : recordIn(kv)
     if (repair.dueMs > nowMs) return 'resting'
     if (kv === undefined && (await countRecords(store, signal)) <= maxScanned) return 'small'
-    const replace = (revision: number, then: Operation[]) =>
+    const writeIfAt = (revision: number, ...then: Operation[]) =>
       store.txn({ compare: [writtenAt(repairKey, revision)], then }, { signal })
-    const claim = await replace(kv?.modRevision ?? 0, [
-      putJson(repairKey, { ...repair, dueMs: nowMs + claimMs }),
-    ])
+    // A worker claims the next page by postponing the repair for all others.
+    const claimed = { ...repair, dueMs: nowMs + claimMs }
+    const claim = await writeIfAt(kv?.modRevision ?? 0, putJson(repairKey, claimed))
     if (!claim.succeeded) return 'resting'
-    // Searches wait for the first repair, so it only adds.
+    // Searches scan until the first repair is done, so that one only adds entries. Later ones also remove stale ones.
     const ranges = repair.isBuilt === true ? [listRange, ...recordRanges] : recordRanges
     const { from, kept } = await repairPage(store, ranges, repair.from ?? '', signal)
     const isBuilt = from === undefined || repair.isBuilt === true
     const restMs = (from === undefined ? claimMs : 0) + (isBuilt ? kept * restMsPerRecord : 0)
     const next: Repair = { isBuilt, from, dueMs: nowMs + restMs }
-    if (from !== undefined) await replace(claim.revision, [putJson(repairKey, next)])
+    if (from !== undefined) await writeIfAt(claim.revision, putJson(repairKey, next))
     else {
       await removeStaleEntries(store, signal)
+      // The repair is complete. A store that has become small goes back to being scanned.
       const isSmall = repair.from === undefined && (await countRecords(store, signal)) <= maxScanned
       const write = (key: string): Operation => (isSmall ? deleteKey(key) : putJson(key, next))
-      await replace(claim.revision, [repairKey, indexRepairKey].map(write))
+      await writeIfAt(claim.revision, write(repairKey), write(indexRepairKey))
     }
     return isBuilt ? 'resting' : 'building'
   },
@@ -147,21 +144,15 @@ async function repairRecords(store: Store, kvs: readonly KeyValue[], signal: Abo
 async function addEntries(store: Store, { path, record }: FoundRun, signal: AbortSignal): Promise<void> {
   const states = rareStatesOf(record)
   if (states.length === 0) return
-  const entries = await readKeys(
-    store,
-    states.map((state) => `${keys.index}${state}/${path}`),
-    { signal },
-  )
-  const then = reindex(
-    path,
-    states.filter((_, i) => entries[i] !== undefined),
-    record,
-  )
+  const entryKeys = states.map((state) => `${keys.index}${state}/${path}`)
+  const entries = await readKeys(store, entryKeys, { signal })
+  const indexed = states.filter((_, i) => entries[i] !== undefined)
+  const then = reindex(path, indexed, record)
   // This needs no condition, since a stale entry is harmless.
   if (then.length > 0) await store.txn({ then }, { signal })
 }
 
-/** The entries of ended workflows expire by themselves. */
+/** Removes the stale index entries of open runs. The entries of ended runs expire by themselves. */
 async function removeStaleEntries(store: Store, signal: AbortSignal): Promise<void> {
   for (const state of rareStates.open) {
     const range = prefixRange(`${keys.index}${state}/`)
@@ -169,10 +160,8 @@ async function removeStaleEntries(store: Store, signal: AbortSignal): Promise<vo
       const key = keys.open + entry.key.slice(range.key.length)
       const [kv] = await readKeys(store, [key], { signal })
       if (kv !== undefined && rareStatesOf(headIn(kv).record).includes(state)) continue
-      await store.txn(
-        { compare: [writtenAt(key, kv?.modRevision ?? 0)], then: [deleteKey(entry.key)] },
-        { signal },
-      )
+      const compare = [writtenAt(key, kv?.modRevision ?? 0)]
+      await store.txn({ compare, then: [deleteKey(entry.key)] }, { signal })
     }
   }
 }

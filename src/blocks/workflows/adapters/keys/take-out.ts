@@ -6,7 +6,7 @@ import { byCreation, readWholeRange } from '../../../../core/block/range-pages.t
 import { textFromBytes } from '../../../../core/base/bytes.ts'
 import type { Store } from '../../../../core/contracts/store.ts'
 import { awaitsRepair, hasEnded } from '../../model/run-record.ts'
-import type { RunHead, StoredSignal } from '../../storage/run-store.ts'
+import type { RunHead } from '../../storage/run-store.ts'
 import type { MovedRun } from '../../storage/run-tables.ts'
 import { deleteInbox } from './key-inbox.ts'
 import type { KeyRunStore } from './key-run-store.ts'
@@ -15,7 +15,7 @@ import { keptSignalsOf, keys, transactionsPrefix } from './run-keys.ts'
 
 export const isKeyed = (run: RunHead): run is KeyedHead => 'kv' in run
 
-/** The stamp that this version gets in the tables. A task that has it in memory computes that, and continues there. */
+/** The stamp (row version) that this record gets in the tables. A task with the run in memory computes the same. */
 export function stampOf({ kv }: KeyedHead): number {
   return Number.parseInt(digestOf(textFromBytes(kv.value)).slice(0, 13), 16)
 }
@@ -26,33 +26,27 @@ export async function takeOut(store: Store, runs: KeyRunStore, path: string): Pr
   if (run === undefined) return undefined
   const { record, kv } = run
   const reader = runs.inbox(path)
-  const hasNotes = awaitsRepair(record)
+  const mayHaveLateRequests = awaitsRepair(record)
   const keptRange = keptSignalsOf(record)
   const [inbox, cancel, kept, late, wasCancelledLate] = await Promise.all([
     reader.read(0, () => false),
     runs.cancellation(path),
     record.status.hasKeptSignals && readWholeRange(store, keptRange),
-    hasNotes ? runs.lateSignals(run) : [],
-    hasNotes && runs.wasCancelledLate(run),
+    mayHaveLateRequests ? runs.lateSignals(run) : [],
+    mayHaveLateRequests && runs.wasCancelledLate(run),
   ])
-  const cancels = cancel === undefined ? [] : [deleteKey(keys.cancels + path)]
+  const deletes = [deleteKey(kv.key)]
+  if (cancel !== undefined) deletes.push(deleteKey(keys.cancels + path))
+  if (reader.exists) deletes.push(...deleteInbox(path))
   return {
     ...{ run, stamp: stampOf(run), cancel, late, wasCancelledLate, named: reader.named },
     untilMs: hasEnded(record)
       ? Number(record.extra?.until ?? (record.status.endMs ?? 0) + record.retention.keepMs)
       : undefined,
     inbox: inbox.map(([id, signal]) => [id, { ...signal, attachment: undefined }]),
-    kept: byCreation(kept?.kvs ?? []).map((each) => [
-      each.key.slice(keptRange.key.length),
-      recordIn<StoredSignal>(each),
-    ]),
+    kept: byCreation(kept?.kvs ?? []).map((kv) => [kv.key.slice(keptRange.key.length), recordIn(kv)]),
     compare: [writtenAt(kv.key, kv.modRevision ?? 0)],
-    then: [
-      deleteKey(kv.key),
-      ...cancels,
-      ...(reader.exists ? deleteInbox(path) : []),
-      ...deleteHistory(record),
-    ],
+    then: [...deletes, ...deleteHistory(record)],
   }
 }
 

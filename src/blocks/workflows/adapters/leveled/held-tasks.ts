@@ -31,7 +31,7 @@ import type { RunCommit, RunHead } from '../../storage/run-store.ts'
 import { heldFence, type HeldJob, type RunTables } from '../../storage/run-tables.ts'
 import { upkeepDuty } from '../../../../core/serverless/upkeep-duty.ts'
 
-/** This process's capacity for one queue. Its jobs and its held tasks count towards one `concurrency`. */
+/** This process's capacity for one queue. `busy` counts its running tasks, of which `held` have no job. */
 interface Worker {
   concurrency: number
   handle: Handler<RunJob>
@@ -41,7 +41,9 @@ interface Worker {
   lent: number
   /** The number of held tasks older than `slowMs`. The queue's worker claims that many jobs fewer. */
   slow: number
-  /** True once a start has found no slot. All held tasks then count as slow: a job claimed early loses its turn. */
+  /**
+   * True once a start has found no slot. The worker then leaves room for all held tasks, and not just the slow ones.
+   */
   isCrowded?: boolean
   /** Claimed jobs that wait for a held task to end. */
   readonly waiting: Set<() => void>
@@ -52,6 +54,9 @@ interface Task {
   readonly lost: AbortController
   done?: Promise<void> | undefined
 }
+
+/** The job that a held task replaces, with the lease that holds the run and the starter's trace. */
+type HeldStart = Wake & { readonly owner: number; readonly traceparent: string | undefined }
 
 const slowMs = 250
 const recoverEveryMs = 5_000
@@ -74,32 +79,13 @@ export class HeldTasks implements OwnTasks {
   }
 
   share(queue: string, concurrency: number, handle: Handler<RunJob>): Handler<RunJob> {
-    const worker = this.#workers.get(queue) ?? {
-      concurrency,
-      handle,
-      busy: 0,
-      held: 0,
-      slow: 0,
-      lent: 0,
-      waiting: new Set(),
-    }
-    this.#workers.set(
-      queue,
-      Object.assign(worker, { concurrency, handle: inHandlerContext(this.#world, handle) }),
-    )
-    if (this.#recovery === undefined) {
-      const { signal } = (this.#recovery = new AbortController())
-      const { shifts } = this.#world
-      // A serverless client holds no run, but it may follow a resident worker that has died.
-      if (shifts === undefined) void detached(() => this.#recoveryLoop(signal))
-      else
-        signal.addEventListener(
-          'abort',
-          shifts.add(upkeepDuty(this.#world, recoverEveryMs, (ended) => this.#recoverOnce(ended))),
-        )
-    }
+    const settings = { concurrency, handle: inHandlerContext(this.#world, handle) }
+    const idle = { busy: 0, held: 0, slow: 0, lent: 0, waiting: new Set<() => void>() }
+    const worker: Worker = Object.assign(this.#workers.get(queue) ?? idle, settings)
+    this.#workers.set(queue, worker)
+    this.#startRecovery()
     return async (job) => {
-      if (worker.held > 0 && worker.busy - worker.lent >= worker.concurrency) await this.#untilFree(worker)
+      if (worker.held > 0 && isFull(worker)) await this.#untilFree(worker)
       else worker.busy += 1
       await handle(job).finally(() => freeSlot(worker))
     }
@@ -115,16 +101,17 @@ export class HeldTasks implements OwnTasks {
     const lease = this.#lease
     const { wake } = commit
     const worker = wake && this.#workers.get(wake.queue)
-    if (wake === undefined || worker === undefined || tables === undefined || hasKeys || !lease?.isValid)
+    if (wake === undefined || worker === undefined) return undefined
+    // Only the tables can hold a run, and only once no run is left in the keys.
+    if (tables === undefined || hasKeys || !lease?.isValid) return undefined
+    if (isFull(worker)) {
+      if (worker.held > 0) this.#reserve(wake.queue, worker, { isCrowded: true })
       return undefined
-    const isFree = worker.busy - worker.lent < worker.concurrency && !this.#tasks.has(wake.path)
-    if (worker.busy - worker.lent >= worker.concurrency && worker.held > 0)
-      this.#reserve(wake.queue, worker, true)
+    }
     // A new run must not pass waiting ones. With one slot the order is exact, and only the queue knows it.
     const isNext = worker.concurrency > 1 && !this.#jobs.hasBacklog(wake.queue)
-    return isFree && isNext && !this.#jobs.isDraining(wake.queue)
-      ? this.#start(tables, lease, worker, commit, wake)
-      : undefined
+    if (!isNext || this.#tasks.has(wake.path) || this.#jobs.isDraining(wake.queue)) return undefined
+    return this.#start(tables, lease, worker, commit, wake)
   }
 
   async interrupt(run: RunHead): Promise<void> {
@@ -164,7 +151,7 @@ export class HeldTasks implements OwnTasks {
     this.#tasks.set(wake.path, task)
     worker.busy += 1
     worker.held += 1
-    if (worker.isCrowded) this.#reserve(wake.queue, worker, false)
+    if (worker.isCrowded) this.#reserve(wake.queue, worker, { isCrowded: false })
     const starting = tables.startHeld(commit, lease.id)
     const run = async (token: unknown): Promise<void> => {
       if (typeof token !== 'number') return
@@ -181,42 +168,31 @@ export class HeldTasks implements OwnTasks {
           this.#tasks.delete(wake.path)
           worker.held -= 1
           freeSlot(worker)
-          if (worker.isCrowded) this.#reserve(wake.queue, worker, worker.held > 0)
+          if (worker.isCrowded) this.#reserve(wake.queue, worker, { isCrowded: worker.held > 0 })
         }),
     )
     const token = await starting
     return token === 'use-queue' ? undefined : token !== false
   }
 
-  async #run(
-    worker: Worker,
-    { lost, queue }: Task,
-    job: HeldJob,
-    {
-      owner,
-      traceparent,
-      priority,
-    }: Wake & { readonly owner: number; readonly traceparent: string | undefined },
-  ): Promise<void> {
+  /** Runs a held task. Unless one of its commits has released the run, a job then takes over. */
+  async #run(worker: Worker, { lost }: Task, job: HeldJob, start: HeldStart): Promise<void> {
+    const { queue, priority, owner, traceparent } = start
     const world = this.#world
     const tables = this.#level.tables as RunTables
     const path = job.data
     const countSlow = (change: number): void => {
       worker.slow += change
-      this.#reserve(queue, worker, worker.isCrowded)
+      this.#reserve(queue, worker)
     }
     let stopWatching: (() => void) | undefined
+    // Only a slow task watches for another process taking its run away, since a watch costs a request.
     const slow = world.timers.after(slowMs, () => {
       countSlow(1)
       stopWatching = tables.onRelease(path, owner, () => job.isReleased ?? lost.abort(staleToken(job.fence)))
     })
-    const message = {
-      id: job.id,
-      header: { traceparent },
-      destination: queue,
-      endMs: Infinity,
-      signal: job.signal,
-    }
+    const { id, signal } = job
+    const message = { id, header: { traceparent }, destination: queue, endMs: Infinity, signal }
     let hasFailed = false
     try {
       await handleTraced(message, () => withinScope(jobScope(message, Infinity), () => worker.handle(job)))
@@ -238,7 +214,8 @@ export class HeldTasks implements OwnTasks {
     return { queue, path, priority, id: redeliveryPrefix + this.#jobs.newId(), delayMs }
   }
 
-  #reserve(queue: string, worker: Worker, isCrowded = false): void {
+  /** Tells the queue's worker how many slots to leave free. A job that it claims too early loses its turn. */
+  #reserve(queue: string, worker: Worker, { isCrowded }: Pick<Worker, 'isCrowded'> = worker): void {
     worker.isCrowded = isCrowded
     this.#jobs.reserve(queue, isCrowded ? worker.held : worker.slow)
   }
@@ -258,6 +235,17 @@ export class HeldTasks implements OwnTasks {
     })
   }
 
+  #startRecovery(): void {
+    if (this.#recovery !== undefined) return
+    const { signal } = (this.#recovery = new AbortController())
+    const { shifts } = this.#world
+    if (shifts === undefined) return void detached(() => this.#recoveryLoop(signal))
+    // A serverless client holds no run, but it may follow a resident worker that has died.
+    const stop = shifts.add(upkeepDuty(this.#world, recoverEveryMs, (ended) => this.#recoverOnce(ended)))
+    signal.addEventListener('abort', stop)
+  }
+
+  /** Keeps this process's lease, and recovers orphaned runs: regularly, and at once when a process dies. */
   async #recoveryLoop(signal: AbortSignal): Promise<void> {
     const world = this.#world
     const listeners = this.#jobs.works.keeper.holders?.listeners
@@ -275,12 +263,8 @@ export class HeldTasks implements OwnTasks {
         if (!this.#lease?.isValid) await this.#renew(signal)
         await this.#recover(tables, signal)
       } catch (error) {
-        await loopFailed(
-          world,
-          signal,
-          'could not look for the workflows of stopped processes; retrying',
-          error,
-        )
+        const failure = 'could not look for the workflows of stopped processes; retrying'
+        await loopFailed(world, signal, failure, error)
       }
     listeners?.delete(onDeath)
   }
@@ -322,6 +306,9 @@ export class HeldTasks implements OwnTasks {
   }
 }
 
+const isFull = ({ busy, lent, concurrency }: Worker): boolean => busy - lent >= concurrency
+
+/** Passes an ended task's slot to the first waiting job, if any. */
 function freeSlot(worker: Worker): void {
   const [enter] = worker.waiting
   if (enter === undefined) return void (worker.busy -= 1)

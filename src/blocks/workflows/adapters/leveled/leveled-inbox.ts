@@ -30,15 +30,15 @@ export class LeveledInbox implements InboxReader {
   }
 
   see(task: TaskStart): void {
-    const { tables } = this.#level
-    if (!('inboxRevision' in task)) this.inTables(tables as RunTables).see(task)
+    const isFromKeys = 'inboxRevision' in task
+    if (!isFromKeys) this.inTables(this.#level.tables as RunTables).see(task)
     else if (!this.#isInTables) this.reader.see(task)
   }
 
   async read(heldCount: number, isKnown: (id: string) => boolean): Promise<InboxEntry[]> {
     const level = this.#level
     if (level.tables === undefined) {
-      // A move may cut this read short.
+      // If the run moves to the tables meanwhile, this read may fail or miss entries. So the level is read again.
       const entries = await this.reader.read(heldCount, isKnown).catch(async (error: unknown) => {
         if ((await level.refresh()) === undefined) throw error
         return []

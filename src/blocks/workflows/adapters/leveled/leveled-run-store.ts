@@ -34,7 +34,7 @@ import { type RunTables, runFormatOf, type TableJobs } from '../../storage/run-t
 import type { HeldLock } from '../../storage/run-locks.ts'
 
 const movingPollMs = 250
-const isFilled = (list: readonly unknown[]): boolean => list.length > 0
+const isNotEmpty = (list: readonly unknown[]): boolean => list.length > 0
 
 export class LeveledRunStore implements RunAdapter {
   readonly level: RunLevel
@@ -61,7 +61,7 @@ export class LeveledRunStore implements RunAdapter {
   readonly hasReceipt: RunStore['hasReceipt'] = (id) => this.#read((runs) => runs.hasReceipt(id))
   readonly reply: RunStore['reply'] = (id) => this.#read((runs) => runs.reply(id))
   readonly lateSignals: RunStore['lateSignals'] = (run) =>
-    this.#read((runs) => runs.lateSignals(run), isFilled)
+    this.#read((runs) => runs.lateSignals(run), isNotEmpty)
   readonly wasCancelledLate: RunStore['wasCancelledLate'] = (run, options) =>
     this.#read((runs) => runs.wasCancelledLate(run, options))
 
@@ -125,11 +125,10 @@ export class LeveledRunStore implements RunAdapter {
       return unlessRaised(level.keys.advance(job, forKeys(commit))).then((done) =>
         done === 'raised' ? 'again' : done,
       )
-    const unmoved = (level.hasKeys ? pathsIn(commit) : []).filter(
-      (path) => this.#movedPaths.get(job)?.has(path) !== true,
-    )
+    const moved = this.#movedPaths.get(job)
+    const unmoved = level.hasKeys ? pathsIn(commit).filter((path) => !moved?.has(path)) : []
     if (unmoved.length === 0) return level.tables.advance(job, this.#forTables(commit))
-    this.#movedPaths.set(job, new Set([...(this.#movedPaths.get(job) ?? []), ...unmoved]))
+    this.#movedPaths.set(job, new Set([...(moved ?? []), ...unmoved]))
     return Promise.all(unmoved.map((path) => level.move(path))).then(() => 'again')
   }
 
@@ -194,7 +193,7 @@ export class LeveledRunStore implements RunAdapter {
     return this.#wait(signal, (either) => this.level.keys.replied(id, either), inTables)
   }
 
-  /** This uses no other connection, since the user's transactions may hold them all. */
+  /** Reads through the user's transaction. It uses no other connection, since the user's code may hold them all. */
   within(transaction: SqlTransaction): SqlReads {
     const { level } = this
     const read = async <T>(readWith: (reads: SqlReads) => Promise<T>): Promise<T> => {
@@ -202,13 +201,11 @@ export class LeveledRunStore implements RunAdapter {
       if (found) return found
       const isRaised = level.tables ?? (await this.#jobs.readKey?.(transaction, formatLevelKey))
       if (isRaised === undefined) return found as T
-      const tables =
-        level.tables ??
-        (await runFormatOf(this.#store))?.open({ store: this.#store, world: this.#world }, this.#jobs)
-      const isTemporary = tables !== level.tables
-      return await readWith((tables as RunTables).within(transaction)).finally(
-        () => isTemporary && void tables?.close(),
-      )
+      if (level.tables !== undefined) return await readWith(level.tables.within(transaction))
+      // Only the transaction has seen the raise, so the tables are opened for this one read.
+      const format = await runFormatOf(this.#store)
+      const tables = format?.open({ store: this.#store, world: this.#world }, this.#jobs) as RunTables
+      return await readWith(tables.within(transaction)).finally(() => void tables.close())
     }
     return {
       record: (path) => read((reads) => reads.record(path)),
@@ -265,9 +262,10 @@ export class LeveledRunStore implements RunAdapter {
     return this.#forTables(commit)
   }
 
+  /** Converts the runs and inbox readers that a commit got from the keys, so that the tables accept them. */
   #forTables(commit: RunCommit): RunCommit {
     const tables = this.#tables
-    return withEach(commit, (each) => {
+    return mapParts(commit, (each) => {
       if ('run' in each && isKeyed(each.run)) tables.adopt(each.run, stampOf(each.run))
       return 'inbox' in each && each.inbox instanceof LeveledInbox
         ? { ...each, inbox: each.inbox.inTables(tables) }
@@ -277,12 +275,12 @@ export class LeveledRunStore implements RunAdapter {
 }
 
 function forKeys(commit: RunCommit): RunCommit {
-  return withEach(commit, (each) =>
+  return mapParts(commit, (each) =>
     'inbox' in each && each.inbox instanceof LeveledInbox ? { ...each, inbox: each.inbox.reader } : each,
   )
 }
 
-function withEach(
+function mapParts(
   commit: RunCommit,
   map: <Each extends RunCondition | RunChange>(each: Each) => Each,
 ): RunCommit {

@@ -14,7 +14,10 @@ import type {
 
 type Read<T> = (search: RunSearch) => Promise<T>
 
-const afterKeys = 'tables/'
+/**
+ * The prefix of a cursor that has left the keys behind. The rest is a cursor of the tables, or empty at their start.
+ */
+const tablesPrefix = 'tables/'
 
 /** Searches the keys and then the tables while runs move between them. It misses no run, but may list one twice. */
 export class LeveledSearch implements RunSearch {
@@ -28,20 +31,20 @@ export class LeveledSearch implements RunSearch {
     const level = this.#level
     const { cursor, order } = query
     const tables = (await level.refresh())?.search
-    const isInTables = cursor?.startsWith(afterKeys) === true
+    const tablesCursor = cursor?.startsWith(tablesPrefix) ? cursor.slice(tablesPrefix.length) : undefined
     if (tables === undefined) {
       const page = await level.keys.search.page(query, options)
       return (await level.refresh()) === undefined ? page : await this.page(query, options)
     }
-    const isMerged = cursor === undefined ? level.hasKeys : !cursor.startsWith(afterKeys)
-    if (order === 'newest' && isMerged) return await newestOfBoth([level.keys.search, tables], query, options)
-    if (isMerged) {
+    const readsKeys = cursor === undefined ? level.hasKeys : tablesCursor === undefined
+    if (order === 'newest' && readsKeys)
+      return await newestOfBoth([level.keys.search, tables], query, options)
+    if (readsKeys) {
       const page = await level.keys.search.page(query, options)
-      if (page.cursor !== undefined || page.runs.length > 0) return { cursor: afterKeys, ...page }
+      if (page.cursor !== undefined || page.runs.length > 0) return { cursor: tablesPrefix, ...page }
     }
-    const tablesCursor = (isInTables && cursor?.slice(afterKeys.length)) || undefined
-    const page = await tables.page({ ...query, cursor: tablesCursor }, options)
-    return page.cursor === undefined ? page : { ...page, cursor: afterKeys + page.cursor }
+    const page = await tables.page({ ...query, cursor: tablesCursor || undefined }, options)
+    return page.cursor === undefined ? page : { ...page, cursor: tablesPrefix + page.cursor }
   }
 
   async byId(prefix: string, limit: number, options: CallOptions): Promise<FoundRun[]> {

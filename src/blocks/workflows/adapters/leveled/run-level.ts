@@ -37,8 +37,8 @@ export class RunLevel {
 
   constructor(parts: LevelParts, jobs: KeyedJobs & TableJobs) {
     const { store, world } = parts
-    // A user's transaction may leave no room for the level's guard. The run's own key then guards it: see `move`.
-    const guarded = (compare: readonly Compare[]): readonly Compare[] =>
+    // Makes a write conditional on level 1. If a user's conditions leave no room, the run's own key guards it (`move`).
+    const withLevelGuard = (compare: readonly Compare[]): readonly Compare[] =>
       compare.length + 2 > limitsOf(store.capabilities).txnOperationsMax
         ? compare
         : [...compare, isFirstLevel]
@@ -53,11 +53,12 @@ export class RunLevel {
         return await store.txn(request, options)
       if (this.tables !== undefined) throw new LevelRaised()
       // A refusal runs the `else` branch. Only a sweep writes there, and it deletes only what has expired.
-      const reply = await store.txn({ ...request, compare: guarded(compare) }, options)
-      return reply.succeeded ? reply : await this.#unlessRaised(reply)
+      const reply = await store.txn({ ...request, compare: withLevelGuard(compare) }, options)
+      return reply.succeeded ? reply : await this.#throwIfRaised(reply)
     }
     const write: KeyedJobs['write'] = async ({ compare, then }, ...rest) =>
-      (await jobs.write({ compare: guarded(compare), then }, ...rest)) || (await this.#unlessRaised(false))
+      (await jobs.write({ compare: withLevelGuard(compare), then }, ...rest)) ||
+      (await this.#throwIfRaised(false))
     this.keys = new KeyRunStore(
       { store: decorated(store, { txn }), world },
       decorated<KeyedJobs>(jobs, { write }),
@@ -79,7 +80,10 @@ export class RunLevel {
     return this.tables
   }
 
-  /** Moves the run to the tables if the keys have it. It retries, as a repair or unguarded commit may interfere. */
+  /**
+   * Moves the run to the tables if the keys have it. It retries, since a repair or commit may change the key
+   * meanwhile.
+   */
   async move(path: string): Promise<void> {
     for (let left = moveAttempts; left > 0 && this.hasKeys; left--) {
       const moved = await takeOut(this.#store, this.keys, path)
@@ -111,7 +115,7 @@ export class RunLevel {
     this.#timer ??= detached(() => this.#world.timers.after(pollMs, () => void poll()))
   }
 
-  async #unlessRaised<T>(refused: T): Promise<T> {
+  async #throwIfRaised<T>(refused: T): Promise<T> {
     if ((await this.refresh()) !== undefined) throw new LevelRaised()
     return refused
   }

@@ -1,3 +1,4 @@
+// The part of `althing upgrade` that moves a PostgreSQL store's workflow runs from keys (format level 1) to tables.
 import { prefixRange, textFromByteString } from '../../../../core/base/bytes.ts'
 import { decorated } from '../../../../core/base/decorated.ts'
 import { objectFromBytes } from '../../../../core/base/json-bytes.ts'
@@ -30,7 +31,6 @@ const maxNamed = 10
 /** Errors with these codes concern the whole store, and not a single run. */
 const outages = ['unavailable', 'timeout', 'overloaded', 'closed', 'no-space', 'permission-denied']
 
-/** The step of `althing upgrade` that moves workflow runs from keys to tables. */
 export const runsToTables: FormatStep = {
   level: 2,
   items: 'workflow runs',
@@ -60,21 +60,20 @@ export function moveAllRuns(parts: LevelParts, report: (moved: number) => void):
     if ((await level.refresh()) === undefined || !level.hasKeys) return
     let moved = 0
     const move = ({ path }: RunKey): Promise<void> => level.move(path)
-    await inBatches(store, move, (count) => report((moved += count)))
+    const addMoved = (count: number): void => report((moved += count))
+    await inBatches(store, move, { report: addMoved })
     // One bad run may have failed a whole transaction, so each that is left gets its own.
     const moveAlone = async (run: RunKey): Promise<void> => {
       await move(run)
       if ((await store.range({ key: run.key, countOnly: true })).count > 0)
         throw new Error('the tables refused it')
     }
-    const stuck = await inBatches(store, moveAlone, (count) => report((moved += count)), 1)
+    const stuck = await inBatches(store, moveAlone, { report: addMoved, maxCount: 1 })
     if (stuck.length > 0) {
-      // Tables without the latest migration refuse the repair.
+      // The operator must now repair those keys, which the tables' trigger allows only since its latest migration.
       await (await runFormatOf(parts.store))?.prepare()
-      const details = { stuck: stuck.length }
-      throw new AlthingError('corrupt', `all workflow runs have moved, except: ${withAdvice(stuck)}`, {
-        details,
-      })
+      const message = `all workflow runs have moved, except: ${withAdvice(stuck)}`
+      throw new AlthingError('corrupt', message, { details: { stuck: stuck.length } })
     }
     await deleteLeftovers(store)
     await store.txn({ then: [putJson(formatLevelKey, { level: runsToTables.level })] })
@@ -85,11 +84,7 @@ export function moveAllRuns(parts: LevelParts, report: (moved: number) => void):
 async function findDamage(parts: LevelParts): Promise<string | undefined> {
   const store = forSlowLink(parts.store)
   const damaged = await withRunLevel({ ...parts, store }, ({ keys }) =>
-    inBatches(
-      store,
-      ({ path }) => takeOut(store, keys, path),
-      () => {},
-    ),
+    inBatches(store, ({ path }) => takeOut(store, keys, path)),
   )
   return damaged.length === 0 ? undefined : `these workflow runs cannot move: ${withAdvice(damaged)}`
 }
@@ -109,8 +104,7 @@ function forSlowLink(store: Store): Store {
 async function inBatches(
   store: Store,
   work: (run: RunKey) => Promise<unknown>,
-  report: (count: number) => void,
-  maxCount = runsAtOnce,
+  { report = () => {}, maxCount = runsAtOnce }: { report?: (count: number) => void; maxCount?: number } = {},
 ): Promise<string[]> {
   const failed: string[] = []
   let limit = maxCount

@@ -7,7 +7,7 @@ import { pause } from '../../../../core/contracts/waiting.ts'
 import { hexOf } from '../../../../engines/postgres/command-json.ts'
 import { type PostgresClient, type Row, types } from '../../../../engines/postgres/library.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
-import { isOfServer, postgresError } from '../../../../engines/postgres/postgres-errors.ts'
+import { isServerError, postgresError } from '../../../../engines/postgres/postgres-errors.ts'
 import { translatedError } from '../../../../engines/translated-error.ts'
 import type { RaiseOutcome } from '../../storage/run-tables.ts'
 import { dataTables } from './sql/tables.ts'
@@ -51,7 +51,7 @@ export async function raiseBesideWriters(
       const text = `begin isolation level read committed; ${first} ${raiseSql(place.schema)} ${end}`
       return (await rowsOf(client, text)).at(-1)?.outcome as RaiseOutcome
     } catch (error) {
-      if (!isOfServer(error) || !lockFailures.includes(error.code)) throw error
+      if (!isServerError(error) || !lockFailures.includes(error.code)) throw error
       return void (await client.query({ text: 'rollback' }))
     }
   }

@@ -10,13 +10,16 @@ import type { Statement } from '../../../../engines/postgres/postgres-connection
 
 export interface SentCommit {
   readonly json: string
-  /** Set if the commit writes or compares store keys. It lists the compared keys of jobs, in hexadecimal. */
+  /** Set if the commit writes or compares store keys. It lists the compared job keys, whose queues the server locks. */
   readonly heldKeys?: readonly string[] | undefined
   /** True if the commit moves a run from the keys. It must not hold the store's lock while it waits for a table. */
   readonly isImport?: true
 }
 
-/** A number is the queue's latest token, for a start without a job. An object is a refusal of the key writes. */
+/**
+ * `true` or `false` says whether the commit was applied. A start without a job gets the queue's latest token instead,
+ * or `use-queue` if the queue is paused. An object says why the store refused the commit's key writes.
+ */
 export type CommitReply =
   | boolean
   | number
@@ -24,11 +27,16 @@ export type CommitReply =
   | { readonly refused: string; readonly lease?: number }
 
 type Queue<Request, Reply> = BatchQueue<Request, Reply, Statement, readonly Row[]>
-type Notices = readonly [replies: CommitReply[], queues: string[], heard: [string, number][] | null]
+/** What `commit_runs` returns: a reply for each commit, the queues that got jobs, and the watches to notify. */
+type BatchReply = readonly [
+  CommitReply[],
+  queues: string[],
+  watches: [channel: string, ticket: number][] | null,
+]
 
 /** The size of a batch. Each request takes a few of the server's advisory locks, whose number is limited. */
 const maxRequests = 64
-/** A PostgreSQL notification has room for 8,000 bytes. */
+/** A ticket is a watch's number in its process. This many fit into the 8,000 bytes of a PostgreSQL notification. */
 const ticketsPerNotice = 400
 
 /** A condition that sets a short lock timeout before the call. A batch that fails by it is sent again. */
@@ -39,22 +47,24 @@ export class RunCalls {
   readonly access: PostgresAccess
   readonly #calls: Calls<Statement, readonly Row[]>
   /** Commits with keys wait for the store's lock, and must not hold up the others. */
-  readonly #commits: readonly [plain: Queue<SentCommit, CommitReply>, keyed: Queue<SentCommit, CommitReply>]
+  readonly #keyedCommits: Queue<SentCommit, CommitReply>
+  readonly #plainCommits: Queue<SentCommit, CommitReply>
   readonly #reads: Queue<object, unknown>
-  readonly #queues = new Set<string>()
-  readonly #tickets = new Map<string, number[]>()
+  readonly #queuesToAnnounce = new Set<string>()
+  readonly #ticketsByChannel = new Map<string, number[]>()
   #announcing: Promise<void> | undefined
 
   constructor(access: PostgresAccess) {
     this.access = access
     this.#calls = new Calls(access.world, access.connection, access.timeoutMs)
-    this.#commits = [this.#commitQueue(), this.#commitQueue()]
+    this.#plainCommits = this.#commitQueue()
+    this.#keyedCommits = this.#commitQueue()
     this.#reads = this.queueOf('read_runs', () => [])
     access.closing.addEventListener('abort', this.#stop)
   }
 
   commit(commit: SentCommit, options: CallOptions = {}): Promise<CommitReply> {
-    return this.#commits[commit.heldKeys === undefined ? 0 : 1].submit(commit, options)
+    return (commit.heldKeys === undefined ? this.#plainCommits : this.#keyedCommits).submit(commit, options)
   }
 
   read<Reply>(request: object, options: CallOptions = {}): Promise<Reply> {
@@ -91,7 +101,7 @@ export class RunCalls {
 
   readonly #stop = (): void => {
     this.access.closing.removeEventListener('abort', this.#stop)
-    for (const queue of [...this.#commits, this.#reads]) queue.close()
+    for (const queue of [this.#plainCommits, this.#keyedCommits, this.#reads]) queue.close()
     this.#calls.close()
   }
 
@@ -111,32 +121,26 @@ export class RunCalls {
       this.#calls,
       {
         bytesOf: ({ json }) => json.length,
-        callOf: (commits, number) => {
+        callOf: (commits, batchNumber) => {
           session.sending()
-          const held =
-            commits[0]?.heldKeys && JSON.stringify(commits.flatMap(({ heldKeys = [] }) => heldKeys))
+          const hasKeys = commits[0]?.heldKeys !== undefined
+          const held = hasKeys ? JSON.stringify(commits.flatMap(({ heldKeys = [] }) => heldKeys)) : null
           const json = `[${commits.map((each) => each.json).join(',')}]`
-          const call = this.#statement('commit_runs', [
-            session.id,
-            number,
-            session.retired,
-            held ?? null,
-            json,
-          ])
+          const call = this.#statement('commit_runs', [session.id, batchNumber, session.retired, held, json])
           if (!commits.some(({ isImport }) => isImport)) return call
           return { ...call, name: `${call.name}_moving`, text: `${call.text} where ${shortLockWaits}` }
         },
         repliesOf: ([row]) => {
           session.answered()
-          const [replies, queues, heard] = JSON.parse(row?.answer as string) as Notices
-          for (const queue of queues) this.#queues.add(queue)
-          for (const [channel, ticket] of heard ?? [])
-            this.#tickets.set(channel, [...(this.#tickets.get(channel) ?? []), ticket])
-          if (queues.length > 0 || heard !== null) this.#announcing ??= detached(() => this.#announce())
+          const [replies, queues, watches] = JSON.parse(row?.answer as string) as BatchReply
+          for (const queue of queues) this.#queuesToAnnounce.add(queue)
+          for (const [channel, ticket] of watches ?? [])
+            this.#ticketsByChannel.set(channel, [...(this.#ticketsByChannel.get(channel) ?? []), ticket])
+          if (queues.length > 0 || watches !== null) this.#announcing ??= detached(() => this.#announce())
           return replies
         },
       },
-      // The server remembers only the last batch of a session.
+      // The server remembers only the last batch of a session, so only one may be in flight.
       {
         isMutation: true,
         maxSent: 1,
@@ -149,20 +153,19 @@ export class RunCalls {
 
   /** Notifies the workers and watchers that commits have affected. If that fails, their polls find the changes. */
   async #announce(): Promise<void> {
-    while (this.#queues.size + this.#tickets.size > 0) {
-      const queues = [...this.#queues]
+    while (this.#queuesToAnnounce.size + this.#ticketsByChannel.size > 0) {
+      const queues = [...this.#queuesToAnnounce]
       const channels = [] as string[]
       const payloads = [] as string[]
-      for (const [channel, tickets] of this.#tickets)
+      for (const [channel, tickets] of this.#ticketsByChannel)
         while (tickets.length > 0) {
           channels.push(channel)
           payloads.push(tickets.splice(0, ticketsPerNotice).join())
         }
-      this.#queues.clear()
-      this.#tickets.clear()
-      await this.#run(this.#statement('announce_runs', [queues, channels, payloads]), {
-        timeoutMs: 1_000,
-      }).catch((error: unknown) => {
+      this.#queuesToAnnounce.clear()
+      this.#ticketsByChannel.clear()
+      const statement = this.#statement('announce_runs', [queues, channels, payloads])
+      await this.#run(statement, { timeoutMs: 1_000 }).catch((error: unknown) => {
         const failure =
           'could not announce the changes of workflows; other processes will find them by polling'
         if (!this.access.closing.aborted) reportFailure(this.access.world, failure, error)

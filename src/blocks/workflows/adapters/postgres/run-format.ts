@@ -65,10 +65,11 @@ export function runFormat(access: PostgresAccess): RunFormat & { beginIfNew(): P
     )
   }
   const beginIfNew = async (): Promise<void> => {
+    // A store is new if it has no keys in the gaps between the prefixes that hold its users and settings.
     const skipped = operatorPrefixes.map(prefixRange)
     for (const [i, key] of ['\0', ...skipped.map(({ end }) => end)].entries()) {
-      const any = { key, end: skipped[i]?.key ?? '\u00ff', limit: 1, keysOnly: true, skipCount: true }
-      if ((await access.store.range(any)).kvs.length > 0) return
+      const firstInGap = { key, end: skipped[i]?.key ?? '\u00ff', limit: 1, keysOnly: true, skipCount: true }
+      if ((await access.store.range(firstInGap)).kvs.length > 0) return
     }
     await raise(true)
   }

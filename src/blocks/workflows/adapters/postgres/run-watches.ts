@@ -11,7 +11,7 @@ export interface Watcher<State> {
   /** The workflow's name. If it is empty, `id` is that of an update's reply. */
   readonly name: string
   readonly id: string
-  /** See `runEvents`. */
+  /** The kinds of change to watch for, as bits of `runEvents`. */
   readonly events: number
   /** Called with the current state, and after each change that is found. */
   see(state: State | null): void
@@ -20,17 +20,19 @@ export interface Watcher<State> {
 }
 
 interface Watch {
+  /** The watch's number, by which a notification names it. */
   readonly ticket: number
   readonly watcher: Watcher<never>
-  known: string | undefined
+  knownVersion: string | undefined
   /** `again` means that a notification has come during the running check. */
   reading: 'none' | 'running' | 'again'
   dueMs: number
   polls: number
 }
 
-/** A connection pooler drops notifications. Polls then slow down with a wait's age, and with the number of waits. */
-const pollMs = { notified: 5_000, first: 20, max: 1_000 }
+/** The polling intervals. Without notifications, as behind a pooler, polls slow down with a wait's age. */
+const pollMs = { notified: 5_000, first: 20, max: 1_000, perWatch: 0.5 }
+const pollGrowth = 1.25
 /** The subscription outlives the last wait by this long, since waits often follow each other. */
 const lingerMs = 10_000
 
@@ -63,7 +65,14 @@ export class RunWatches {
   /** Starts watching, and returns a function that stops it. */
   add<State>(watcher: Watcher<State>): () => void {
     const ticket = ++this.#lastTicket
-    const watch: Watch = { ticket, watcher, known: undefined, reading: 'none', dueMs: Infinity, polls: 0 }
+    const watch: Watch = {
+      ticket,
+      watcher,
+      knownVersion: undefined,
+      reading: 'none',
+      dueMs: Infinity,
+      polls: 0,
+    }
     this.#watches.set(ticket, watch)
     detached(() => {
       this.#listener.start()
@@ -92,6 +101,7 @@ export class RunWatches {
     for (const watch of this.#watches.values()) this.#check(watch)
   }
 
+  /** Reads a watch's state, one read at a time, and schedules its next poll. */
   #check(watch: Watch | undefined): void {
     if (watch === undefined) return
     if (watch.reading !== 'none') return void (watch.reading = 'again')
@@ -102,8 +112,9 @@ export class RunWatches {
       watch.reading = 'none'
       if (!this.#watches.has(watch.ticket)) return
       if (mustRepeat) return this.#check(watch)
-      const aloneMs = Math.min(pollMs.max, pollMs.first * 1.25 ** watch.polls++)
-      watch.dueMs = this.#nowMs + Math.max(isNotified ? pollMs.notified : aloneMs, this.#watches.size / 2)
+      const backoffMs = Math.min(pollMs.max, pollMs.first * pollGrowth ** watch.polls++)
+      const intervalMs = isNotified ? pollMs.notified : backoffMs
+      watch.dueMs = this.#nowMs + Math.max(intervalMs, this.#watches.size * pollMs.perWatch)
       // Checks that are due at about the same time share a statement.
       this.#wakeAt(watch.dueMs + (isNotified ? pollMs.max : pollMs.first))
     })
@@ -112,12 +123,12 @@ export class RunWatches {
   /** Reads the state, and resolves with whether a notification will announce the next change. */
   async #read(watch: Watch): Promise<boolean> {
     const { world, connection } = this.#calls.access
-    const { ticket, watcher, known } = watch
+    const { ticket, watcher, knownVersion: known } = watch
     const { name, id, events } = watcher
     try {
       const request = { name, id, events, ticket, known }
       const [version, state, isArmed] = (await this.#checks.submit(request, {})) as [string, never, boolean]
-      watch.known = version
+      watch.knownVersion = version
       if (version !== known && this.#watches.has(ticket)) watcher.see(state)
       return isArmed && this.#isListening && connection.keepsSession
     } catch (error) {

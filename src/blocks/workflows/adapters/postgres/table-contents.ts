@@ -4,7 +4,7 @@ import type { LateSignal, StoredSignal } from '../../storage/run-store.ts'
 import type { RunContents, StoredReceipt, WholeRun } from '../../storage/run-tables.ts'
 import { RunCalls } from './run-calls.ts'
 import { dataTables, signalKinds } from './sql/tables.ts'
-import { type RunRow, runIn } from './table-run.ts'
+import { column, runIn, type RunRow } from './table-run.ts'
 
 type SignalRow = readonly [kind: number, id: string, body: string]
 type WholeRow = readonly [run: RunRow, untilMs: number | null, signals: readonly SignalRow[]]
@@ -76,12 +76,11 @@ export class TableContents implements RunContents {
 function wholeRunIn([row, untilMs, signals]: WholeRow): WholeRun {
   const ofKind = <Body>(wanted: number): [string, Body][] =>
     signals.flatMap(([kind, id, body]) => (kind === wanted ? [[id, JSON.parse(body) as Body]] : []))
-  const [, , , , owner, cancel] = row
   return {
     run: runIn(row),
-    isHeld: owner !== null,
+    isHeld: row[column.owner] !== null,
     untilMs: untilMs ?? undefined,
-    cancel: cancel ?? undefined,
+    cancel: row[column.cancel] ?? undefined,
     inbox: ofKind<StoredSignal>(signalKinds.queued),
     named: new Map(ofKind<[string, string]>(signalKinds.named).map(([, pair]) => pair)),
     kept: ofKind<StoredSignal>(signalKinds.kept),

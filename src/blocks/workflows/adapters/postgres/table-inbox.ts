@@ -51,9 +51,7 @@ export class TableInbox implements InboxReader {
 
   async holds(count: number, options?: CallOptions): Promise<boolean> {
     if (this.lastSignal < count) return false
-    return (
-      (await this.#calls.read<number>({ read: 'count', ...placeOf(this.path), after: count }, options)) >=
-      count
-    )
+    const request = { read: 'count', ...placeOf(this.path), after: count }
+    return (await this.#calls.read<number>(request, options)) >= count
   }
 }

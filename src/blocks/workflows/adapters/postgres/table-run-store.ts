@@ -43,7 +43,11 @@ import { TableSearch } from './table-search.ts'
 import { type HeldLock, lockReleases, readLock } from '../../storage/run-locks.ts'
 import type { CancelReason } from '../../model/run-status.ts'
 
-/** The `RunStore` that keeps runs in PostgreSQL tables, through server functions. Start reading at `sql/tables.ts`. */
+/**
+ * The `RunStore` that keeps runs in PostgreSQL tables (`sql/tables.ts`). Reads go to the SQL function `read_runs`,
+ * whose `other` is the id of a signal, receipt or run. `TableCommit` encodes writes. A row's "stamp" is its version.
+ * A "held" run has no job: the process that started it runs it, and the row names that process's lease as `owner`.
+ */
 export class TableRunStore implements RunTables {
   readonly search: TableSearch
   readonly adopt = adopt
@@ -75,7 +79,7 @@ export class TableRunStore implements RunTables {
     const query = { read: 'task', ...placeOf(path), other: signalId }
     const [row, hasInbox, hasSignal] = await this.#calls.read<[RunRow | null, boolean, boolean]>(query)
     const lastSignal = row?.[column.lastSignal] ?? 0
-    // While the run's starter holds it, this job has nothing to do. The holder checks for news as it releases the run.
+    // A job has nothing to do while the run is held. The commit that releases the run adds another job if needed.
     if (row && row[column.owner] !== null)
       return { head: undefined, cancel: undefined, hasInbox: false, hasSignal, lastSignal }
     const cancel = row?.[column.cancel] ?? undefined
@@ -92,10 +96,8 @@ export class TableRunStore implements RunTables {
 
   async recipient(path: string, receiptId: string | undefined, options?: CallOptions): Promise<Recipient> {
     const query = { read: 'recipient', ...placeOf(path), other: receiptId }
-    const [row, hasReceipt, named] = await this.#calls.read<[RunRow | null, boolean, SignalRows]>(
-      query,
-      options,
-    )
+    type Reply = [RunRow | null, boolean, SignalRows]
+    const [row, hasReceipt, named] = await this.#calls.read<Reply>(query, options)
     const inbox = new TableInbox(this.#calls, path).seeRows(row?.[column.lastSignal], named)
     return { head: row ? runIn(row) : undefined, inbox, hasReceipt }
   }
@@ -104,7 +106,7 @@ export class TableRunStore implements RunTables {
     return new TableInbox(this.#calls, path)
   }
 
-  /** A long run is read again, so it may be newer than its head. */
+  /** Only a short run's head has its steps. A long run is read again, so it may be newer than its head. */
   async load(head: RunHead, options?: CallOptions): Promise<StoredRun | undefined> {
     const row = versionOf(head)?.row as RunRow
     if (row[column.input] !== undefined) return runIn(row)
@@ -140,12 +142,13 @@ export class TableRunStore implements RunTables {
 
   async commit(request: RunCommit, { fence, signal, timeoutMs }: WriteOptions = {}): Promise<boolean> {
     const call = { signal, timeoutMs }
-    const locked = runThatReleasesLocks(request)
-    const releases = locked ? await lockReleases(this.#store, locked, call) : []
+    const lockHolder = runThatReleasesLocks(request)
+    const lockDeletes = lockHolder ? await lockReleases(this.#store, lockHolder, call) : []
     const guards = fence === undefined ? [] : fencesOf(fence).map(fenceCompare)
     const send = (commit: TableCommit): Promise<boolean> =>
-      this.#sendAndSettle(commit.withKeys(guards, releases), () => this.#send(commit.sent(), call))
-    // Fences of `whileEnded` are rare, and deleting one takes the store's lock, so first assume that there is none.
+      this.#sendAndSettle(commit.withKeys(guards, lockDeletes), () => this.#send(commit.sent(), call))
+    // Replacing an ended run must delete its fence key of `whileEnded`, which takes the store's lock. Such keys are
+    // rare, so the first try only requires that there is none.
     const endFences = endFencesIn(request)
     let isWritten = await send(new TableCommit(this.#parts, request).unless(endFences))
     if (!isWritten && endFences.length > 0)
@@ -158,20 +161,18 @@ export class TableRunStore implements RunTables {
   async advance(job: RunJob | HeldJob, request: RunCommit): Promise<boolean> {
     const { world, jobs } = this.#parts
     const { path, record } = ((request.changes ?? [])[0] as SaveRun).run
-    const locked = runThatReleasesLocks(request)
-    const releases = locked
-      ? await throughOutage(world, job.signal, () => lockReleases(this.#store, locked))
+    const lockHolder = runThatReleasesLocks(request)
+    const lockDeletes = lockHolder
+      ? await throughOutage(world, job.signal, () => lockReleases(this.#store, lockHolder))
       : []
-    // A held run has no job in a queue: the process that started it runs it under its own lease.
     const isHeld = holderOf(job.fence) !== undefined
     const commit = new TableCommit(this.#parts, isHeld ? { ...request, fence: job.fence } : request)
     // Once released, the run needs a job if a signal or a cancellation has come meanwhile.
-    const nudge =
-      isHeld && commit.releases
-        ? { queue: record.dispatch.queue, path, id: jobs.newId(), priority: record.dispatch.priority }
-        : undefined
+    const releasesRun = isHeld && commit.releases
+    const { queue, priority } = record.dispatch
+    const nudge = releasesRun ? { queue, path, id: jobs.newId(), priority } : undefined
     let tries = 0
-    const isWritten = await this.#sendAndSettle(commit.withKeys([], releases), () => {
+    const isWritten = await this.#sendAndSettle(commit.withKeys([], lockDeletes), () => {
       const sent = commit.sent({ nudge })
       const send = (): Promise<boolean> => this.#send(sent)
       return throughOutage(world, job.signal, async () => {
@@ -182,7 +183,7 @@ export class TableRunStore implements RunTables {
         return (await this.head(path))?.version.stamp === commit.stamp
       })
     })
-    if (isWritten && isHeld && commit.releases) (job as HeldJob).isReleased = true
+    if (isWritten && releasesRun) (job as HeldJob).isReleased = true
     return isWritten
   }
 
@@ -204,9 +205,8 @@ export class TableRunStore implements RunTables {
     const { schema } = this.#calls.access.place
     const isGone = `not exists (select from ${schema}.store_leases l where l.id = r.owner)`
     const rows = `select json_build_array(name, id) from ${schema}.runs r where owner is not null and (owner = $1 or ${isGone})`
-    const found = await this.#calls.select(`to_json(array(${rows} order by owner))`, [owner ?? null], {
-      signal,
-    })
+    const list = `to_json(array(${rows} order by owner))`
+    const found = await this.#calls.select(list, [owner ?? null], { signal })
     return (found as string[][]).map((place) => place.map(encodeURIComponent).join('/'))
   }
 
@@ -301,14 +301,11 @@ export class TableRunStore implements RunTables {
   }
 
   replied(id: string, signal: AbortSignal): Promise<UpdateReply | undefined> {
-    return this.#watchUntil<[boolean, string | null], UpdateReply>(
-      { name: '', id },
-      signal,
-      (state, resolve) => {
-        const [wasSent, reply = null] = state ?? []
-        if (reply !== null || !wasSent) resolve(parsed(reply))
-      },
-    )
+    type State = [wasSent: boolean, reply: string | null]
+    return this.#watchUntil<State, UpdateReply>({ name: '', id }, signal, (state, resolve) => {
+      const [wasSent, reply = null] = state ?? []
+      if (reply !== null || !wasSent) resolve(parsed(reply))
+    })
   }
 
   within(transaction: SqlTransaction): SqlReads {

@@ -94,32 +94,33 @@ export function headText(record: RunRecord): string {
 
 export function stateOf(record: RunRecord): number {
   const { state, reason, hasUnresolved } = record.status
-  if (hasEnded(record))
-    return (
-      stateCodes[state === 'aborted' && reason === 'failed' ? reason : state] +
-      (hasUnresolved ? unresolvedOffset : 0)
-    )
+  if (hasEnded(record)) {
+    const code = stateCodes[state === 'aborted' && reason === 'failed' ? reason : state]
+    return hasUnresolved ? code + unresolvedOffset : code
+  }
   const trouble = rareStatesOf(record).find((each) => each === 'parked' || each === 'failing')
   if (state === 'compensating')
     return stateCodes[trouble === undefined ? state : (`${state} ${trouble}` as const)]
   return stateCodes[trouble ?? (record.dispatch.job === queuedJob ? 'queued' : 'running')]
 }
 
-/** Splits steps into those that get rows, and the column `pending`. */
+/**
+ * Splits steps into settled or large ones, which get `rows` and are `written`, and the JSON of the column `pending`.
+ */
 export function storedSteps(steps: Iterable<StepRecord>) {
   const written = [] as StepRecord[]
   const rows = [] as StepRow[]
-  const texts = [] as string[]
+  const pendingTexts = [] as string[]
   let room = maxPending
   let bytes = 0
   const all = [...steps]
   // A failing step says why a run is in trouble, so it gets its room first.
-  const isFailing = ({ error, undo }: StepRecord): number => Number((error ?? undo?.error) !== undefined)
-  for (const step of all.length > 1 ? all.sort((a, b) => isFailing(b) - isFailing(a)) : all) {
+  const failureRank = ({ error, undo }: StepRecord): number => Number((error ?? undo?.error) !== undefined)
+  for (const step of all.length > 1 ? all.sort((a, b) => failureRank(b) - failureRank(a)) : all) {
     const text = isSettled(step) || (step.result?.length ?? 0) > room ? undefined : JSON.stringify(step)
     if (text !== undefined && text.length <= room) {
       room -= text.length
-      texts.push(text)
+      pendingTexts.push(text)
       continue
     }
     const row = [step.index, JSON.stringify({ ...step, result: undefined }), step.result] as const
@@ -127,7 +128,7 @@ export function storedSteps(steps: Iterable<StepRecord>) {
     rows.push(row)
     written.push(step)
   }
-  const pending = texts.length === 0 ? undefined : `[${texts.join(',')}]`
+  const pending = pendingTexts.length === 0 ? undefined : `[${pendingTexts.join(',')}]`
   return { written, bytes, pending, rows: rows.length === 0 ? undefined : rows }
 }
 

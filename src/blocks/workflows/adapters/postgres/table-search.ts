@@ -4,6 +4,7 @@ import type { CallOptions } from '../../../../core/contracts/store.ts'
 import { hasEnded, isFailure, placeOf } from '../../model/run-record.ts'
 import type { SearchState } from '../../model/run-states.ts'
 import {
+  type CountedState,
   countedStates,
   type FoundRun,
   type OpenCounts,
@@ -15,8 +16,10 @@ import {
 } from '../../storage/run-search.ts'
 import type { RunCalls } from './run-calls.ts'
 import { lastOpenState, signalKinds, stateCodes as is, unresolvedOffset } from './sql/tables.ts'
+import { maxWallMs } from './table-commit.ts'
 import { type RunRow, runIn } from './table-run.ts'
 
+/** The codes of these ended states, with and without unresolved effects. */
 const ended = (...codes: number[]): number[] => codes.flatMap((code) => [code, code + unresolvedOffset])
 const running = [is.queued, is.running, is.failing, is.parked]
 const compensating = [is.compensating, is['compensating failing'], is['compensating parked']]
@@ -35,6 +38,8 @@ const codesOf: Readonly<Record<SearchState, readonly number[]>> = {
   terminated: ended(is.terminated),
   unresolved: endedCodes.filter((code) => code > is.terminated),
 }
+
+type StateCounts = Record<CountedState, number>
 
 const pageSize = 500
 /** The most statements that one page runs. */
@@ -72,7 +77,9 @@ export class TableSearch implements RunSearch {
     let after = positionIn(query)
     let reads = 0
     for (const part of after?.part === 'ended' ? ['ended'] : parts) {
-      const codes = wanted.filter((code) => part === 'newest' || code <= lastOpenState === (part === 'open'))
+      const codes = wanted.filter(
+        (code) => part === 'newest' || part === (code <= lastOpenState ? 'open' : 'ended'),
+      )
       for (let isDone = codes.length === 0; !isDone; ) {
         const size = reads++ === 0 ? Math.min(query.limit, pageSize) : pageSize
         const found = await this.#read(query, codes, after, size, options)
@@ -102,50 +109,47 @@ export class TableSearch implements RunSearch {
     const values: unknown[] = []
     const parameter = (value: unknown): string => `$${values.push(value)}`
     const isNewest = order === 'newest'
+    // `r` is the table `runs`. A search by tags alone starts from `run_tags` (`t`), whose index then gives the order.
     const byTag = tags !== undefined && (key ?? parent) === undefined
-    const at = byTag ? 't' : 'r'
-    const terms = [`r.state = any('{${codes.join()}}')`]
-    if (key !== undefined) terms.push(`r.key = ${parameter(key)}`)
-    if (tags !== undefined) terms.push(`r.tags @> ${parameter(tags)}::text[]`)
-    if (byTag) terms.push(`t.tag = ${parameter(tags[0])}`)
-    if (parent !== undefined)
-      terms.push(
-        `r.parent_name = ${parameter(placeOf(parent).name)} and r.parent_id = ${parameter(placeOf(parent).id)}`,
+    const ordered = byTag ? 't' : 'r'
+    const conditions = [`r.state = any('{${codes.join()}}')`]
+    if (key !== undefined) conditions.push(`r.key = ${parameter(key)}`)
+    if (tags !== undefined) conditions.push(`r.tags @> ${parameter(tags)}::text[]`)
+    if (byTag) conditions.push(`t.tag = ${parameter(tags[0])}`)
+    const parentPlace = parent === undefined ? undefined : placeOf(parent)
+    if (parentPlace)
+      conditions.push(
+        `r.parent_name = ${parameter(parentPlace.name)} and r.parent_id = ${parameter(parentPlace.id)}`,
       )
     const toMs = Math.min(started.toMs, isNewest && after ? Number(after.part) : Infinity)
-    if (started.fromMs > -8e15)
-      terms.push(`${at}.started_ms >= ${Math.floor(Math.min(started.fromMs, 8e15))}`)
-    if (toMs < 8e15) terms.push(`${at}.started_ms <= ${Math.floor(Math.max(toMs, -8e15))}`)
+    if (started.fromMs > -maxWallMs)
+      conditions.push(`${ordered}.started_ms >= ${Math.floor(Math.min(started.fromMs, maxWallMs))}`)
+    if (toMs < maxWallMs)
+      conditions.push(`${ordered}.started_ms <= ${Math.floor(Math.max(toMs, -maxWallMs))}`)
     const last = after && `${parameter(after.name)}, ${parameter(after.id)}`
-    if (after)
-      terms.push(
-        isNewest
-          ? `(${at}.started_ms, ${at}.name, ${at}.id) < (${after.part}, ${last})`
-          : `(r.name, r.id) > (${last})`,
-      )
+    if (after && isNewest)
+      conditions.push(`(${ordered}.started_ms, ${ordered}.name, ${ordered}.id) < (${after.part}, ${last})`)
+    else if (after) conditions.push(`(r.name, r.id) > (${last})`)
     const orderOf = (of: string): string =>
       isNewest ? `${of}.started_ms desc, ${of}.name desc, ${of}.id desc` : 'r.name, r.id'
     const from = byTag
       ? `${schema}.run_tags t join ${schema}.runs r on r.name = t.name and r.id = t.id`
       : `${schema}.runs r`
     const select = (more: string): string =>
-      `select r.* from ${from} where ${[...terms, more].join(' and ')} order by ${orderOf(at)} limit ${size}`
+      `select r.* from ${from} where ${[...conditions, more].join(' and ')} order by ${orderOf(ordered)} limit ${size}`
     const named = name === undefined ? undefined : `${parameter(name)}::text`
-    if (!isNewest || (key ?? tags ?? parent) !== undefined)
-      return this.#runs(
-        select(named === undefined ? 'true' : `r.name = ${named}`),
-        orderOf('r'),
-        values,
-        options,
-      )
-    // The index is in time order only within one name and state.
-    const each = `(${named === undefined ? this.#names : `select ${named} as name`}) n, unnest('{${codes.join()}}'::smallint[]) s(code)`
+    const isOfName = named === undefined ? 'true' : `r.name = ${named}`
+    const hasOrderedIndex = !isNewest || (key ?? tags ?? parent) !== undefined
+    if (hasOrderedIndex) return this.#runs(select(isOfName), orderOf('r'), values, options)
+    // The index is in time order only within one name and state, so this reads each such pair and merges them.
+    const each = this.#namesAndStates(codes, named && `select ${named} as name`)
     const merged = `select r.* from ${each}, lateral (${select('r.name = n.name and r.state = s.code')}) r order by ${orderOf('r')} limit ${size}`
     return this.#runs(merged, orderOf('r'), values, options)
   }
 
   byId(prefix: string, limit: number, options: CallOptions): Promise<FoundRun[]> {
     keySegment('prefix', prefix)
+    // chr(1114111) is the highest code point, so the range holds all ids with the prefix.
     const ofName = `select * from ${this.#schema}.runs where name = n.name and id >= $1 and id < $1 || chr(1114111) order by id limit $2`
     const order = 'length(r.id), r.name, r.id'
     const rows = `select r.* from (${this.#names}) n, lateral (${ofName}) r order by ${order} limit $2`
@@ -153,16 +157,13 @@ export class TableSearch implements RunSearch {
   }
 
   async names(options: CallOptions): Promise<string[]> {
-    return (await this.#calls.select(`to_json(array(${this.#names}))`, [], options)) as string[]
+    return await this.#list<string>(this.#names, [], options)
   }
 
   async counts(options: CallOptions): Promise<RunCounts[]> {
     return (await this.#count(allCodes, maxCounted, options)).map(({ name, sum, isCapped }) => ({
       name,
-      ...(Object.fromEntries(countedStates.map((state) => [state, sum(codesOf[state])])) as Record<
-        (typeof countedStates)[number],
-        number
-      >),
+      ...(Object.fromEntries(countedStates.map((state) => [state, sum(codesOf[state])])) as StateCounts),
       queued: sum([is.queued]),
       capped: countedStates.filter((state) => isCapped(codesOf[state])),
     }))
@@ -174,50 +175,46 @@ export class TableSearch implements RunSearch {
     }))
     const order = `r.state not in (${codesOf.parked.join()}), r.state not in (${codesOf.failing.join()}), r.started_ms`
     const oldest = `select * from ${this.#schema}.runs where name = n.name and state = s.code order by started_ms limit $1`
-    const rows = `select r.* from ${this.#each(codesOf.open)}, lateral (${oldest}) r order by ${order} limit $1`
+    const rows = `select r.* from ${this.#namesAndStates(codesOf.open)}, lateral (${oldest}) r order by ${order} limit $1`
     const runs = limit === 0 ? [] : await this.#runs(rows, order, [limit], options)
     return { counts: counts.filter(({ open }) => open > 0), runs }
   }
 
   async parked(options: CallOptions): Promise<readonly Pick<OpenCounts, 'name' | 'parked'>[]> {
-    return (await this.#count(codesOf.parked, null, options)).map(({ name, sum }) => ({
-      name,
-      parked: sum(codesOf.parked),
-    }))
+    const counts = await this.#count(codesOf.parked, null, options)
+    return counts.map(({ name, sum }) => ({ name, parked: sum(codesOf.parked) }))
   }
 
   async lastFailed(options: CallOptions): Promise<FoundRun[]> {
     const schema = this.#schema
     const newest = `select * from ${schema}.runs where name = n.name and state = s.code order by started_ms desc limit ${fewRuns}`
     const isCancelled = `exists (select from ${schema}.run_signals c where c.name = r.name and c.id = r.id and c.kind = ${signalKinds.cancel})`
-    const ofNames = `select r.name, r.id from ${this.#each(codesOf.aborted)}, lateral (${newest}) r`
+    const ofNames = `select r.name, r.id from ${this.#namesAndStates(codesOf.aborted)}, lateral (${newest}) r`
     // A run that has lived for years is not among the newest when it fails.
     const lastEnded = `select name, id from ${schema}.runs where expires_ms is not null order by expires_ms desc limit ${fewRuns}`
     const row = `select * from ${schema}.runs where name = k.name and id = k.id limit 1`
     const rows = `select r.* from (${ofNames} union (${lastEnded})) k, lateral (${row}) r
       where r.state in (${codesOf.aborted.join()}) and not ${isCancelled} order by expires_ms desc limit ${fewRuns}`
-    return (await this.#runs(rows, 'r.expires_ms desc', [], options)).filter(({ record }) =>
-      isFailure(record),
-    )
+    const aborted = await this.#runs(rows, 'r.expires_ms desc', [], options)
+    return aborted.filter(({ record }) => isFailure(record))
   }
 
   async receipts(prefix: string, limit: number, options?: CallOptions): Promise<object[]> {
     const rows = `select body from ${this.#schema}.run_receipts where not is_reply and id >= $1 and id < $1 || chr(127) order by id limit $2`
-    const bodies = (await this.#calls.select(`to_json(array(${rows}))`, [prefix, limit], options)) as string[]
-    return bodies.map((body) => JSON.parse(body) as object)
+    return (await this.#list<string>(rows, [prefix, limit], options)).map(
+      (body) => JSON.parse(body) as object,
+    )
   }
 
-  #each(codes: readonly number[]): string {
-    return `(${this.#names}) n, unnest('{${codes.join()}}'::smallint[]) s(code)`
+  /** A SQL source with a row for each pair of a workflow's name (`n.name`) and a state code (`s.code`). */
+  #namesAndStates(codes: readonly number[], names = this.#names): string {
+    return `(${names}) n, unnest('{${codes.join()}}'::smallint[]) s(code)`
   }
 
   async #count(codes: readonly number[], max: number | null, options: CallOptions) {
     const count = `select count(*) from (select from ${this.#schema}.runs where name = n.name and state = s.code limit $1) some_runs`
-    const rows = `select json_build_array(n.name, json_object_agg(s.code, (${count}))) from ${this.#each(codes)} group by n.name order by n.name`
-    const found = (await this.#calls.select(`to_json(array(${rows}))`, [max], options)) as [
-      string,
-      Record<number, number>,
-    ][]
+    const rows = `select json_build_array(n.name, json_object_agg(s.code, (${count}))) from ${this.#namesAndStates(codes)} group by n.name order by n.name`
+    const found = await this.#list<[name: string, countsByCode: Record<number, number>]>(rows, [max], options)
     return found.map(([name, counts]) => ({
       name,
       sum: (some: readonly number[]) => some.reduce((total, code) => total + (counts[code] ?? 0), 0),
@@ -225,14 +222,14 @@ export class TableSearch implements RunSearch {
     }))
   }
 
-  async #runs(
-    rows: string,
-    order: string,
-    values: readonly unknown[],
-    options: CallOptions,
-  ): Promise<FoundRun[]> {
-    const json = `to_json(array(select ${this.#schema}.run_json(r::${this.#schema}.runs, false) from (${rows}) r order by ${order}))`
-    return ((await this.#calls.select(json, values, options)) as RunRow[]).map(runIn)
+  async #runs(rows: string, order: string, values: unknown[], options: CallOptions): Promise<FoundRun[]> {
+    const heads = `select ${this.#schema}.run_json(r::${this.#schema}.runs, false) from (${rows}) r order by ${order}`
+    return (await this.#list<RunRow>(heads, values, options)).map(runIn)
+  }
+
+  /** The values of a query with one column. */
+  #list<Value>(query: string, values: unknown[], options?: CallOptions): Promise<Value[]> {
+    return this.#calls.select(`to_json(array(${query}))`, values, options) as Promise<Value[]>
   }
 }
 

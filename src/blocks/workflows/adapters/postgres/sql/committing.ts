@@ -1,3 +1,7 @@
+// The SQL functions that commit runs to the tables of `tables.ts`. `commit_runs` is the entry point. For each commit of
+// a batch, it checks the conditions, writes store keys, applies the changes, and adds jobs.
+// Parameters start with `p_`, and variables with `v_`. `c` is the current item of the JSON argument, and `r` a run's
+// row. A "topic" names a run or receipt for its advisory lock and its watches. `other` is a signal's or receipt's id.
 import { storeLimits } from '../../../../../core/contracts/store.ts'
 import type { Place } from '../../../../../engines/postgres/place.ts'
 import { commitDurably, entrySettings, nowMs } from '../../../../../engines/postgres/sql/block-terms.ts'
@@ -9,12 +13,12 @@ const maxLateSignals = 1_000
 
 const ownRow = 'name = c.name and id = c.id'
 
-/** Sets `v_meta`. The store's lock comes before those of queues and runs. */
+/** Takes the store's lock, and loads its revision into `v_meta`. This lock comes before those of queues and runs. */
 export const lockStore = ({ schema }: Place): string => `
     perform pg_advisory_xact_lock(hashtextextended('${schema}_write', 0));
     select * into v_meta from meta where id = 1 for update;`
 
-/** The SQL functions that commit runs. This one checks the conditions, which `Condition` in `table-commit.ts` lists. */
+/** Checks a commit's conditions (`Condition` in `table-commit.ts`). A null field is not checked. */
 const conditions = `
 create function run_conditions_hold(p_conditions jsonb) returns boolean language plpgsql as $$
 declare c record; r record;
@@ -40,7 +44,7 @@ begin
   return true;
 end $$;`
 
-/** These functions apply the changes that `table-commit.ts` builds. */
+/** Applies the changes that `table-commit.ts` builds. `put` stores a new run, and `save` updates one. */
 const changes = `
 -- Deletes all that belongs to this one run, except its row. The inbox belongs to its name and id.
 create function clear_run(r runs) returns void language plpgsql as $$
@@ -107,7 +111,10 @@ begin
   end loop;
 end $$;`
 
-/** The body of the loop in `commit_runs`. */
+/**
+ * The body of the loop in `commit_runs`. `c.queue` is set for a "held" start, which runs in its starter's process
+ * without a job. `c.nudge` is a job that is added only if a signal or cancellation has come while the run was held.
+ */
 const oneCommit = `
     v_reply := 'true';
     if c.expect is not null and not run_conditions_hold(c.expect) then v_reply := 'false';
@@ -194,6 +201,7 @@ begin
   return v_session.reply;
 end $$;`
 
+/** `announce_runs` sends the notifications of a committed batch. `sweep_runs` deletes a batch of expired rows. */
 const upkeep = (place: Place): string => `
 create function announce_runs(p_queues text[], p_channels text[], p_tickets text[]) returns void language plpgsql ${entrySettings} as $$
 begin

@@ -1,3 +1,5 @@
+// The SQL that raises a store's format level, so that its runs live in tables. Triggers on the table `keys` then refuse
+// older releases, which would still read and write runs as keys.
 import { migrationKey } from '../../../../../core/contracts/seals.ts'
 import {
   formatLevelKey,

@@ -1,3 +1,6 @@
+// The SQL functions that read and watch runs in the tables of `tables.ts`. Each takes a JSON list of requests `c`, and
+// returns a list of replies. `r` is the run's row, `c.other` the id of a signal, receipt or run, and `c.after` a
+// signal's sequence number or a limit.
 import type { Place } from '../../../../../engines/postgres/place.ts'
 import { entrySettings, nowMs } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { keys } from '../../keys/run-keys.ts'
@@ -7,7 +10,7 @@ import { lastOpenState, signalKinds as kind } from './tables.ts'
 export const shortRunBytes = 16 * 1024
 const watchMs = 60_000
 
-/** The advisory lock that every writer of a run, receipt or reply takes. Names have no control characters. */
+/** The id of the advisory lock and the watches of a run (`NAME\nID`), or of a receipt or reply (`\nID`). */
 export const topicOf = ({ name }: Place, text: string): string => `hashtextextended('${name}' || ${text}, 0)`
 
 const signalsOf = (kindOf: string | number): string =>

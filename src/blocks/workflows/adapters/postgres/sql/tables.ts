@@ -18,7 +18,7 @@ export const stateCodes = {
 export const unresolvedOffset = 4
 export const lastOpenState = stateCodes['compensating parked']
 
-/** The values of `run_signals.kind`. Those from `kept` on are notes on one run, and go with it. */
+/** The values of `run_signals.kind`. Those from `kept` on belong to one failed run, and are deleted with it. */
 export const signalKinds = { queued: 1, named: 2, kept: 3, late: 4, cancel: 5 } as const
 
 /** The tables that hold runs, or what was sent to them. */
@@ -27,19 +27,21 @@ export const dataTables = ['runs', 'run_steps', 'run_tags', 'run_signals', 'run_
 /** The bits of `run_watches.events`. */
 export const runEvents = { end: 1, signal: 2, cancel: 4, save: 8, release: 16 } as const
 
-/**
- *     runs          a row for each name and id. `stamp` is its version; `run` stays until the run ends and opens again
- *     run_steps     each step once it has settled. Until then it is in `runs.pending`
- *     run_signals   the inbox, and the notes on a failed run
- *     run_receipts  what was sent, and the replies to updates
- *     run_sessions  each client's last batch of commits, so that a repeat changes nothing
- *     run_watches   who wants to hear of the next change. They are hints, so a crash may empty the table
- *
- * The columns that each step changes come last. PostgreSQL then logs only the end of the row.
- * `state` and `seq` are never null. Their indexes are partial so that only a query which names the column can use them:
- * while a table is small, PostgreSQL would else prefer them to the primary key, and keep that plan as the table grows.
- * JSON is kept as text, since `jsonb` refuses some strings that JavaScript has.
- */
+// The tables of workflows in PostgreSQL:
+//
+//     runs          a row for each name and id. `stamp` is its version, and `head` its record as JSON. `run` is an
+//                   internal id, which changes when an ended run opens again. `owner` is the lease of a process that
+//                   runs it without a job, and `last_signal` counts its signals
+//     run_steps     each step once it has settled. Until then it is in `runs.pending`
+//     run_signals   the inbox, and the signals and cancellation that came after a run had failed
+//     run_receipts  the ids of the requests that were made, and the replies to updates
+//     run_sessions  each client's last batch of commits, so that a repeat changes nothing
+//     run_watches   the clients to notify of the next change. They are hints, so a crash may empty the table
+//
+// The columns that each step changes come last. PostgreSQL then logs only the end of the row.
+// `state` and `seq` are never null. Their indexes are partial so that only a query which names the column can use them.
+// PostgreSQL would otherwise prefer them to the primary key while a table is small, and keep that plan as it grows.
+// JSON is kept as text, since `jsonb` refuses some strings that JavaScript has.
 export const tables = `
 create table runs (
   name text collate "C" not null, id text collate "C" not null, run uuid not null, state smallint,

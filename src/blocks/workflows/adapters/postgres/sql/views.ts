@@ -4,10 +4,10 @@ import { stateCodes as is, unresolvedOffset } from './tables.ts'
 const time = (ms: string): string => `to_timestamp((${ms})::float8 / 1000)`
 const ended = (code: number): string => `r.state in (${code}, ${code + unresolvedOffset})`
 
-/** JavaScript escapes a surrogate only if it stands alone. Escaped backslashes get another form first. */
+/** Matches the JSON escapes that `jsonb` refuses: NUL, and a lone surrogate (JavaScript escapes no others). */
 const unreadable = String.raw`E'\\\\u(0000|d[89a-f][0-9a-f]{2})'`
 
-/** A public interface: see `docs/engines/postgres-workflows.md`. Columns may be added at the end, and never change. */
+/** The views for users' own SQL (`docs/engines/postgres-workflows.md`). Columns never change, but more may follow. */
 export const views = String.raw`
 create function run_jsonb(p_text text) returns jsonb language sql immutable parallel safe as $$
   select nullif(case when strpos(p_text, chr(92) || 'u') = 0 then p_text
