@@ -25,7 +25,7 @@ export const clusterProtocolMutations: readonly Mutation[] = [
   {
     name: 'cluster-of-two-protocols',
     file: 'cluster/members/admission.ts',
-    find: 'if (protocol !== own.name) {',
+    find: 'if (protocol !== ownProtocol.name) {',
     replace: 'if (false) {',
     source: 'a founder with a wrong flag must be told, and its folder must not be noted',
     test,

@@ -24,7 +24,7 @@ export const syncMutations: readonly Mutation[] = [
   {
     name: 'sync-view-without-compare',
     file: 'cluster/groups/group-registry.ts',
-    find: 'return this.#update(fields, (group) => ({ ...group, sync }))',
+    find: 'return this.#applyReport(fields, (group) => ({ ...group, sync }))',
     replace:
       "return this.#rewrite([requiredWhole(fields, 'id')], (group) => ({ ...group, sync })).then(() => null)",
     source: 'two copies that claim an epoch on the grounds of one view must not both get it',

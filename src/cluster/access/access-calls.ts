@@ -1,3 +1,4 @@
+import type { SystemChange, SystemStore } from '../node/system-store.ts'
 import { type Fields, conflict } from '../operating/call-fields.ts'
 import { refusal, asAlthingError, invalidArgument, withOutcome } from '../../core/contracts/errors.ts'
 import type { Clock, Random } from '../../core/contracts/world.ts'
@@ -18,20 +19,9 @@ import {
 } from './records.ts'
 import { createToken } from './token.ts'
 
-/** The system keys of the default store, as seen on the node that leads it. */
-export interface AccessStore {
-  get<T>(key: string): { readonly value: T; readonly modRevision: number } | undefined
-  list<T>(
-    prefix: string,
-  ): readonly { readonly key: string; readonly value: T; readonly modRevision: number }[]
-  /** Applies all changes or none. Resolves with false if a `modRevision` is outdated. An undefined `value` deletes. */
-  change(
-    changes: readonly { readonly key: string; readonly value: unknown; readonly modRevision?: number }[],
-  ): Promise<boolean>
-}
-
 export interface AccessCallsOptions {
-  readonly store: AccessStore
+  /** The system keys of the default store, as seen on the node that leads it. */
+  readonly store: Pick<SystemStore, 'get' | 'list' | 'change'>
   readonly clock: Clock
   readonly random: Random
   /** If absent, no passwords can be set. */
@@ -40,25 +30,21 @@ export interface AccessCallsOptions {
 
 type Call<Answer> = (argument: unknown) => Promise<Answer>
 
-interface Change {
-  readonly key: string
-  readonly value: unknown
-}
-
-type Plan = (settings: AccessSettings | undefined) => readonly Change[]
+/** Checks an operation against the current records, and returns the writes that carry it out. */
+type Plan = (settings: AccessSettings | undefined) => readonly SystemChange[]
 
 const maxRecords = 100_000
 const maxAttempts = 8
 /** The most records in one transaction, which is limited to 128 operations. */
-const maxWritten = 100
+const maxWritesPerTxn = 100
 const rootUser = 'root'
 
 /**
- * The admin operations that manage users, roles and tokens (`althing access ...`). Each writes in a transaction that
- * also rewrites the settings key. That serializes them, so what one has checked still holds when it writes.
+ * The admin operations that manage users, roles and tokens (`althing access ...`). Each one's transaction also
+ * rewrites the settings key, and fails if that has changed. So a check still holds when its operation writes.
  */
 export class AccessCalls {
-  readonly #store: AccessStore
+  readonly #store: AccessCallsOptions['store']
   readonly #clock: Clock
   readonly #random: Random
   readonly #passwords: Passwords | undefined
@@ -73,29 +59,29 @@ export class AccessCalls {
   /** Returns the operations by name, to register with the node. */
   byName() {
     return {
-      'access.status': this.#call(() => this.#status()),
-      'access.enable': this.#call(() => this.#enable()),
-      'access.enableForUsers': this.#call(() => this.#enableForUsers()),
-      'access.disable': this.#call(() => this.#disable()),
-      'access.user.add': this.#call((fields) => this.#addUser(fields)),
-      'access.user.remove': this.#call((fields) => this.#removeUser(fields)),
-      'access.user.password': this.#call((fields) => this.#setPassword(fields)),
-      'access.user.roles': this.#call((fields) => this.#setRoles(fields)),
-      'access.user.grant': this.#call((fields) => this.#grantRole(fields)),
-      'access.user.revoke': this.#call((fields) => this.#revokeRole(fields)),
-      'access.user.list': this.#call(() => this.#listUsers()),
-      'access.role.add': this.#call((fields) => this.#addRole(fields)),
-      'access.role.grant': this.#call((fields) => this.#grant(fields)),
-      'access.role.revoke': this.#call((fields) => this.#revoke(fields)),
-      'access.role.remove': this.#call((fields) => this.#removeRole(fields)),
-      'access.role.list': this.#call(() => this.#listRoles()),
-      'access.token.create': this.#call((fields) => this.#createToken(fields)),
-      'access.token.revoke': this.#call((fields) => this.#revokeToken(fields)),
-      'access.token.list': this.#call(() => this.#listTokens()),
+      'access.status': this.#withFields(() => this.#status()),
+      'access.enable': this.#withFields(() => this.#enable()),
+      'access.enableForUsers': this.#withFields(() => this.#enableForUsers()),
+      'access.disable': this.#withFields(() => this.#disable()),
+      'access.user.add': this.#withFields((fields) => this.#addUser(fields)),
+      'access.user.remove': this.#withFields((fields) => this.#removeUser(fields)),
+      'access.user.password': this.#withFields((fields) => this.#setPassword(fields)),
+      'access.user.roles': this.#withFields((fields) => this.#setRoles(fields)),
+      'access.user.grant': this.#withFields((fields) => this.#grantRole(fields)),
+      'access.user.revoke': this.#withFields((fields) => this.#revokeRole(fields)),
+      'access.user.list': this.#withFields(() => this.#listUsers()),
+      'access.role.add': this.#withFields((fields) => this.#addRole(fields)),
+      'access.role.grant': this.#withFields((fields) => this.#grant(fields)),
+      'access.role.revoke': this.#withFields((fields) => this.#revoke(fields)),
+      'access.role.remove': this.#withFields((fields) => this.#removeRole(fields)),
+      'access.role.list': this.#withFields(() => this.#listRoles()),
+      'access.token.create': this.#withFields((fields) => this.#createToken(fields)),
+      'access.token.revoke': this.#withFields((fields) => this.#revokeToken(fields)),
+      'access.token.list': this.#withFields(() => this.#listTokens()),
     }
   }
 
-  #call<Answer>(run: (fields: Fields) => Promise<Answer>): Call<Answer> {
+  #withFields<Answer>(run: (fields: Fields) => Promise<Answer>): Call<Answer> {
     return (argument) => {
       if (argument !== null && (typeof argument !== 'object' || Array.isArray(argument)))
         throw invalidArgument('argument', argument, 'an object')
@@ -120,13 +106,11 @@ export class AccessCalls {
         throw conflict('access control is on already: make further tokens with `access token create`')
       const root = this.#user(rootUser)
       const roles = new Set([...(root?.roles ?? []), rootRole])
+      const record = this.#tokenRecord(rootUser, token.hash, 'made by access enable')
       return [
-        { key: settingsKey, value: { ...this.#settingsOrNew(settings), isEnabled: true } },
+        this.#switchTo(true, settings),
         { key: usersPrefix + rootUser, value: { ...(root ?? this.#newUser([])), roles: [...roles] } },
-        {
-          key: tokensPrefix + token.id,
-          value: this.#tokenRecord(rootUser, token.hash, 'made by access enable'),
-        },
+        { key: tokensPrefix + token.id, value: record },
       ]
     })
     return { user: rootUser, token: token.text }
@@ -136,15 +120,13 @@ export class AccessCalls {
   async #enableForUsers(): Promise<{ isEnabled: boolean }> {
     await this.#change((settings) => {
       this.#assertRootRemains([], true)
-      return [{ key: settingsKey, value: { ...this.#settingsOrNew(settings), isEnabled: true } }]
+      return [this.#switchTo(true, settings)]
     })
     return { isEnabled: true }
   }
 
   async #disable(): Promise<{ isEnabled: boolean }> {
-    await this.#change((settings) => [
-      { key: settingsKey, value: { ...this.#settingsOrNew(settings), isEnabled: false } },
-    ])
+    await this.#change((settings) => [this.#switchTo(false, settings)])
     return { isEnabled: false }
   }
 
@@ -179,7 +161,7 @@ export class AccessCalls {
         .list<TokenRecord>(tokensPrefix)
         .filter(({ value }) => value.user === name)
         .map(({ key }) => key)
-      // The plan runs again for each part that is written, and then finds fewer tokens.
+      // The plan runs again for each transaction, and finds fewer tokens each time. So the first count is the total.
       count = Math.max(count, tokens.length)
       return [usersPrefix + name, ...tokens].map((key) => ({ key, value: undefined }))
     })
@@ -190,10 +172,7 @@ export class AccessCalls {
   async #setPassword({ name, password }: Fields): Promise<{ name: string }> {
     validateName('name', name)
     const hash = await this.#hash(password)
-    await this.#change(() => {
-      const user: UserRecord = { ...this.#requireUser(name), password: hash, epoch: this.#newEpoch() }
-      return [{ key: usersPrefix + name, value: user }]
-    })
+    await this.#changeUser(name, () => ({ password: hash, epoch: this.#newEpoch() }))
     return { name }
   }
 
@@ -212,11 +191,9 @@ export class AccessCalls {
   async #grantRole({ name, role }: Fields): Promise<{ name: string }> {
     validateName('name', name)
     validateName('role', role)
-    await this.#change(() => {
-      const user = this.#requireUser(name)
+    await this.#changeUser(name, ({ roles }) => {
       this.#requireRoles([role])
-      const roles = rolesFrom([...user.roles.filter((other) => other !== role), role])
-      return [{ key: usersPrefix + name, value: { ...user, roles } }]
+      return { roles: rolesFrom([...roles.filter((other) => other !== role), role]) }
     })
     return { name }
   }
@@ -224,12 +201,9 @@ export class AccessCalls {
   async #revokeRole({ name, role }: Fields): Promise<{ name: string }> {
     validateName('name', name)
     validateName('role', role)
-    await this.#change(() => {
-      const user = this.#requireUser(name)
-      if (!user.roles.includes(role))
-        throw refusal('not-found', `the user ${name} does not have the role ${role}`)
-      const roles = user.roles.filter((other) => other !== role)
-      return [{ key: usersPrefix + name, value: { ...user, roles } }]
+    await this.#changeUser(name, ({ roles }) => {
+      if (!roles.includes(role)) throw refusal('not-found', `the user ${name} does not have the role ${role}`)
+      return { roles: roles.filter((other) => other !== role) }
     })
     return { name }
   }
@@ -258,10 +232,8 @@ export class AccessCalls {
     validateName('name', name)
     validateGrant(grant)
     await this.#change(() => {
-      const grants = [
-        ...this.#requireRole(name).grants.filter((other) => !isSameRange(other, grant)),
-        plainGrant(grant),
-      ]
+      const others = this.#requireRole(name).grants.filter((other) => !isSameRange(other, grant))
+      const grants = [...others, plainGrant(grant)]
       if (grants.length > 1_000)
         throw refusal('too-large', `role ${name} has reached the limit of 1000 grants`)
       return [{ key: rolesPrefix + name, value: { version: 1, grants } }]
@@ -348,8 +320,15 @@ export class AccessCalls {
     }))
   }
 
+  #changeUser(name: string, newFields: (user: UserRecord) => Partial<UserRecord>): Promise<void> {
+    return this.#change(() => {
+      const user = this.#requireUser(name)
+      return [{ key: usersPrefix + name, value: { ...user, ...newFields(user) } }]
+    })
+  }
+
   // Writes the changes that `plan` returns, and plans again after a conflict. A plan too large for one transaction is
-  // written from its end, part by part. So a user or a role is deleted last, after all records that refer to it.
+  // written in parts, last part first. So a user or a role is deleted after all records that refer to it.
   async #change(plan: Plan): Promise<void> {
     let hasWritten = false
     try {
@@ -366,14 +345,14 @@ export class AccessCalls {
       const changes = plan(settings?.value)
       this.#assertRootRemains(changes, settings?.value.isEnabled === true)
       const settingsChange = changes.find(({ key }) => key === settingsKey)
-      const guard = {
+      const settingsWrite = {
         key: settingsKey,
         value: settingsChange?.value ?? this.#settingsOrNew(settings?.value),
         modRevision: settings?.modRevision ?? 0,
       }
       const others = changes.filter(({ key }) => key !== settingsKey)
-      if (await this.#store.change([guard, ...others.slice(-maxWritten)]))
-        return Math.max(0, others.length - maxWritten)
+      if (await this.#store.change([settingsWrite, ...others.slice(-maxWritesPerTxn)]))
+        return Math.max(0, others.length - maxWritesPerTxn)
     }
     throw refusal(
       'conflict',
@@ -382,7 +361,7 @@ export class AccessCalls {
   }
 
   /** Throws if the changes would leave access control on without any root user that can sign in. */
-  #assertRootRemains(changes: readonly Change[], isEnabled: boolean): void {
+  #assertRootRemains(changes: readonly SystemChange[], isEnabled: boolean): void {
     if (!isEnabled) return
     const recordsAfter = <T>(prefix: string): Map<string, T> => {
       const records = new Map(this.#store.list<T>(prefix).map(({ key, value }) => [key, value]))
@@ -399,12 +378,12 @@ export class AccessCalls {
         .filter(({ expiresAtMs }) => expiresAtMs === undefined || expiresAtMs > nowMs)
         .map(({ user }) => user),
     )
-    const isRoot = ([key, user]: [string, UserRecord]): boolean =>
+    const isRootThatCanSignIn = ([key, user]: [string, UserRecord]): boolean =>
       user.roles.includes(rootRole) &&
       (user.password !== undefined ||
         user.allowsCertificate === true ||
         signsInByToken.has(key.slice(usersPrefix.length)))
-    if ([...recordsAfter<UserRecord>(usersPrefix)].some(isRoot)) return
+    if ([...recordsAfter<UserRecord>(usersPrefix)].some(isRootThatCanSignIn)) return
     // Disabling access control is always allowed.
     if (changes.some(({ key, value }) => key === settingsKey && !(value as AccessSettings).isEnabled)) return
     throw conflict(
@@ -423,6 +402,10 @@ export class AccessCalls {
     if (settings !== undefined) return settings
     const nodeKey = Buffer.from(this.#random.bytes(32)).toString('base64url')
     return { version: 1, isEnabled: false, nodeKey }
+  }
+
+  #switchTo(isEnabled: boolean, settings: AccessSettings | undefined): SystemChange {
+    return { key: settingsKey, value: { ...this.#settingsOrNew(settings), isEnabled } }
   }
 
   #newUser(roles: readonly string[]): UserRecord {

@@ -53,15 +53,15 @@ export class AccessControl {
   readonly limits: RateLimits
   readonly #options: AccessControlOptions
   readonly #state = new AccessState()
-  readonly #guard: LoginGuard
+  readonly #loginGuard: LoginGuard
   readonly #listeners = new Set<() => void>()
   /** The password checks in flight. A caller that retries joins its earlier check instead of queuing behind it. */
-  readonly #checks = new Map<string, Promise<PrincipalRef | undefined>>()
+  readonly #passwordChecks = new Map<string, Promise<PrincipalRef | undefined>>()
   #expiry: Timer | undefined
 
   constructor(options: AccessControlOptions) {
     this.#options = options
-    this.#guard = new LoginGuard(options.world.clock)
+    this.#loginGuard = new LoginGuard(options.world.clock)
     this.limits = options.limits ?? new RateLimits(options.world.clock)
     this.replaced()
   }
@@ -151,7 +151,7 @@ export class AccessControl {
     }
   }
 
-  /** Authenticates at once, or returns `undefined` if {@link authenticate} is needed. Throws `unauthenticated`. */
+  /** Identifies the caller from this replica alone, or returns `undefined` if that takes {@link authenticate}. */
   recognise(credentials: Credentials, origin: CallerOrigin): PrincipalRef | undefined {
     if (this.isNode(credentials, origin)) return node
     const { token, user, password } = credentials
@@ -188,14 +188,15 @@ export class AccessControl {
 
   async #byToken(text: string, origin: CallerOrigin): Promise<PrincipalRef> {
     const { remoteAddress } = origin
-    this.#guard.admit(remoteAddress)
+    this.#loginGuard.admit(remoteAddress)
     await this.caughtUp()
     const ref = this.#tokenRef(text)
     if (ref !== undefined) return ref
-    this.#guard.failed(remoteAddress)
+    this.#loginGuard.failed(remoteAddress)
     throw refusal('unauthenticated', 'the token is not valid: it is unknown, revoked or expired')
   }
 
+  /** Returns the identity that a token proves, if this replica knows the token and it is still valid. */
   #tokenRef(text: string): PrincipalRef | undefined {
     const parsed = parseToken(text)
     const record = parsed === undefined ? undefined : this.#state.token(parsed.id)
@@ -205,30 +206,31 @@ export class AccessControl {
     return this.#state.resolve(ref, this.#options.world.clock.wallMs()) === undefined ? undefined : ref
   }
 
+  /** Checks a password. After a mismatch it catches up, since this replica may not have the new password yet. */
   async #byPassword(user: string, password: string, origin: CallerOrigin): Promise<PrincipalRef> {
     const { remoteAddress } = origin
-    this.#guard.admit(remoteAddress)
-    const before = this.#state.user(user)?.epoch
+    this.#loginGuard.admit(remoteAddress)
+    const epochBefore = this.#state.user(user)?.epoch
     let ref = await this.#passwordRef(user, password)
     if (ref === undefined) {
       await this.caughtUp()
       // Hashing is expensive, so check again only if the password has changed meanwhile.
-      if (this.#state.user(user)?.epoch !== before) ref = await this.#passwordRef(user, password)
+      if (this.#state.user(user)?.epoch !== epochBefore) ref = await this.#passwordRef(user, password)
     }
     if (ref === undefined) {
-      this.#guard.failed(remoteAddress, user)
+      this.#loginGuard.failed(remoteAddress, user)
       throw refusal('unauthenticated', 'the user name or password is incorrect')
     }
-    this.#guard.succeeded(remoteAddress, user)
+    this.#loginGuard.succeeded(remoteAddress, user)
     return ref
   }
 
   #passwordRef(name: string, password: string): Promise<PrincipalRef | undefined> {
     const checkKey = JSON.stringify([name, this.#state.user(name)?.epoch, password])
     const check =
-      this.#checks.get(checkKey) ??
-      this.#checkPassword(name, password).finally(() => this.#checks.delete(checkKey))
-    this.#checks.set(checkKey, check)
+      this.#passwordChecks.get(checkKey) ??
+      this.#checkPassword(name, password).finally(() => this.#passwordChecks.delete(checkKey))
+    this.#passwordChecks.set(checkKey, check)
     return check
   }
 
@@ -246,28 +248,22 @@ export class AccessControl {
    * `unavailable` if it cannot confirm this.
    */
   caughtUp(): Promise<void> {
+    const message =
+      'this node cannot verify credentials, because it cannot confirm that its users and tokens are current; retry later'
     return new Promise((resolve, reject) => {
-      this.#options.barrier((error) => {
-        if (error === undefined) resolve()
-        else {
-          reject(
-            new AlthingError(
-              'unavailable',
-              'this node cannot verify credentials, because it cannot confirm that its users and tokens are current; retry later',
-              { outcome: 'none', cause: error },
-            ),
-          )
-        }
+      this.#options.barrier((cause) => {
+        if (cause === undefined) resolve()
+        else reject(new AlthingError('unavailable', message, { outcome: 'none', cause }))
       })
     })
   }
 
   #changed(): void {
-    this.#armExpiry()
+    this.#scheduleNextTokenExpiry()
     for (const listener of [...this.#listeners]) listener()
   }
 
-  #armExpiry(): void {
+  #scheduleNextTokenExpiry(): void {
     this.#expiry?.cancel()
     this.#expiry = undefined
     const { clock, timers } = this.#options.world

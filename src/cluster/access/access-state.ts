@@ -1,14 +1,9 @@
-import { prefixEnd, textFromBytes } from '../../core/base/bytes.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
 import type { KeyRange, KeyValue, RangeReply, WatchEvent } from '../../core/contracts/store.ts'
 import { accessPrefix } from '../../core/model/system-keys.ts'
+import { allUnder } from '../node/system-store.ts'
 import { type Grant, rootGrant } from './grants.ts'
-import {
-  GrantedPrincipal,
-  nodePrincipal,
-  openPrincipal,
-  type Principal,
-  type PrincipalRef,
-} from './principal.ts'
+import { nodePrincipal, openPrincipal, Principal, type PrincipalRef } from './principal.ts'
 import {
   type AccessSettings,
   rolesPrefix,
@@ -70,14 +65,7 @@ export class AccessState {
   load(applied: AppliedKeys): void {
     this.#settings = undefined
     for (const records of [this.#users, this.#roles, this.#tokens, this.#principals]) records.clear()
-    const end = prefixEnd(accessPrefix) ?? null
-    for (let key = accessPrefix; ; ) {
-      const { kvs, more } = applied.range({ key, end })
-      for (const kv of kvs) this.#put(kv)
-      const last = kvs[kvs.length - 1]
-      if (!more || last === undefined) return
-      key = `${last.key}\u0000`
-    }
+    for (const kv of allUnder({ model: applied }, accessPrefix)) this.#put(kv)
   }
 
   /** Applies store events. Returns false if none of them concerned access control. */
@@ -114,14 +102,12 @@ export class AccessState {
   }
 
   #principalOf(name: string): Principal | undefined {
-    const known = this.#principals.get(name)
-    if (known !== undefined) return known
+    const cached = this.#principals.get(name)
+    if (cached !== undefined) return cached
     const user = this.#users.get(name)
     if (user === undefined) return undefined
-    const principal = new GrantedPrincipal(
-      name,
-      user.roles.flatMap((role) => this.#grantsOf(role)),
-    )
+    const grants = user.roles.flatMap((role) => this.#grantsOf(role))
+    const principal = new Principal(name, grants)
     this.#principals.set(name, principal)
     return principal
   }

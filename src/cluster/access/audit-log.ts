@@ -59,9 +59,9 @@ export class AuditLog {
   #lastWrite: Promise<void> = Promise.resolve()
   #waiting = 0
   #failure: AlthingError | undefined
-  #denialsFromMs = Number.NEGATIVE_INFINITY
-  #denials = 0
-  #suppressed = 0
+  #secondStartMs = Number.NEGATIVE_INFINITY
+  #denialsThisSecond = 0
+  #unloggedDenials = 0
   #actions = 0
 
   constructor(options: AuditLogOptions) {
@@ -92,15 +92,15 @@ export class AuditLog {
     this.#waiting++
     const written = this.#lastWrite.then(() => this.#append(line))
     this.#lastWrite = written.then(
-      () => this.#settled(undefined),
-      (error: unknown) => this.#settled(unwritable(error)),
+      () => this.#writeEnded(undefined),
+      (error: unknown) => this.#writeEnded(unwritable(error)),
     )
     return written.catch((error: unknown) => {
       throw unwritable(error)
     })
   }
 
-  /** Writes an entry in the background. A failure is still reported. */
+  /** Writes an entry in the background. A failed write is logged, and shows in {@link failure}. */
   note(entry: AuditEntry): void {
     this.record(entry).catch(() => {})
   }
@@ -108,17 +108,17 @@ export class AuditLog {
   /** Logs a denial. Those beyond {@link denialsPerSecond} are only counted, and the next entry has the count. */
   denied(entry: Omit<AuditEntry, 'outcome'>): void {
     const nowMs = this.#world.clock.monotonicMs()
-    if (nowMs - this.#denialsFromMs >= 1_000) {
-      this.#denialsFromMs = nowMs
-      this.#denials = 0
+    if (nowMs - this.#secondStartMs >= 1_000) {
+      this.#secondStartMs = nowMs
+      this.#denialsThisSecond = 0
     }
-    if (this.#denials >= denialsPerSecond) {
-      this.#suppressed++
+    if (this.#denialsThisSecond >= denialsPerSecond) {
+      this.#unloggedDenials++
       return
     }
-    this.#denials++
-    const suppressed = this.#suppressed
-    this.#suppressed = 0
+    this.#denialsThisSecond++
+    const suppressed = this.#unloggedDenials
+    this.#unloggedDenials = 0
     this.note({
       ...entry,
       // The caller controls both texts, so limit their length.
@@ -148,7 +148,7 @@ export class AuditLog {
     this.#file = undefined
   }
 
-  #settled(failure: AlthingError | undefined): void {
+  #writeEnded(failure: AlthingError | undefined): void {
     this.#waiting--
     if (failure !== undefined && this.#failure === undefined) {
       this.#world.logger.log(
@@ -180,7 +180,7 @@ export class AuditLog {
       const size = await file.size()
       const from = Math.max(0, size - maxTailBytes)
       const text = Buffer.from(await file.read(from, size - from)).toString('utf8')
-      // Skip the first line, which may be partial. Any other may have been torn by a crash.
+      // Skip the first line if the read began in its middle. A line that a crash has torn does not parse.
       return text.split('\n').flatMap((line, i) => (i === 0 && from > 0 ? [] : parseLine(line)))
     } finally {
       await file.close()
@@ -232,6 +232,7 @@ export function withoutSecrets(value: unknown, depth = 0): unknown {
   if (typeof value === 'string') return shortened(maskedText(value))
   if (value instanceof Uint8Array) return `${value.byteLength} bytes`
   if (typeof value !== 'object' || value === null) return value
+  // Show at most 4 levels, 16 items of a list, and 32 fields of an object.
   if (depth >= 4) return '...'
   if (Array.isArray(value)) return value.slice(0, 16).map((item) => withoutSecrets(item, depth + 1))
   return Object.fromEntries(

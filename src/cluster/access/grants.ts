@@ -60,7 +60,7 @@ export class RightSet {
     const { from, end } = intervalOf(range)
     if (end !== null && end <= from) return true
     const intervals = this.#intervals[right]
-    // Search for the last interval that starts at or before the range. They are merged, so no other can cover it.
+    // Find the last interval that starts at or before the range. Intervals never touch, so only it can cover the range.
     let low = 0
     let high = intervals.length
     while (low < high) {

@@ -5,6 +5,7 @@ import type { Clock } from '../../core/contracts/world.ts'
 
 interface Failures {
   count: number
+  /** Sign-ins from this address are refused until then. */
   untilMs: number
   lastMs: number
   /** The user that the latest failures named, and how many of them did. */
@@ -47,10 +48,10 @@ export class LoginGuard {
     const host = hostOf(remoteAddress)
     const nowMs = this.#clock.monotonicMs()
     const failures = this.#failures.get(host)
-    const recent = failures !== undefined && nowMs - failures.lastMs <= forgetMs ? failures : undefined
-    const count = (recent?.count ?? 0) + 1
+    const earlier = failures !== undefined && nowMs - failures.lastMs <= forgetMs ? failures : undefined
+    const count = (earlier?.count ?? 0) + 1
     const name = user !== undefined && user.length <= maxNameChars ? user : undefined
-    const countForUser = (recent !== undefined && recent.user === name ? recent.countForUser : 0) + 1
+    const countForUser = (earlier !== undefined && earlier.user === name ? earlier.countForUser : 0) + 1
     const excess = count - freeFailures
     const delayMs = excess <= 0 ? 0 : doubledMs(delays, excess - 1)
     // Reinsert, so that the map's first address is the one that failed longest ago.

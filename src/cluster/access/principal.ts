@@ -29,19 +29,13 @@ export function principalRefFrom(wire: unknown): PrincipalRef {
 }
 
 /** A caller and its current permissions. Look it up again for each request. */
-export interface Principal {
+export class Principal {
   /** The caller's name in the audit log. */
   readonly name: string
   /** Whether the caller is a cluster node, which can also access system keys. */
   readonly isNode: boolean
-  rightsIn(group: string | undefined): RightSet
-}
-
-/** A principal made from grants. It compiles them once for each group that is asked for. */
-export class GrantedPrincipal implements Principal {
-  readonly name: string
-  readonly isNode: boolean
   readonly #grants: readonly Grant[]
+  /** The grants, compiled once for each group that is asked for. */
   readonly #rights = new Map<string | undefined, RightSet>()
 
   constructor(name: string, grants: readonly Grant[], isNode = false) {
@@ -61,6 +55,6 @@ export class GrantedPrincipal implements Principal {
 }
 
 /** The principal of a cluster node. */
-export const nodePrincipal: Principal = new GrantedPrincipal('node', [rootGrant], true)
+export const nodePrincipal = new Principal('node', [rootGrant], true)
 /** The principal of every caller while access control is off. */
-export const openPrincipal: Principal = new GrantedPrincipal('', [rootGrant])
+export const openPrincipal = new Principal('', [rootGrant])

@@ -28,8 +28,7 @@ export class RateLimits {
 
   /** Throws `invalid-argument` unless the limits are positive. */
   constructor(clock: Clock, options: RateLimitOptions = {}) {
-    const { requestsPerSecond = Number.POSITIVE_INFINITY, bytesPerSecond = Number.POSITIVE_INFINITY } =
-      options
+    const { requestsPerSecond = Infinity, bytesPerSecond = Infinity } = options
     if (!(requestsPerSecond > 0))
       throw invalidArgument('requestsPerSecond', requestsPerSecond, 'a number > 0')
     if (!(bytesPerSecond > 0)) throw invalidArgument('bytesPerSecond', bytesPerSecond, 'a number > 0')
@@ -39,10 +38,7 @@ export class RateLimits {
   }
 
   get isUnlimited(): boolean {
-    return (
-      this.#requestsPerSecond === Number.POSITIVE_INFINITY &&
-      this.#bytesPerSecond === Number.POSITIVE_INFINITY
-    )
+    return this.#requestsPerSecond === Infinity && this.#bytesPerSecond === Infinity
   }
 
   /** The number of requests rejected by rate limits since the node started. */
@@ -78,10 +74,7 @@ export class RateLimits {
     // Reinsert, so that the map stays ordered from least to most recently used.
     this.#buckets.delete(caller)
     this.#buckets.set(caller, buckets)
-    if (this.#buckets.size > maxCallers) {
-      const [oldest] = this.#buckets.keys()
-      if (oldest !== undefined) this.#buckets.delete(oldest)
-    }
+    if (this.#buckets.size > maxCallers) this.#buckets.delete(this.#buckets.keys().next().value as string)
     return buckets
   }
 }

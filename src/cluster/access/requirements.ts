@@ -22,7 +22,7 @@ export function authorizeCommand(rights: RightSet, command: StoreCommand, keysOf
     case 'txn':
       for (const { key, target } of command.compare) {
         needRange(rights, 'read', { key })
-        // Comparisons would reveal a secret byte by byte.
+        // An actor host's record holds a secret, which value comparisons would reveal byte by byte.
         if (target === 'value' && hasSecret(key)) needRange(rights, 'write', { key })
       }
       for (const operation of command.then) authorizeOperation(rights, operation)
@@ -40,7 +40,7 @@ export function authorizeCommand(rights: RightSet, command: StoreCommand, keysOf
       }
       return
     case 'compact':
-      // A migration skips revisions this way, and its role should not need `admin` for that.
+      // A migration raises the revision by such a "skip". Its role needs `write` on one special key, not `admin`.
       if (command.isSkip === true) return needRange(rights, 'write', { key: raiseKey })
       return needAny(rights, 'admin')
     case 'openSession':
@@ -70,7 +70,7 @@ export function readableLeases(rights: RightSet, leases: readonly LeaseStatus[])
   )
 }
 
-/** The keys depend on a number that the transaction draws, so check every key that it could produce. */
+/** Checks keys that end in a counter's next number. That is not known yet, so every possible number is checked. */
 function authorizeNumbering(rights: RightSet, txn: TxnMutation, { put, compare, then }: Numbering): void {
   needRange(rights, 'read', { key: txn.then[put]?.key ?? '' })
   for (const index of compare) needRange(rights, 'read', numberedRange(txn.compare[index]?.key ?? ''))

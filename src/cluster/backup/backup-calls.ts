@@ -9,7 +9,7 @@ import type { NodeAccess } from '../node/node-access.ts'
 import type { OperatorCalls, Plain } from '../operating/operator-calls.ts'
 import { groupsIn, partsElsewhere, type BackupSource, type Chunk, type HeldData } from './backup-source.ts'
 import { backupState } from './backup-state.ts'
-import { fieldsOf, optionalFlag } from '../operating/call-fields.ts'
+import { type Fields, fieldsOf, optionalFlag } from '../operating/call-fields.ts'
 import { recordBackup } from './last-backup.ts'
 import { salvageStore } from './salvage.ts'
 
@@ -44,7 +44,7 @@ export interface BackupCallsOptions {
 
 /** The most backups open at a time. Each pins a frozen state in memory. */
 const maxBackupsOpen = 4
-/** A separate limit for joint backups, whose groups must be frozen together and are read later. */
+/** The limit for joint backups. A sharded store needs one for each shard, all frozen together and read later. */
 const maxJointBackups = 1_000
 /** A backup that nobody reads for this long is closed. */
 const backupIdleMs = 60_000
@@ -79,7 +79,7 @@ interface OpenBackup {
 export function registerBackupCalls(operators: OperatorCalls, options: BackupCallsOptions): void {
   const backups = new OpenBackups(options)
   operators.register({
-    'backup.list': async (argument) => list(options, argument),
+    'backup.list': async (argument) => listGroups(options, argument),
     'backup.begin': (argument) => backups.begin(argument),
     'backup.touch': async (argument) => backups.touch(argument),
     'backup.read': async (argument) => backups.read(argument),
@@ -90,7 +90,7 @@ export function registerBackupCalls(operators: OperatorCalls, options: BackupCal
     operators.register({ [name]: (argument) => call(argument, backups) })
 }
 
-function list(options: BackupCallsOptions, argument: Plain): Plain {
+function listGroups(options: BackupCallsOptions, argument: Plain): Plain {
   const { logs } = fieldsOf(argument, ['logs'])
   if (logs === undefined) return options.groups().map(({ group, name }) => ({ group, name }))
   if (!Array.isArray(logs)) throw invalidArgument('logs', logs, 'a list of group numbers')
@@ -114,10 +114,13 @@ export class OpenBackups {
     })
   }
 
-  /** Freezes a store's state for a backup. If blocks keep data outside the store, it pins that data first. */
+  /**
+   * Freezes a store's state for a backup. If blocks keep data outside the store, such as file contents, it pins that
+   * data first. A `serializable` backup needs no quorum: its state is salvaged from this replica's whole log.
+   */
   async begin(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['group', 'withoutAccess', 'serializable', 'joint'])
-    const hosted = this.#find(fields['group'] ?? ownGroup)
+    const hosted = this.#hostedGroup(fields['group'] ?? ownGroup)
     const withoutAccess = optionalFlag(fields, 'withoutAccess') ?? false
     const settings = { withoutAccess, isJoint: optionalFlag(fields, 'joint') ?? false }
     await this.admit(hosted.host, fields)
@@ -157,14 +160,14 @@ export class OpenBackups {
 
   touch(argument: Plain): Plain {
     const { id } = fieldsOf(argument, ['id'])
-    this.#touch(id as number, this.#backup(id))
+    this.#keepOpen(id as number, this.#backup(id))
     return null
   }
 
   async read(argument: Plain): Promise<Plain> {
     const { id, offset } = fieldsOf(argument, ['id', 'offset'])
     const backup = this.#backup(id)
-    this.#touch(id as number, backup)
+    this.#keepOpen(id as number, backup)
     if (backup.last === undefined || backup.last.offset !== offset) {
       if (backup.offset !== offset)
         throw invalidArgument('offset', offset, `${backup.offset}: a backup is read once, from its beginning`)
@@ -183,12 +186,13 @@ export class OpenBackups {
   }
 
   /** Waits until the replica is current. A `serializable` backup needs only a healthy one and current permissions. */
-  async admit(copy: GroupCopy, fields: ReturnType<typeof fieldsOf>): Promise<void> {
+  async admit(copy: GroupCopy, fields: Fields): Promise<void> {
     if (optionalFlag(fields, 'serializable') !== true) await caughtUp(copy.group)
     else if (copy.group.failure !== undefined) throw copy.group.failure
     else this.options.access()?.assertCurrent()
   }
 
+  /** Registers an open backup, and returns its id. `release` is called when the backup ends. */
   add(
     chunks: OpenBackup['chunks'],
     release?: () => void,
@@ -201,19 +205,12 @@ export class OpenBackups {
       throw new AlthingError('overloaded', `${max} backups are being read from this node already`)
     }
     const id = ++this.#lastId
-    this.#open.set(id, {
-      chunks,
-      release,
-      held,
-      isJoint,
-      offset: 0,
-      last: undefined,
-      idle: this.#idleTimer(id),
-    })
+    const idle = this.#idleTimer(id)
+    this.#open.set(id, { chunks, release, held, isJoint, offset: 0, last: undefined, idle })
     return id
   }
 
-  #find(group: unknown): HostedGroup {
+  #hostedGroup(group: unknown): HostedGroup {
     const groups = this.options.groups()
     const hosted = groups.find((each) => each.group === group || each.name === group)
     if (hosted !== undefined) return hosted
@@ -232,12 +229,12 @@ export class OpenBackups {
   ): Plain {
     const { nodeId, clusterId, version, sources } = this.options
     const state = backupState(salvaged ?? host.model.freeze(), withoutAccess)
-    // Without a quorum, this node's default store may be too old to compare with.
+    // The default store says which data is on other servers. A salvage leaves it out, as it may be too old here.
     let defaultState = group === ownGroup ? state : undefined
-    if (salvaged === undefined) defaultState ??= this.#find(ownGroup).host.model.freeze()
-    const listed: Record<string, Plain> = {}
-    for (const each of sources) Object.assign(listed, each.list(state))
-    for (const each of held) Object.assign(listed, each.freeze(state, salvaged !== undefined))
+    if (salvaged === undefined) defaultState ??= this.#hostedGroup(ownGroup).host.model.freeze()
+    const blockMetadata: Record<string, Plain> = {}
+    for (const each of sources) Object.assign(blockMetadata, each.list(state))
+    for (const each of held) Object.assign(blockMetadata, each.freeze(state, salvaged !== undefined))
     const id = this.add(storeChunks(state), () => held.forEach((each) => each.release()), held, isJoint)
     const { revision, compactRevision, current } = state.keys
     const origin = { id, clusterId, node: nodeId, version, group, name }
@@ -247,7 +244,7 @@ export class OpenBackups {
       ...position,
       keys: current.size,
       leases: state.leases.ttls.size,
-      ...listed,
+      ...blockMetadata,
       groups: groupsIn(state, sources).map((each) => ({ ...each })),
       elsewhere: defaultState === undefined ? [] : partsElsewhere(state, defaultState, sources),
     }
@@ -262,7 +259,7 @@ export class OpenBackups {
     )
   }
 
-  #touch(id: number, backup: OpenBackup): void {
+  #keepOpen(id: number, backup: OpenBackup): void {
     backup.idle.cancel()
     backup.idle = this.#idleTimer(id)
     for (const each of backup.held) each.renew()

@@ -49,19 +49,19 @@ export interface ListedGroup {
   readonly isStore: boolean
 }
 
-/** The groups that the default store `own` lists, except those that a block backs up itself. */
-export function groupsIn(own: StoreState, listings: readonly BackupListing[]): ListedGroup[] {
-  return descriptorsIn(own)
+/** The groups that the default store lists, except those that a block backs up itself. */
+export function groupsIn(defaultStore: StoreState, listings: readonly BackupListing[]): ListedGroup[] {
+  return descriptorsIn(defaultStore)
     .filter(({ model = storeModel }) => !listings.some(({ models }) => models?.includes(model)))
     .map(({ id, name, model = storeModel }) => ({ group: id, name, isStore: model === storeModel }))
 }
 
 export function partsElsewhere(
   state: StoreState,
-  own: StoreState,
+  defaultStore: StoreState,
   listings: readonly BackupListing[],
 ): string[] {
   return listings
     .toSorted((a, b) => a.order - b.order)
-    .flatMap((listing) => listing.elsewhere?.(state, own) ?? [])
+    .flatMap((listing) => listing.elsewhere?.(state, defaultStore) ?? [])
 }

@@ -1,3 +1,4 @@
+import { asBuffer } from '../../core/base/bytes.ts'
 import type { AccessControl } from '../access/access-control.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { refusal } from '../../core/contracts/errors.ts'
@@ -9,15 +10,16 @@ import { commandsOf, salvageStore } from './salvage.ts'
 const checkEveryMs = 1_000
 
 /**
- * Keeps sign-in correct on a node that restarts without a quorum, which knows only its snapshot's users and tokens.
- * Until it applies an entry, this loads those of its whole log. So an operator can sign in to back that log up, and a
- * caller with revoked permissions cannot.
+ * Keeps sign-in correct on a survivor: a node that restarts without a quorum, and so knows only its snapshot's users
+ * and tokens. Until the node applies an entry, this loads those of its whole log. So an operator can sign in to back
+ * that log up, and a caller with revoked permissions cannot.
  */
 export class SurvivorAccess {
   readonly #world: World
   readonly #host: StoreHost
   readonly #control: AccessControl
   readonly #startIndex: number
+  /** `adopted`: the users and tokens of the whole log are in use. `over`: those of the applied state are. */
   #state: 'waiting' | 'adopted' | 'over' = 'waiting'
   #timer: Timer | undefined
 
@@ -43,14 +45,15 @@ export class SurvivorAccess {
     this.#timer?.cancel()
   }
 
-  get #isStalled(): boolean {
+  get #hasAppliedNothing(): boolean {
     return this.#state !== 'over' && this.#host.group.appliedIndex === this.#startIndex
   }
 
   get #isOutdated(): boolean {
-    const mentionsAccessKey = ({ buffer, byteOffset, byteLength }: Uint8Array) =>
-      Buffer.from(buffer, byteOffset, byteLength).includes(accessPrefix)
-    return this.#state === 'waiting' && this.#isStalled && commandsOf(this.#host).some(mentionsAccessKey)
+    const mentionsAccessKey = (command: Uint8Array) => asBuffer(command).includes(accessPrefix)
+    return (
+      this.#state === 'waiting' && this.#hasAppliedNothing && commandsOf(this.#host).some(mentionsAccessKey)
+    )
   }
 
   #arm(): void {
@@ -65,11 +68,11 @@ export class SurvivorAccess {
 
   async #check(): Promise<void> {
     const model = this.#isOutdated ? await salvageStore(this.#world, this.#host) : undefined
-    if (model !== undefined && this.#isStalled) {
+    if (model !== undefined && this.#hasAppliedNothing) {
       this.#state = 'adopted'
       this.#control.replaced(model)
     }
-    if (this.#state === 'adopted' && this.#isStalled) this.#arm()
+    if (this.#state === 'adopted' && this.#hasAppliedNothing) this.#arm()
     else this.close()
   }
 }

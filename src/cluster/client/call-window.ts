@@ -13,13 +13,13 @@ import type { StoreMutation } from '../../core/model/types.ts'
 import { type Settle, withDeadline } from '../store/deadline.ts'
 import { busyMs } from './rpc-connection.ts'
 
-/** A client session remembers 4,096 replies, and refuses commands beyond that. */
+/** The most calls in flight. A client session remembers 4,096 replies, and refuses commands beyond that. */
 const maxWindow = 4_000
 const minWindow = 4
 
 /** Limits a client's calls and retries in flight. The limit shrinks when a node is busy, and grows with replies. */
 export class CallWindow {
-  /** Tracks the calls in flight and those that wait, so that a burst can extend their deadlines. */
+  /** Tracks all open calls. In a burst, a call's deadline moves on while the calls ahead of it are answered. */
   readonly bursts: BurstTracker
   readonly #world: World
   readonly #queue: AdmissionQueue
@@ -55,8 +55,9 @@ export class CallWindow {
     const queue = this.#queue
     const nowMs = this.#world.clock.monotonicMs()
     if (nowMs > this.#narrowUntilMs) queue.concurrency = maxWindow
+    // The queue may refuse the call at once, or later through `settle`, which `withDeadline` provides below.
     let settle: Settle<number> | undefined
-    let rejection: unknown
+    let immediateRefusal: unknown
     const timeoutMs = deadlineMs - nowMs
     let pending: PendingCall | undefined
     const movedDeadlineMs = (): number => pending?.deadlineMs(deadlineMs, timeoutMs) ?? deadlineMs
@@ -68,17 +69,17 @@ export class CallWindow {
       },
       start: () => settle?.resolve(movedDeadlineMs()),
       refuse: (error) => {
-        rejection = error
+        immediateRefusal = error
         settle?.reject(error)
       },
     })
-    if (ticket === undefined) throw rejection
-    const abandoned = (): void => void queue.cancel(ticket)
+    if (ticket === undefined) throw immediateRefusal
+    const leaveQueue = (): void => void queue.cancel(ticket)
     const bursts = { begin: () => (pending = this.bursts.begin(options, true)) }
-    const limits = { timeoutMs, bursts, outcome: () => 'none' as const, abandoned }
+    const limits = { timeoutMs, bursts, outcome: () => 'none' as const, abandoned: leaveQueue }
     const entered = withDeadline<number>(this.#world, options, limits, (given) => (settle = given))
-    // The call never started: its signal had already fired, or its timeout is invalid.
-    if (settle === undefined) abandoned()
+    // `withDeadline` has refused the call at once, because its signal had fired or its timeout is invalid.
+    if (settle === undefined) leaveQueue()
     return entered
   }
 

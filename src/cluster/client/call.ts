@@ -21,9 +21,11 @@ export interface CallRequest<T> {
   at?(): string | undefined
   /** Whether any node can answer from its own replica. The nearest node is then asked, not the leader. */
   readonly isLocal?: boolean
-  /** Called when a node sheds the call. New work then fails at once, since a retry would add to the load. */
+  /**
+   * Whether the call starts new work. If an overloaded node sheds it, it then fails, since a retry adds to the load.
+   */
   readonly isNewWork?: (() => boolean) | undefined
-  /** See {@link finishingFlag}. */
+  /** Whether the call finishes work, such as a job. Nodes serve those first, and never shed them. */
   readonly isFinishing?: boolean | undefined
   /** Decodes the reply. It may throw the store's refusal. */
   decode(body: unknown): T
@@ -65,7 +67,8 @@ export function callCluster<T>(world: World, pool: EndpointPool, request: CallRe
   const limits = {
     timeoutMs: request.timeoutMs,
     bursts: request.bursts,
-    // Neither says whether the store is healthy: a local read needs no quorum, and a held request waits on purpose.
+    // Neither a local read nor a held request shows the store's health: one needs no quorum, the other waits on
+    // purpose.
     health: request.isLocal === true || request.holdMs ? undefined : pool.healthSlot?.health,
     isWrite: request.isMutation,
     outcome: () => call.outcome,
@@ -155,7 +158,7 @@ class Call<T> {
   #attempt(): void {
     if (this.#ended) return
     const address = this.#request.at?.()
-    const ready = address === undefined ? this.#anyReady() : this.#pool.readyAt(address)
+    const ready = address === undefined ? this.#openConnection() : this.#pool.readyAt(address)
     if (ready !== undefined) {
       this.#send(ready)
       return
@@ -169,7 +172,7 @@ class Call<T> {
     )
   }
 
-  #anyReady(): RpcConnection | undefined {
+  #openConnection(): RpcConnection | undefined {
     return this.#request.isLocal === true ? this.#pool.nearest() : this.#pool.ready()
   }
 
@@ -245,6 +248,7 @@ class Call<T> {
     else this.#reject(this.#withFinalOutcome(error))
   }
 
+  /** Handles a failed attempt. A problem of the node leads to a retry, and any other error ends the call. */
   #failed(error: AlthingError, connection?: RpcConnection): void {
     this.#isInFlight = false
     if (this.#ended) return
@@ -298,7 +302,7 @@ class Call<T> {
   /** Sets a mutation's outcome on its final error. A refusal normally covers all attempts, so nothing was applied. */
   #withFinalOutcome(error: unknown): unknown {
     if (!isAlthingError(error) || !this.#request.isMutation) return error
-    // These two refusals are made without checking whether an earlier attempt was applied.
+    // The store gives these two refusals without checking whether an earlier attempt was applied.
     if (error.code === 'session-expired' || error.code === 'no-space')
       return withOutcome(error, this.#mayBeApplied ? 'unknown' : 'none')
     return error.outcome === undefined ? withOutcome(error, 'none') : error

@@ -102,9 +102,10 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   readonly #adapters: ClientAdapters<Link>
   readonly #timeoutMs: number
   readonly #watches = new Set<ClusterWatch>()
+  /** Numbers the writes of this client's session, so that nodes apply a retry once. Absent until it is registered. */
   #stamps: CommandStamps | undefined
-  #opening: Promise<CommandStamps> | undefined
-  #openingProblem: AlthingError | undefined
+  #registration: Promise<CommandStamps> | undefined
+  #registrationProblem: AlthingError | undefined
   #isClosed = false
 
   /** `renewal` describes how a worker thread can renew this store's leases. It is absent in that thread itself. */
@@ -138,8 +139,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
 
   /** Connects to a node. Rejects with `unavailable` if none is reachable within the timeout. */
   async connect(options: CallOptions = {}): Promise<void> {
-    const noBody = (): null => null
-    await this.#read(methods.status, options, () => {}, noBody)
+    await this.#read(methods.status, options, () => {}, null)
   }
 
   /** Reads a key or a range of keys. See {@link Store.range}. */
@@ -147,7 +147,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     validateRange(request)
     const body = [encodeRangeRequest(request), nodeConsistency(options)]
     // Any node can answer these, so they must not wait behind calls that need a quorum.
-    if (readsOwnCopy(options)) return await this.#read(methods.range, options, decodeRangeReply, () => body)
+    if (readsOwnCopy(options)) return await this.#read(methods.range, options, decodeRangeReply, body)
     let timeoutMs = options.timeoutMs ?? this.#timeoutMs
     if (!this.#window.tryEnter()) {
       const { clock } = this.#world
@@ -198,11 +198,9 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   }
 
   /** Renews a lease for its full TTL. */
-  keepLeaseAlive(lease: LeaseId, options: CallOptions = {}): Promise<LeaseGrant> {
-    return this.#read(methods.keepLeaseAlive, options, leaseGrantFrom, () => {
-      validateLease(lease)
-      return lease
-    })
+  async keepLeaseAlive(lease: LeaseId, options: CallOptions = {}): Promise<LeaseGrant> {
+    validateLease(lease)
+    return await this.#read(methods.keepLeaseAlive, options, leaseGrantFrom, lease)
   }
 
   /** Renews several leases. Returns a grant or an error for each, in the same order. */
@@ -210,10 +208,8 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     leases: readonly LeaseId[],
     options: CallOptions = {},
   ): Promise<readonly (LeaseGrant | AlthingError)[]> {
-    return await this.#read(methods.keepLeaseAlive, options, decodeRenewals, () => {
-      validateRenewals(leases)
-      return leases
-    })
+    validateRenewals(leases)
+    return await this.#read(methods.keepLeaseAlive, options, decodeRenewals, leases)
   }
 
   /** Lists the active leases. */
@@ -221,17 +217,19 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     const consistency = nodeConsistency(options)
     return allLeases(
       ({ after = 0, limit = 0 }) =>
-        this.#read(methods.leases, options, leasePageFrom, () => [consistency, after, limit]),
+        this.#read(methods.leases, options, leasePageFrom, [consistency, after, limit]),
       ids,
     )
   }
 
   /** Returns a lease's status, or `undefined` if it does not exist. Only the leader reports `remainingMs`. */
   async lease(lease: LeaseId, options: CallOptions = {}): Promise<LeaseStatus | undefined> {
-    const { leases } = await this.#read(methods.leases, options, leasePageFrom, () => {
-      validateLease(lease)
-      return ['linearizable', lease - 1, 1]
-    })
+    validateLease(lease)
+    const { leases } = await this.#read(methods.leases, options, leasePageFrom, [
+      'linearizable',
+      lease - 1,
+      1,
+    ])
     return leases.find((status) => status.lease === lease)
   }
 
@@ -284,7 +282,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
 
   protected override async readSerializable(txn: TxnMutation, options: CallOptions): Promise<TxnReply> {
     const command = encodeCommand({ ...noSession, ...txn })
-    const reply = await this.#read(methods.readTxn, options, replyFrom, () => [command, 'serializable'])
+    const reply = await this.#read(methods.readTxn, options, replyFrom, [command, 'serializable'])
     return unwrapReply(reply, 'txn').reply
   }
 
@@ -330,12 +328,11 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     method: Method,
     options: ReadOptions,
     decode: (body: unknown) => T,
-    body: () => unknown,
+    body: unknown,
   ): Promise<T> {
-    const encoded = body()
     if (this.#isClosed) throw closedError()
     const isLocal = readsOwnCopy(options)
-    return this.#call(method, encoded, undefined, decode, options, { isLocal })
+    return this.#call(method, body, undefined, decode, options, { isLocal })
   }
 
   /** Sends a write in this client's session, once the limit on calls in flight allows it. */
@@ -343,22 +340,23 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     validateMutation(mutation)
     if (this.#isClosed) throw closedError('none')
     let deadlineMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? this.#timeoutMs)
-    const entering = this.#window.tryEnter() ? undefined : this.#window.wait(mutation, deadlineMs, options)
-    // If the call must wait, copy the mutation, so that the caller cannot change its buffers after validation.
-    const stable = entering === undefined && this.#stamps !== undefined ? mutation : ownCopy(mutation)
-    if (entering !== undefined) deadlineMs = await entering
+    const slot = this.#window.tryEnter() ? undefined : this.#window.wait(mutation, deadlineMs, options)
+    // If the call must wait for a slot or a session, copy the mutation, so the caller cannot change its buffers.
+    const unchangingMutation =
+      slot === undefined && this.#stamps !== undefined ? mutation : deepCopy(mutation)
+    if (slot !== undefined) deadlineMs = await slot
     let stamps = this.#stamps
     try {
       if (this.#isClosed) throw closedError('none')
       stamps ??= await this.#sessionWithin(deadlineMs, options)
-      return await this.#mutateInSession(stamps, stable, deadlineMs, options)
+      return await this.#mutateInSession(stamps, unchangingMutation, deadlineMs, options)
     } catch (error) {
       if (!isAlthingError(error, 'session-expired')) throw error
       if (this.#stamps === stamps) this.#stamps = undefined
       if (error.outcome !== 'none') throw error
       // The session was evicted while idle. The command was never applied, so it can be sent in a new session.
       stamps = await this.#sessionWithin(deadlineMs, options)
-      return await this.#mutateInSession(stamps, stable, deadlineMs, options)
+      return await this.#mutateInSession(stamps, unchangingMutation, deadlineMs, options)
     } finally {
       this.#window.leave()
     }
@@ -372,7 +370,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   ): Promise<StoreReply> {
     const stamp = stamps.take()
     try {
-      // Pass the stamp separately, since a copy made by `ownCopy` carries an empty one.
+      // Pass the stamp separately, since a copy made by `deepCopy` carries an empty one.
       const command = encodeMutation(mutation, stamp)
       const timeoutMs = deadlineMs - this.#world.clock.monotonicMs()
       return await this.#call(methods.mutate, command, mutation, replyFrom, options, { timeoutMs })
@@ -384,15 +382,17 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   /** Waits until the deadline for the client's session. Concurrent callers share one registration. */
   #sessionWithin(deadlineMs: number, options: CallOptions): Promise<CommandStamps> {
     if (this.#stamps !== undefined) return Promise.resolve(this.#stamps)
-    // Start it before the caller's timer. Otherwise the caller's next call could join one that is about to time out.
-    const opening = (this.#opening ??= this.#registerSession().finally(() => (this.#opening = undefined)))
+    // The registration starts before the caller's timer, so it times out first, and a retry starts a fresh one.
+    const registration = (this.#registration ??= this.#registerSession().finally(
+      () => (this.#registration = undefined),
+    ))
     // During a known outage, the caller fails at once, and nothing awaits this promise.
-    opening.catch(() => {})
+    registration.catch(() => {})
     const timeoutMs = deadlineMs - this.#world.clock.monotonicMs()
-    const limits = { timeoutMs, outcome: () => 'none' as const, lastError: () => this.#openingProblem }
+    const limits = { timeoutMs, outcome: () => 'none' as const, lastError: () => this.#registrationProblem }
     const health = this.control?.healthSlot?.health
     return withDeadline(this.#world, options, { ...limits, health, isWrite: true }, (settle) => {
-      opening.then(settle.resolve, settle.reject)
+      registration.then(settle.resolve, settle.reject)
     })
   }
 
@@ -401,7 +401,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     // The key is random, so that a retried registration is recognized and no two clients share a session.
     const ownerKey = Buffer.from(this.#world.random.bytes(16)).toString('hex')
     const command = encodeCommand({ type: 'openSession', ownerKey })
-    this.#openingProblem = undefined
+    this.#registrationProblem = undefined
     const reply = await callCluster(this.#world, this.#pool, {
       method: methods.mutate,
       body: command,
@@ -410,7 +410,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
       options: despiteOutage,
       timeoutMs: this.#timeoutMs,
       noticed: (problem) => {
-        this.#openingProblem = problem
+        this.#registrationProblem = problem
       },
     }).catch((error: unknown) => {
       throw withOutcome(asAlthingError(error), 'none')
@@ -435,7 +435,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   }
 }
 
-function ownCopy(mutation: StoreMutation): StoreMutation {
+function deepCopy(mutation: StoreMutation): StoreMutation {
   const bytes = encodeCommand({ ...noSession, ...mutation })
   return decodeClientCommand(bytes) as StoreMutation
 }

@@ -32,7 +32,7 @@ export class ClusterWatch {
   readonly #world: World
   readonly #pool: EndpointPool
   readonly #request: WatchRequest
-  readonly #ended: () => void
+  readonly #onEnded: () => void
   #connection: RpcConnection | undefined
   #requestId = 0
   /** Counts subscriptions, so that late replies to an earlier one are ignored. */
@@ -50,7 +50,7 @@ export class ClusterWatch {
     this.#backoff = new Backoff(world.random, retryRange)
     this.#request = request
     this.#nextRevision = request.fromRevision
-    this.#ended = ended
+    this.#onEnded = ended
     this.stream = new WatchStream(
       { resume: () => this.#subscribe(), stop: () => this.#stop() },
       request.signal,
@@ -123,6 +123,7 @@ export class ClusterWatch {
     this.#subscribe()
   }
 
+  /** Collects the parts of a batch, each `[isLast, batch]`. Returns the batch once it is complete. */
   #assemble(part: unknown): WatchBatch | undefined {
     if (!Array.isArray(part) || typeof part[0] !== 'boolean') throw malformed('batch of watch events')
     const [isLast, wire] = part as [boolean, unknown]
@@ -135,6 +136,7 @@ export class ClusterWatch {
     return joinParts(parts, batch)
   }
 
+  /** Whether to pass a batch on. The consumer gets progress only if it asked, and `created` only once. */
   #isWanted(batch: WatchBatch): boolean {
     if (batch.kind === 'progress') return this.#request.progressMs !== undefined
     if (batch.kind !== 'created') return true
@@ -168,7 +170,7 @@ export class ClusterWatch {
   #stop(): void {
     this.#unsubscribe()
     this.#retry?.cancel()
-    this.#ended()
+    this.#onEnded()
   }
 }
 

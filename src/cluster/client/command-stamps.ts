@@ -7,7 +7,10 @@ export interface OutstandingStamp extends SessionStamp {
   after: OutstandingStamp | undefined
 }
 
-/** Numbers one session's commands, and tracks up to which all have settled, so that nodes can forget their replies. */
+/**
+ * Gives each command of a client session a stamp: its number, and the number up to which all have ended. With these,
+ * nodes recognize a retry, and forget the replies that no longer matter.
+ */
 export class CommandStamps {
   readonly session: number
   #next = 1

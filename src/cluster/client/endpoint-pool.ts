@@ -49,7 +49,7 @@ const foreignRetryMs = 5_000
 /** The most distinct connection failures that an error message lists. */
 const maxReasons = 3
 
-/** The costs of nodes without a connection. Both rank after every connected node, and a troubled one ranks last. */
+/** The costs that `nearestOf` gives to nodes without a connection, so that they rank after all connected ones. */
 const unopenedCost = Number.MAX_VALUE / 2
 const troubledCost = Number.MAX_VALUE
 /** Errors that every node would return. They are reported in preference to failures to connect. */
@@ -60,7 +60,10 @@ const clusterWideErrors: readonly ErrorCode[] = [
   'not-found',
 ]
 
-/** A client's connections to a cluster: at most one per node, opened on demand. The pool follows membership changes. */
+/**
+ * A client's connections to a cluster: at most one per node, opened on demand. The pool follows membership changes. A
+ * node that has recently failed to serve is "troubled", and is tried only after the others.
+ */
 export class EndpointPool {
   /** @internal */
   healthSlot: HealthSlot | undefined
@@ -69,33 +72,33 @@ export class EndpointPool {
   readonly #options: EndpointPoolOptions
   readonly #world: World
   readonly #abort = sharedAbortController()
-  readonly #known: KnownEndpoints
+  readonly #endpoints: KnownEndpoints
   readonly #open = new Map<string, OpenEndpoint>()
   readonly #opening = new Map<string, Promise<RpcConnection>>()
   readonly #foreign = new Map<string, { readonly error: AlthingError; readonly atMs: number }>()
   readonly #closeListeners = new SlotTable<() => void>()
   #connecting: Promise<RpcConnection> | undefined
   /** True once a call could be served by any node. The pool then connects to all, to have a choice. */
-  #wantsAll = false
+  #connectsToAll = false
 
   constructor(options: EndpointPoolOptions) {
     this.#options = options
     this.#world = options.world
-    this.#known = new KnownEndpoints(options.endpoints)
+    this.#endpoints = new KnownEndpoints(options.endpoints)
   }
 
   get leader(): number {
-    return this.#known.leader
+    return this.#endpoints.leader
   }
 
   /** The addresses of the known nodes, in the order in which they would be tried. */
   get addresses(): readonly string[] {
-    return this.#known.inOrder(this.#nowMs)
+    return this.#endpoints.inOrder(this.#nowMs)
   }
 
   /** Whether the cluster has only one member. */
   get isAlone(): boolean {
-    return this.#known.isAlone
+    return this.#endpoints.isAlone
   }
 
   get isClosed(): boolean {
@@ -121,28 +124,28 @@ export class EndpointPool {
    */
   ready(): RpcConnection | undefined {
     const nowMs = this.#nowMs
-    const { leaderAddress } = this.#known
-    if (leaderAddress !== undefined && !this.#known.isTroubled(leaderAddress, nowMs)) {
+    const { leaderAddress } = this.#endpoints
+    if (leaderAddress !== undefined && !this.#endpoints.isTroubled(leaderAddress, nowMs)) {
       const leader = this.#open.get(leaderAddress)
       if (leader !== undefined) return leader.connection
       this.#dialInBackground(leaderAddress)
     }
-    let oldest: RpcConnection | undefined
-    let oldestMs = Number.POSITIVE_INFINITY
+    let leastTroubled: RpcConnection | undefined
+    let leastTroubledMs = Number.POSITIVE_INFINITY
     for (const [address, { connection }] of this.#open) {
-      if (!this.#known.isTroubled(address, nowMs)) return connection
-      const atMs = this.#known.troubleAtMs(address, nowMs)
-      if (atMs >= oldestMs) continue
-      oldest = connection
-      oldestMs = atMs
+      if (!this.#endpoints.isTroubled(address, nowMs)) return connection
+      const atMs = this.#endpoints.troubleAtMs(address, nowMs)
+      if (atMs >= leastTroubledMs) continue
+      leastTroubled = connection
+      leastTroubledMs = atMs
     }
-    if (oldest !== undefined) this.#dialUntried(nowMs)
-    return oldest
+    if (leastTroubled !== undefined) this.#dialUntried(nowMs)
+    return leastTroubled
   }
 
   /** Returns the open connection to the leader, if any. Long-lived requests prefer it, as it sees changes first. */
   leaderReady(): RpcConnection | undefined {
-    const { leaderAddress } = this.#known
+    const { leaderAddress } = this.#endpoints
     return leaderAddress === undefined ? undefined : this.#open.get(leaderAddress)?.connection
   }
 
@@ -162,9 +165,9 @@ export class EndpointPool {
   /** Connects to the leader, or to another node if that takes too long. Rejects like {@link connect}. */
   async connectToLeader(): Promise<RpcConnection> {
     const first = this.ready() ?? (await this.connect())
-    // The first node has named the leader, so this call starts to dial it.
+    // The first node has named the leader. Calling `ready` again starts to dial the leader in the background.
     this.ready()
-    const opening = this.#opening.get(this.#known.leaderAddress ?? '')
+    const opening = this.#opening.get(this.#endpoints.leaderAddress ?? '')
     if (opening !== undefined) await settledWithin(this.#world, opening, leaderWaitMs)
     return this.ready() ?? first
   }
@@ -176,9 +179,13 @@ export class EndpointPool {
   nearest(): RpcConnection | undefined {
     const nowMs = this.#nowMs
     const ownAddress = this.#options.node?.address
-    if (ownAddress !== undefined && !this.#known.isTroubled(ownAddress, nowMs) && this.#open.has(ownAddress))
+    if (
+      ownAddress !== undefined &&
+      !this.#endpoints.isTroubled(ownAddress, nowMs) &&
+      this.#open.has(ownAddress)
+    )
       return this.readyAt(ownAddress)
-    this.#wantsAll = true
+    this.#connectsToAll = true
     let best: RpcConnection | undefined
     let bestCost = Number.POSITIVE_INFINITY
     for (const { connection, load } of this.#open.values()) {
@@ -198,7 +205,7 @@ export class EndpointPool {
     let bestCost = Number.POSITIVE_INFINITY
     for (const address of addresses) {
       const open = this.#open.get(address)
-      const isTroubled = open === undefined && this.#known.isTroubled(address, nowMs)
+      const isTroubled = open === undefined && this.#endpoints.isTroubled(address, nowMs)
       if (open === undefined && !isTroubled && !this.isClosed) this.#dialInBackground(address)
       const cost =
         open?.load.cost(open.connection.requestsInFlight, nowMs) ?? (isTroubled ? troubledCost : unopenedCost)
@@ -210,7 +217,7 @@ export class EndpointPool {
   }
 
   addressOf(node: number): string | undefined {
-    return this.#known.addressOf(node)
+    return this.#endpoints.addressOf(node)
   }
 
   /**
@@ -219,7 +226,7 @@ export class EndpointPool {
    */
   distanceMs(address: string): number {
     const open = this.#open.get(address)
-    if (open === undefined && !this.isClosed && !this.#known.isTroubled(address, this.#nowMs))
+    if (open === undefined && !this.isClosed && !this.#endpoints.isTroubled(address, this.#nowMs))
       this.#dialInBackground(address)
     return open?.greetingMs ?? Number.POSITIVE_INFINITY
   }
@@ -239,13 +246,13 @@ export class EndpointPool {
 
   /** Prefers other nodes for a while, because this one knows no leader. The connection stays open. */
   avoid(connection: RpcConnection): void {
-    this.#known.troubled(connection.address, this.#nowMs)
+    this.#endpoints.troubled(connection.address, this.#nowMs)
     this.answered(connection, troubleMs)
   }
 
   /** Stops using a connection, because its node is unresponsive or has stopped serving. */
   distrust(connection: RpcConnection): void {
-    this.#known.troubled(connection.address, this.#nowMs)
+    this.#endpoints.troubled(connection.address, this.#nowMs)
     connection.close()
   }
 
@@ -257,7 +264,7 @@ export class EndpointPool {
   }
 
   async #connectAny(): Promise<RpcConnection> {
-    const addresses = this.#known.inOrder(this.#nowMs)
+    const addresses = this.#endpoints.inOrder(this.#nowMs)
     const open = addresses.map((address) => this.#open.get(address)).find((found) => found !== undefined)
     if (open !== undefined) return open.connection
     try {
@@ -270,9 +277,9 @@ export class EndpointPool {
   }
 
   #dialUntried(nowMs: number): void {
-    for (const address of this.#known.inOrder(nowMs)) {
-      if (this.#open.has(address) || this.#known.isTroubled(address, nowMs)) continue
-      if (!this.#known.isWanted(address)) continue
+    for (const address of this.#endpoints.inOrder(nowMs)) {
+      if (this.#open.has(address) || this.#endpoints.isTroubled(address, nowMs)) continue
+      if (!this.#endpoints.isWanted(address)) continue
       this.#dialInBackground(address)
     }
   }
@@ -287,7 +294,7 @@ export class EndpointPool {
       this.#assertNotForeign(address)
       return await this.#dial(address)
     } catch (error) {
-      this.#known.troubled(address, this.#nowMs)
+      this.#endpoints.troubled(address, this.#nowMs)
       if (isForeign(error) && !this.#foreign.has(address))
         this.#foreign.set(address, { error, atMs: this.#nowMs })
       throw error
@@ -295,9 +302,9 @@ export class EndpointPool {
   }
 
   #assertNotForeign(address: string): void {
-    const found = this.#foreign.get(address)
-    if (found === undefined) return
-    if (this.#nowMs - found.atMs < foreignRetryMs) throw found.error
+    const foreign = this.#foreign.get(address)
+    if (foreign === undefined) return
+    if (this.#nowMs - foreign.atMs < foreignRetryMs) throw foreign.error
     this.#foreign.delete(address)
   }
 
@@ -317,7 +324,7 @@ export class EndpointPool {
         address,
         hello: this.#hello(),
         as: this.#options.node === undefined ? 'client' : 'node',
-        onLeader: (leader) => this.#known.leaderIs(leader, address),
+        onLeader: (leader) => this.#endpoints.leaderIs(leader, address),
         onMembers: (members, version) => this.#learnMembers(members, version),
         onBusy: (excess) => this.onBusy?.(excess, address),
         onClosed: (connection) => {
@@ -350,24 +357,24 @@ export class EndpointPool {
       this.#open.set(connection.address, { connection, load, greetingMs: nowMs - startMs })
     const { members, membersVersion = 0, leader } = connection.welcome
     this.#learnMembers(members, membersVersion)
-    this.#known.leaderIs(leader, connection.address)
-    if (this.#wantsAll) this.#dialUntried(nowMs)
+    this.#endpoints.leaderIs(leader, connection.address)
+    if (this.#connectsToAll) this.#dialUntried(nowMs)
   }
 
   #learnMembers(members: Parameters<KnownEndpoints['learn']>[0], version: number): void {
-    if (!this.#known.learn(members, version)) return
+    if (!this.#endpoints.learn(members, version)) return
     for (const address of this.#foreign.keys())
-      if (!this.#known.isWanted(address)) this.#foreign.delete(address)
+      if (!this.#endpoints.isWanted(address)) this.#foreign.delete(address)
     for (const [address, { connection }] of [...this.#open])
-      if (!this.#known.isWanted(address)) connection.close()
+      if (!this.#endpoints.isWanted(address)) connection.close()
   }
 }
 
 function failureOf({ errors }: AggregateError, addresses: readonly string[]): AlthingError {
-  const found = (errors as unknown[]).find(
+  const clusterWide = (errors as unknown[]).find(
     (error): error is AlthingError => isAlthingError(error) && clusterWideErrors.includes(error.code),
   )
-  if (found !== undefined) return found
+  if (clusterWide !== undefined) return clusterWide
   const reasons = [...new Set((errors as unknown[]).map(reasonOf))]
   const problem = `no node of the cluster can be reached (tried ${addresses.join(', ')}): ${reasons.slice(0, maxReasons).join('; ')}`
   return new AlthingError('unavailable', problem, { outcome: 'none', cause: errors.at(-1) })
@@ -379,7 +386,7 @@ function reasonOf(error: unknown): string {
   return typeof reason === 'string' ? reason : (error as Error).message
 }
 
-/** Whether the address answered in another protocol. See `NodeNetwork`. */
+/** Whether the address is foreign: it answered in another protocol. See `NodeNetwork`. */
 function isForeign(error: unknown): error is AlthingError {
   return isAlthingError(error, 'unavailable') && error.details?.['isForeign'] === true
 }

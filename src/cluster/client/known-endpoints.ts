@@ -49,13 +49,13 @@ export class KnownEndpoints {
     const members = this.#members.map((member) => member.address)
     const configured = this.#configured.filter((address) => !members.includes(address))
     // The sort is stable, so healthy members keep their order. A healthy leader moves to the front.
-    const first = this.leaderAddress
+    const leaderAddress = this.leaderAddress
     const byTrouble = (a: string, b: string): number =>
       this.troubleAtMs(a, nowMs) - this.troubleAtMs(b, nowMs)
     const ordered = members.toSorted(byTrouble)
-    if (first !== undefined && !this.isTroubled(first, nowMs)) {
-      ordered.splice(ordered.indexOf(first), 1)
-      ordered.unshift(first)
+    if (leaderAddress !== undefined && !this.isTroubled(leaderAddress, nowMs)) {
+      ordered.splice(ordered.indexOf(leaderAddress), 1)
+      ordered.unshift(leaderAddress)
     }
     return [...ordered, ...configured.toSorted(byTrouble)]
   }
@@ -72,7 +72,7 @@ export class KnownEndpoints {
     return true
   }
 
-  /** Records the leader that the node at `address` names. A 0 counts only if that node was the leader. */
+  /** Records the leader that the node at `address` names. "No leader" (0) is believed only from the leader itself. */
   leaderIs(leader: number, address: string): void {
     if (leader === 0 && this.leaderAddress !== address) return
     this.#leader = leader
@@ -84,16 +84,16 @@ export class KnownEndpoints {
   }
 
   isTroubled(address: string, nowMs: number): boolean {
-    return this.troubleAtMs(address, nowMs) > Number.NEGATIVE_INFINITY
+    return this.troubleAtMs(address, nowMs) > -Infinity
   }
 
   /** When the address last failed to serve, or `-Infinity` if that was not recent. */
   troubleAtMs(address: string, nowMs: number): number {
     const atMs = this.#troubledAtMs.get(address)
-    if (atMs === undefined) return Number.NEGATIVE_INFINITY
+    if (atMs === undefined) return -Infinity
     if (nowMs - atMs < troubleMs) return atMs
     this.#troubledAtMs.delete(address)
-    return Number.NEGATIVE_INFINITY
+    return -Infinity
   }
 }
 

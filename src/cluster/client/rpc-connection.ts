@@ -180,7 +180,10 @@ export class RpcConnection {
     })
   }
 
-  /** Counts pings rather than time, since after a local stall the replies may simply be unread. */
+  /**
+   * Pings a silent node, and gives it up after several. It counts pings, since after a local stall replies lie
+   * unread.
+   */
   #ping(): void {
     const isAlive = this.#hasReceived || this.#handlers.size === 0
     this.#hasReceived = false
@@ -202,6 +205,7 @@ export class RpcConnection {
     let reply: ReturnType<typeof decodeReply>
     try {
       reply = decodeReply(frame)
+      // A reply is `[id, status, body]`. The id 0 marks a notification, which answers no request.
       if (reply[0] === 0) {
         this.#handleNotification(reply[1], reply[2])
         return

@@ -103,7 +103,7 @@ export function holdersOf({ placed, founders }: GroupDescriptor): readonly NodeI
   return placed.length > 0 ? placed : founders
 }
 
-/** Updates a leaderless group's `evicted`, or returns it unchanged. `stays` is false for nodes being removed. */
+/** Lists a leaderless group's replicas on leaving nodes in `evicted`. Returns the same object if nothing changes. */
 export function withEvicted(group: GroupDescriptor, stays: (node: NodeId) => boolean): GroupDescriptor {
   if (!isLeaderless(group)) return group
   const evicted = holdersOf(group).filter((id) => !stays(id))
@@ -129,19 +129,20 @@ export function belongsOn({ members, founders, placed, former }: GroupDescriptor
 /** Starts a move to `members`. Departing nodes keep their replica and vote until the group's leader reports again. */
 export function moveTo(group: GroupDescriptor, members: readonly NodeId[]): GroupDescriptor {
   const { placed, former } = group
-  const gone = group.members.filter((id) => !members.includes(id))
-  // In a leaderless group, a replica counts only once its arrival has been reported.
-  const unreported =
-    placed.length === 0 || isLeaderless(group) ? [] : gone.filter((id) => !placed.includes(id))
+  const departing = group.members.filter((id) => !members.includes(id))
+  // A departing member may have become a voter since the last report, so it counts as placed. In a leaderless group,
+  // a replica counts only once its arrival has been reported.
+  const possibleVoters =
+    placed.length === 0 || isLeaderless(group) ? [] : departing.filter((id) => !placed.includes(id))
   return {
     ...group,
     members,
-    placed: [...placed, ...unreported],
-    former: [...former.filter((id) => !gone.includes(id)), ...gone],
+    placed: [...placed, ...possibleVoters],
+    former: [...former.filter((id) => !departing.includes(id)), ...departing],
   }
 }
 
-/** Records that the node has removed its replica and saved its voting floor, so it may get a new one. */
+/** Records that the node has removed its replica, and saved what it needs to vote safely. So it may get a new one. */
 export function released(group: GroupDescriptor, node: NodeId): GroupDescriptor {
   return { ...group, former: group.former.filter((id) => id !== node) }
 }

@@ -32,11 +32,11 @@ const retryMs = 1_000
  */
 export class GroupHost {
   readonly #options: GroupHostOptions
-  readonly #copies = new Map<GroupId, GroupCopy>()
-  /** The groups that list this node as `former`, and whose replica it has finished removing. */
+  readonly #replicas = new Map<GroupId, GroupCopy>()
+  /** The groups whose replica this node has removed, but whose descriptor still lists it in `former`. */
   #released: readonly GroupId[] = []
-  readonly #releasing = new Set<GroupId>()
-  #wanted: ReadonlyMap<GroupId, GroupDescriptor> | undefined
+  readonly #reporting = new Set<GroupId>()
+  #pendingGroups: ReadonlyMap<GroupId, GroupDescriptor> | undefined
   #isReconciling = false
   #isClosed = false
   #retry: Timer | undefined
@@ -46,23 +46,23 @@ export class GroupHost {
   }
 
   get copies(): ReadonlyMap<GroupId, GroupCopy> {
-    return this.#copies
+    return this.#replicas
   }
 
-  add(id: GroupId, copy: GroupCopy): void {
-    this.#copies.set(id, copy)
+  add(id: GroupId, replica: GroupCopy): void {
+    this.#replicas.set(id, replica)
   }
 
   /** Starts all replicas found on disk. Obsolete ones are removed once the default store has caught up. */
   async openAll(): Promise<void> {
     for (const [id, opened] of this.#options.storage.groups) {
-      if (!this.#copies.has(id)) this.#copies.set(id, await this.#options.open(id, opened))
+      if (!this.#replicas.has(id)) this.#replicas.set(id, await this.#options.open(id, opened))
     }
   }
 
   /** Creates and removes local replicas to match `groups`, which must be up to date. */
   reconcile(groups: ReadonlyMap<GroupId, GroupDescriptor>): void {
-    this.#wanted = groups
+    this.#pendingGroups = groups
     if (this.#isReconciling || this.#isClosed) return
     this.#isReconciling = true
     this.#reconcileLatest().then(
@@ -78,9 +78,9 @@ export class GroupHost {
   ): void {
     for (const id of this.#released) {
       const group = groups.get(id)
-      if (group?.former.includes(this.#options.self) !== true || this.#releasing.has(id)) continue
-      this.#releasing.add(id)
-      const done = (): void => void this.#releasing.delete(id)
+      if (group?.former.includes(this.#options.self) !== true || this.#reporting.has(id)) continue
+      this.#reporting.add(id)
+      const done = (): void => void this.#reporting.delete(id)
       reportReleased(group).then(done, done)
     }
   }
@@ -88,25 +88,28 @@ export class GroupHost {
   close(): void {
     this.#isClosed = true
     this.#retry?.cancel()
-    for (const copy of this.#copies.values()) copy.close()
+    for (const replica of this.#replicas.values()) replica.close()
   }
 
   /** Removes unwanted replicas, then creates missing ones. It repeats if `reconcile` was called meanwhile. */
   async #reconcileLatest(): Promise<void> {
     const { storage, self } = this.#options
-    const isHere = (group: GroupDescriptor | undefined): boolean =>
+    const belongsHere = (group: GroupDescriptor | undefined): boolean =>
       group !== undefined && belongsOn(group, self)
-    while (this.#wanted !== undefined && !this.#isClosed) {
-      const wanted = this.#wanted
-      this.#wanted = undefined
+    while (this.#pendingGroups !== undefined && !this.#isClosed) {
+      const wanted = this.#pendingGroups
+      this.#pendingGroups = undefined
       this.#released = []
-      for (const [id, copy] of [...this.#copies])
-        if (id !== ownGroup && !isHere(wanted.get(id))) await this.#removeReplica(id, copy, wanted.has(id))
+      for (const [id, replica] of [...this.#replicas])
+        if (id !== ownGroup && !belongsHere(wanted.get(id)))
+          await this.#removeReplica(id, replica, wanted.has(id))
       for (const id of [...storage.retired]) if (!wanted.has(id)) await storage.removeGroup(id)
       for (const group of wanted.values())
-        if (isHere(group) && !this.#copies.has(group.id)) await this.#create(group)
+        if (belongsHere(group) && !this.#replicas.has(group.id)) await this.#create(group)
       this.#released = [...wanted.values()]
-        .filter((group) => group.former.includes(self) && !isHere(group) && !this.#copies.has(group.id))
+        .filter(
+          (group) => group.former.includes(self) && !belongsHere(group) && !this.#replicas.has(group.id),
+        )
         .map(({ id }) => id)
     }
   }
@@ -116,13 +119,13 @@ export class GroupHost {
     if (this.#isClosed) return
     const { id, name } = group
     const opened = storage.groups.get(id) ?? (await storage.createGroup(id, beginningOf(group, self)))
-    const copy = await this.#options.open(id, opened)
+    const replica = await this.#options.open(id, opened)
     if (this.#isClosed) {
-      copy.close()
+      replica.close()
       return
     }
-    this.#copies.set(id, copy)
-    copy.group.start()
+    this.#replicas.set(id, replica)
+    replica.group.start()
     world.logger.log('info', "started this node's replica of a replication group", {
       node: self,
       group: id,
@@ -130,13 +133,13 @@ export class GroupHost {
     })
   }
 
-  /** Removes a replica. If the group lives on, the node saves its voting floor, since it may get a replica again. */
-  async #removeReplica(id: GroupId, copy: GroupCopy, livesOn: boolean): Promise<void> {
+  /** Removes a replica. If the group lives on, it keeps the last log position, so that a later replica votes safely. */
+  async #removeReplica(id: GroupId, replica: GroupCopy, livesOn: boolean): Promise<void> {
     const { storage, world, self, closing } = this.#options
     closing(id)
-    const votingFloor = copy.group.giveUp()
-    copy.close()
-    this.#copies.delete(id)
+    const votingFloor = replica.group.giveUp()
+    replica.close()
+    this.#replicas.delete(id)
     await (livesOn ? storage.retireGroup(id, votingFloor) : storage.removeGroup(id))
     const message = livesOn
       ? "removed this node's replica of a group"

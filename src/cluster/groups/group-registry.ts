@@ -66,7 +66,7 @@ const maxReplicas = 9
 const writeAttempts = 8
 const waitMsDefault = 10_000
 /** The most descriptors in one transaction. */
-const maxWritten = 64
+const maxDescriptorsPerTxn = 64
 
 /**
  * Maintains the settings and replica placement of all replication groups, and balances replicas across
@@ -82,7 +82,7 @@ export class GroupRegistry {
     this.#options = options
   }
 
-  /** Returns the voters that are not leaving, and whether each is reachable. */
+  /** Returns the members that may hold replicas: the voters that are not leaving, with location and reachability. */
   places(): Place[] {
     const { membership } = this.#options
     const { configuration, records, answering } = membership
@@ -138,13 +138,13 @@ export class GroupRegistry {
     if (known.all.size + names.length > maxGroups)
       throw conflict(`there are ${known.all.size} groups already, and the limit is ${maxGroups}`)
     const counter = system.get<number>(groupKeys.counter)
-    const first = this.nextId
+    const firstId = this.nextId
     const added: GroupDescriptor[] = []
     const places = this.places()
     for (const name of names) {
       const members = placeGroup([...known.all.values(), ...added], places, replicas, { name, leaderRegion })
       added.push({
-        id: first + added.length,
+        id: firstId + added.length,
         name,
         model,
         protocol,
@@ -158,7 +158,7 @@ export class GroupRegistry {
       })
     }
     const isWritten = await system.change([
-      { key: groupKeys.counter, value: first + added.length, modRevision: counter?.modRevision ?? 0 },
+      { key: groupKeys.counter, value: firstId + added.length, modRevision: counter?.modRevision ?? 0 },
       ...added.map((value) => ({ key: groupKeys.descriptor(value.id), value, modRevision: 0 })),
       ...extraChanges(added.map(({ id }) => id)),
     ])
@@ -181,8 +181,11 @@ export class GroupRegistry {
     if (region !== undefined) checkRegion('leaderRegion', region)
     const { groups } = this.#options
     const outdated = ids.filter((id) => groups.all.has(id) && groups.all.get(id)?.leaderRegion !== region)
-    for (let i = 0; i < outdated.length; i += maxWritten)
-      await this.#rewrite(outdated.slice(i, i + maxWritten), (group) => ({ ...group, leaderRegion: region }))
+    for (let i = 0; i < outdated.length; i += maxDescriptorsPerTxn)
+      await this.#rewrite(outdated.slice(i, i + maxDescriptorsPerTxn), (group) => ({
+        ...group,
+        leaderRegion: region,
+      }))
   }
 
   /** The admin operations that manage groups, by name. */
@@ -194,9 +197,9 @@ export class GroupRegistry {
       'group.move': async (argument) => this.#move(argument),
       'group.unpin': async (argument) => this.#unpin(argument),
       'group.leadFrom': async (argument) => this.#leadFrom(argument),
-      'group.settled': async (argument) => this.#settled(argument),
-      'group.sync': async (argument) => this.#sync(argument),
-      'group.released': async (argument) => this.#released(argument),
+      'group.settled': async (argument) => this.#recordVoters(argument),
+      'group.sync': async (argument) => this.#recordInSync(argument),
+      'group.released': async (argument) => this.#recordRemoval(argument),
     }
   }
 
@@ -237,7 +240,8 @@ export class GroupRegistry {
     const replication = replicationFrom(fields, replicas)
     for (let attempt = 0; attempt < writeAttempts; attempt++) {
       const [group] = (await this.add({ names: [name], replicas, model, ...replication })) ?? []
-      if (group !== undefined) return this.#created(group, optionalWhole(fields, 'waitMs') ?? waitMsDefault)
+      if (group !== undefined)
+        return this.#waitUntilServing(group, optionalWhole(fields, 'waitMs') ?? waitMsDefault)
     }
     throw contended('groups')
   }
@@ -252,7 +256,7 @@ export class GroupRegistry {
   }
 
   /** Waits until the group's first leader has reported, which shows that the group serves. */
-  async #created({ id, name, members }: GroupDescriptor, waitMs: number): Promise<Plain> {
+  async #waitUntilServing({ id, name, members }: GroupDescriptor, waitMs: number): Promise<Plain> {
     const { groups, membership } = this.#options
     const isServing = await membership.until(() => (groups.all.get(id)?.placed.length ?? 0) > 0, waitMs)
     return { id, name, members, isServing }
@@ -260,11 +264,9 @@ export class GroupRegistry {
 
   async #remove(argument: Plain): Promise<Plain> {
     const name = requiredText(fieldsOf(argument, ['name']), 'name')
-    const { system, groups } = this.#options
-    const group = groups.named(name)
-    if (group === undefined) throw refusal('not-found', `there is no group ${name}`)
+    const group = this.#options.groups.require(name)
     this.#assertAllowed(name, 'remove')
-    await system.change([{ key: groupKeys.descriptor(group.id), value: undefined }])
+    await this.#options.system.change([{ key: groupKeys.descriptor(group.id), value: undefined }])
     return { id: group.id, name }
   }
 
@@ -275,21 +277,21 @@ export class GroupRegistry {
 
   async #move(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['name', 'nodes'])
-    const { id, name } = this.#named(fields)
+    const { id, name } = this.#movableGroup(fields)
     const nodes = fields['nodes'] as readonly NodeId[]
     await this.move(id, nodes)
     return { id, name, members: nodes }
   }
 
   async #unpin(argument: Plain): Promise<Plain> {
-    const { id, name } = this.#named(fieldsOf(argument, ['name']))
+    const { id, name } = this.#movableGroup(fieldsOf(argument, ['name']))
     await this.#rewrite([id], (group) => ({ ...group, isPinned: undefined }))
     return { id, name }
   }
 
   async #leadFrom(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['name', 'region'])
-    const { id, name } = this.#named(fields)
+    const { id, name } = this.#movableGroup(fields)
     this.#assertAllowed(name, 'leadFrom')
     const { region: given = null } = fields
     const region = given === null ? undefined : checkRegion('region', given)
@@ -304,13 +306,11 @@ export class GroupRegistry {
     return { id, name, region }
   }
 
-  #named(fields: Fields): GroupDescriptor {
+  #movableGroup(fields: Fields): GroupDescriptor {
     const name = requiredText(fields, 'name')
     if (name === ownGroupName)
       throw conflict(`every member has a replica of group ${name}, so its placement cannot be changed`)
-    const group = this.#options.groups.named(name)
-    if (group === undefined) throw refusal('not-found', `there is no group ${name}`)
-    return group
+    return this.#options.groups.require(name)
   }
 
   #checkMove({ name, members, former, replicas }: GroupDescriptor, nodes: readonly NodeId[]): void {
@@ -345,32 +345,32 @@ export class GroupRegistry {
     throw contended('groups')
   }
 
-  /** Handles a group leader's report of its current voters. */
-  async #settled(argument: Plain): Promise<Plain> {
+  /** Handles a group leader's report of its current voters. The descriptor keeps them in `placed`. */
+  async #recordVoters(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'voters', 'revision'])
     const voters = (fields['voters'] as readonly NodeId[]).map(Number)
-    return this.#update(fields, (group) => ({ ...group, placed: voters }))
+    return this.#applyReport(fields, (group) => ({ ...group, placed: voters }))
   }
 
   /** Handles a request for a new in-sync set. Of all requests based on one revision, the first wins. */
-  async #sync(argument: Plain): Promise<Plain> {
+  async #recordInSync(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'epoch', 'inSync', 'revision'])
     const sync: SyncSet = {
       epoch: requiredWhole(fields, 'epoch'),
       inSync: (fields['inSync'] as readonly NodeId[]).map(Number),
     }
-    return this.#update(fields, (group) => ({ ...group, sync }))
+    return this.#applyReport(fields, (group) => ({ ...group, sync }))
   }
 
   /** Handles a member's report that it has removed its replica. */
-  async #released(argument: Plain): Promise<Plain> {
+  async #recordRemoval(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'node', 'revision'])
     const node = requiredWhole(fields, 'node')
-    return this.#update(fields, (group) => released(group, node))
+    return this.#applyReport(fields, (group) => released(group, node))
   }
 
   /** Applies a report, unless it is based on an older descriptor. The placement may have changed since. */
-  async #update(fields: Fields, change: (group: GroupDescriptor) => GroupDescriptor): Promise<Plain> {
+  async #applyReport(fields: Fields, change: (group: GroupDescriptor) => GroupDescriptor): Promise<Plain> {
     const { system, membership } = this.#options
     const entry = system.get<GroupDescriptor>(groupKeys.descriptor(requiredWhole(fields, 'id')))
     if (entry === undefined || entry.modRevision !== requiredWhole(fields, 'revision')) return null

@@ -67,12 +67,12 @@ export class GroupRoutes {
   /** The route to a group, or to the default store if no name is given. `undefined` if the group is unknown. */
   find(name: string | undefined): GroupRoute | undefined {
     if (name === undefined || name === ownGroupName) return this.#defaultRoute
-    const known = this.#named.get(name)
-    if (known !== undefined) return known
+    const cached = this.#named.get(name)
+    if (cached !== undefined) return cached
     if (this.#options.groups.named(name) === undefined) return undefined
-    const group = this.#createRoute(name)
-    this.#named.set(name, group)
-    return group
+    const route = this.#createRoute(name)
+    this.#named.set(name, route)
+    return route
   }
 
   /** Drops the routes of groups that no longer exist, and returns them. */
@@ -106,11 +106,7 @@ export class GroupRoutes {
       members,
       // Both terms only grow: one with the replicas' placement, the other with the members' addresses.
       membersVersion: () => groups.revisionOf(name) + this.#configurationIndex,
-      copy: () => {
-        const group = groups.named(name)
-        if (group === undefined) throw refusal('not-found', `there is no group ${name}`)
-        return copies.get(group.id) ?? throwHostedElsewhere(name, members())
-      },
+      copy: () => copies.get(groups.require(name).id) ?? throwHostedElsewhere(name, members()),
       leader: () => {
         const group = groups.named(name)
         if (group === undefined) return 0

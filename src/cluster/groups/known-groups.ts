@@ -1,3 +1,4 @@
+import { refusal } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { GroupId } from '../replication/group-id.ts'
 import type { SystemEntry, SystemStore } from '../node/system-store.ts'
@@ -31,6 +32,12 @@ export class KnownGroups {
 
   named(name: string): GroupDescriptor | undefined {
     return this.#entries.get(name)?.value
+  }
+
+  require(name: string): GroupDescriptor {
+    const group = this.named(name)
+    if (group === undefined) throw refusal('not-found', `there is no group ${name}`)
+    return group
   }
 
   /** Returns the revision of the last change to a group's settings or placement, or 0 for an unknown group. */

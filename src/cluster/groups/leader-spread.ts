@@ -17,15 +17,20 @@ export interface LeaderSpreadOptions {
 const nearEntries = 100
 const stableMsDefault = 5_000
 /** The most transfers per tick. Each blocks its group's writes for a round trip or two. */
-const maxHandOvers = 4
+const maxTransfersPerTick = 4
 /** A transfer that did not happen is retried after this delay, which doubles each time. */
 const retryMs = 10_000
 /** The longest delay between retries of a transfer. */
 const maxRetryMs = 300_000
 
-interface Offer {
-  readonly atMs: number
-  readonly waitMs: number
+/** A group's preferred leader, as this node has observed it. */
+interface Candidate {
+  readonly member: NodeId
+  readonly pace: Pace
+  /** Since when the member has been fit to lead. */
+  fitSinceMs?: number | undefined
+  /** The group's last transfer, and how long to wait before the next. */
+  lastTransfer: { readonly atMs: number; readonly waitMs: number } | undefined
 }
 
 /**
@@ -34,11 +39,8 @@ interface Offer {
  */
 export class LeaderSpread {
   readonly #options: LeaderSpreadOptions
-  /** For each group, since when its preferred leader has been fit to lead. */
-  readonly #fitSince = new Map<GroupId, { readonly member: NodeId; readonly sinceMs: number }>()
-  readonly #offers = new Map<GroupId, Offer>()
-  readonly #paces = new Map<GroupId, { readonly member: NodeId; readonly pace: Pace }>()
-  #handOvers = 0
+  readonly #candidates = new Map<GroupId, Candidate>()
+  #transfersThisTick = 0
 
   constructor(options: LeaderSpreadOptions) {
     this.#options = options
@@ -46,40 +48,29 @@ export class LeaderSpread {
 
   /** Begins a tick, and forgets the groups that no longer exist. */
   tick(groups: ReadonlyMap<GroupId, unknown>): void {
-    this.#handOvers = 0
-    // Every group with any state here has a pace.
-    for (const id of this.#paces.keys()) if (!groups.has(id)) this.#forget(id)
-  }
-
-  #forget(id: GroupId): void {
-    this.#fitSince.delete(id)
-    this.#offers.delete(id)
-    this.#paces.delete(id)
+    this.#transfersThisTick = 0
+    for (const id of this.#candidates.keys()) if (!groups.has(id)) this.#candidates.delete(id)
   }
 
   /** Transfers a group that this node leads to `preferred`, if that member is ready and the limits allow. */
   consider(id: GroupId, group: ReplicatedGroup, preferred: NodeId): void {
     const { self, world, stableMs = stableMsDefault } = this.#options
     if (preferred === self || preferred === 0) {
-      this.#forget(id)
+      this.#candidates.delete(id)
       return
     }
     const nowMs = world.clock.monotonicMs()
-    if (!this.#isFit(id, group, preferred, nowMs)) {
-      this.#fitSince.delete(id)
-      return
-    }
-    const known = this.#fitSince.get(id)
-    if (known?.member !== preferred) {
-      this.#fitSince.set(id, { member: preferred, sinceMs: nowMs })
-      return
-    }
-    const lastOffer = this.#offers.get(id)
-    const isBackingOff = lastOffer !== undefined && nowMs - lastOffer.atMs < lastOffer.waitMs
-    if (nowMs - known.sinceMs < stableMs || this.#handOvers >= maxHandOvers || isBackingOff) return
-    this.#handOvers++
-    const waitMs = lastOffer === undefined ? retryMs : Math.min(maxRetryMs, 2 * lastOffer.waitMs)
-    this.#offers.set(id, { atMs: nowMs, waitMs })
+    const isFit = this.#isFit(id, group, preferred, nowMs)
+    const candidate = this.#candidates.get(id)
+    if (candidate === undefined) return
+    const { fitSinceMs, lastTransfer } = candidate
+    candidate.fitSinceMs = isFit ? (fitSinceMs ?? nowMs) : undefined
+    const isStable = isFit && fitSinceMs !== undefined && nowMs - fitSinceMs >= stableMs
+    const isBackingOff = lastTransfer !== undefined && nowMs - lastTransfer.atMs < lastTransfer.waitMs
+    if (!isStable || this.#transfersThisTick >= maxTransfersPerTick || isBackingOff) return
+    this.#transfersThisTick++
+    const waitMs = lastTransfer === undefined ? retryMs : Math.min(maxRetryMs, 2 * lastTransfer.waitMs)
+    candidate.lastTransfer = { atMs: nowMs, waitMs }
     world.logger.log('info', 'transferring leadership of a group to its preferred leader', {
       group: id,
       to: preferred,
@@ -87,18 +78,18 @@ export class LeaderSpread {
     group.transferLeadership(preferred)
   }
 
-  /** Whether the member could lead now: it is a connected voter that keeps up with the log. */
+  /** Whether the member could lead now: it is a connected voter that keeps up. It becomes the group's candidate. */
   #isFit(id: GroupId, group: ReplicatedGroup, member: NodeId, nowMs: number): boolean {
     if (!this.#options.isConnected(member)) return false
     const { progress, lastIndex, configuration } = group.status()
     const follower = progress.get(member)
     if (!configuration.voters.includes(member) || follower?.state !== 'replicate') return false
-    const known = this.#paces.get(id)
+    const known = this.#candidates.get(id)
     const pace = known?.member === member ? known.pace : new Pace(this.#options.electionTimeoutMs)
-    this.#paces.set(id, { member, pace })
-    return (
-      pace.keepsUp(nowMs, follower.matchIndex, lastIndex) || lastIndex - follower.matchIndex <= nearEntries
-    )
+    if (known?.member !== member)
+      this.#candidates.set(id, { member, pace, lastTransfer: known?.lastTransfer })
+    const { matchIndex } = follower
+    return pace.keepsUp(nowMs, matchIndex, lastIndex) || lastIndex - matchIndex <= nearEntries
   }
 }
 
@@ -117,13 +108,13 @@ export function actingLeaders(
     acting.set(group, member)
     counts.set(member, (counts.get(member) ?? 0) + 1)
   }
-  const orphans: GroupDescriptor[] = []
+  const withoutFirstMember: GroupDescriptor[] = []
   for (const group of groups) {
     const [first] = group.members
     if (first !== undefined && isPresent(first)) choose(group.id, first)
-    else orphans.push(group)
+    else withoutFirstMember.push(group)
   }
-  for (const { id, members } of orphans.sort((a, b) => a.id - b.id)) {
+  for (const { id, members } of withoutFirstMember.sort((a, b) => a.id - b.id)) {
     const present = members.filter(isPresent)
     const fewest = Math.min(...present.map((member) => counts.get(member) ?? 0))
     const member = present.find((candidate) => (counts.get(candidate) ?? 0) === fewest)

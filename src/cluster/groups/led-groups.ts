@@ -15,8 +15,8 @@ export interface LedGroupsOptions extends LeaderSpreadOptions {
 }
 
 /**
- * A node's duties for the groups that it leads: it changes their voters step by step to match the descriptor, reports
- * the result, and hands each group to its preferred leader.
+ * A node's duties for the groups that it leads. It changes their voters step by step to the `members` that the
+ * group's descriptor asks for, reports the result, and hands each group to its preferred leader.
  */
 export class LedGroups {
   readonly #options: LedGroupsOptions
@@ -30,20 +30,22 @@ export class LedGroups {
     this.#spread = new LeaderSpread(options)
   }
 
-  tick(copies: ReadonlyMap<GroupId, GroupCopy>, groups: ReadonlyMap<GroupId, GroupDescriptor>): void {
+  tick(replicas: ReadonlyMap<GroupId, GroupCopy>, groups: ReadonlyMap<GroupId, GroupDescriptor>): void {
     this.#spread.tick(groups)
     for (const id of this.#catchUps.keys()) if (!groups.has(id)) this.#catchUps.delete(id)
     const { self, isConnected } = this.#options
-    const acting = actingLeaders(groups.values(), (id) => id === self || isConnected(id))
+    const preferredLeaders = actingLeaders(groups.values(), (id) => id === self || isConnected(id))
     for (const descriptor of groups.values()) {
-      const group = copies.get(descriptor.id)?.group
-      if (group?.isLeaderReady === true) this.#maintain(group, descriptor, acting.get(descriptor.id) ?? 0)
+      const group = replicas.get(descriptor.id)?.group
+      if (group?.isLeaderReady === true)
+        this.#maintain(group, descriptor, preferredLeaders.get(descriptor.id) ?? 0)
       else this.#catchUps.delete(descriptor.id)
     }
   }
 
-  #maintain(group: ReplicatedGroup, descriptor: GroupDescriptor, leader: NodeId): void {
-    if (isSyncProtocol(descriptor.protocol)) return this.#maintainInSync(group, descriptor, leader)
+  /** Takes one step: changes the voters if needed, or else reports them once they are committed, and hands over. */
+  #maintain(group: ReplicatedGroup, descriptor: GroupDescriptor, preferredLeader: NodeId): void {
+    if (isSyncProtocol(descriptor.protocol)) return this.#maintainInSync(group, descriptor, preferredLeader)
     const { configuration } = group
     if (isJoint(configuration) || this.#changing.has(descriptor.id)) return
     const next = this.#nextConfiguration(group, configuration, descriptor)
@@ -56,16 +58,17 @@ export class LedGroups {
     // Until the configuration is committed, the previous voters may be needed again.
     if (configurationIndex > commitIndex) return
     if (!isSettled(descriptor)) this.#report(descriptor, configuration.voters)
-    this.#spread.consider(descriptor.id, group, leader)
+    this.#spread.consider(descriptor.id, group, preferredLeader)
   }
 
-  // Primary-backup and chain groups follow the descriptor by themselves. Only the newest epoch's leader may end a
-  // move: it has seen who left, so it will not mistake a later replica on that node for the old one.
-  #maintainInSync(group: ReplicatedGroup, descriptor: GroupDescriptor, leader: NodeId): void {
+  // Primary-backup and chain groups change their members by themselves, so this only reports that a move has ended.
+  // Only the newest epoch's leader may: it has seen who left, so it cannot take a later replica there for the old
+  // one.
+  #maintainInSync(group: ReplicatedGroup, descriptor: GroupDescriptor, preferredLeader: NodeId): void {
     const view = viewOf(descriptor, 0)
     if (view.sync.epoch !== group.status().term || !hasMoved(view)) return
     if (!isSettled(descriptor)) this.#report(descriptor, descriptor.members)
-    this.#spread.consider(descriptor.id, group, leader)
+    this.#spread.consider(descriptor.id, group, preferredLeader)
   }
 
   /** The next configuration. New members join as learners. Once all have caught up, one change swaps the voters. */

@@ -8,7 +8,7 @@ export interface Place extends NodeLocation {
   readonly isAvailable: boolean
 }
 
-/** Nine replicas make 36 pairs, so each flaw outweighs any number of the next. */
+/** The penalty for each flaw of a placement. Nine replicas make 36 pairs, so one outweighs any number of the next. */
 const flawWeights = { noCopyToLead: 10_000, sharedRegion: 100, sharedZone: 1 } as const
 
 /** The members that may hold replicas. It scores how well a choice of them survives the loss of a region or zone. */
@@ -35,7 +35,9 @@ export class Places {
     return this.#byId.get(id)?.region
   }
 
-  /** Lower is better. 0 means that no two replicas share a region or zone, and one is in `leaderRegion`. */
+  /**
+   * Sums a placement's penalties. 0 means that no two replicas share a region or zone, and one is in `leaderRegion`.
+   */
   flawOf(members: readonly NodeId[], leaderRegion: string | undefined): number {
     const places = members.map((id): NodeLocation => this.#byId.get(id) ?? {})
     const canLead = leaderRegion === undefined || places.some(({ region }) => region === leaderRegion)

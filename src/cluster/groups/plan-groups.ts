@@ -37,7 +37,10 @@ export function planGroups(
   return new Plan(groups, places).changes()
 }
 
-/** One round of placement. Each decision counts the earlier ones, or all would pick the same member. */
+/**
+ * One round of placement. A group's first member is its leader, and it "is settled" while none of its replicas moves.
+ * Each decision counts the earlier ones of the round, or all would pick the same member.
+ */
 class Plan {
   readonly #places: Places
   readonly #groups = new Map<number, GroupDescriptor>()
@@ -54,19 +57,19 @@ class Plan {
   }
 
   place(replicas: number, preference: Preference): NodeId[] {
-    const chosen = this.#filled([], replicas, preference, () => true)
+    const chosen = this.#withBestNodesAdded([], replicas, preference, () => true)
     const first = this.#bestLeader(chosen, preference)
     return first === undefined ? [] : withFirst(chosen, first)
   }
 
   changes(): readonly GroupDescriptor[] {
-    this.#forEachGroup((group) => this.#repaired(group))
+    this.#forEachGroup((group) => this.#withReplicasReplaced(group))
     this.#forEachGroup((group) => {
       const next = withEvicted(group, (id) => this.#places.has(id))
       return next === group ? undefined : next
     })
-    this.#forEachGroup((group) => this.#movedApart(group))
-    this.#forEachGroup((group) => this.#ledFromItsRegion(group))
+    this.#forEachGroup((group) => this.#withReplicasSpread(group))
+    this.#forEachGroup((group) => this.#withLeaderInRegion(group))
     for (const family of this.#replicaCounts.families) this.#spreadReplicas(family)
     for (const family of this.#leaderCounts.families) this.#spreadLeaders(family)
     return [...this.#changed.values()]
@@ -85,15 +88,15 @@ class Plan {
   }
 
   /** Replaces the replicas of removed members, and adds missing ones. Returns `undefined` if nothing changes. */
-  #repaired(group: GroupDescriptor): GroupDescriptor | undefined {
+  #withReplicasReplaced(group: GroupDescriptor): GroupDescriptor | undefined {
     const kept = group.members.filter((id) => this.#places.has(id))
-    const members = this.#filled(kept, group.replicas, group, (id) => mayGetReplica(group, id))
+    const members = this.#withBestNodesAdded(kept, group.replicas, group, (id) => mayGetReplica(group, id))
     if (members.length === 0 || members.join() === group.members.join()) return undefined
     return { ...moveTo(group, members), isPinned: undefined }
   }
 
   /** Moves the one replica that best spreads the group over regions and zones. A lower `flaw` is a better spread. */
-  #movedApart(group: GroupDescriptor): GroupDescriptor | undefined {
+  #withReplicasSpread(group: GroupDescriptor): GroupDescriptor | undefined {
     let flaw = this.#places.flawOf(group.members, group.leaderRegion)
     if (flaw === 0 || !this.#mayMove(group)) return undefined
     const family = familyOf(group.name)
@@ -110,10 +113,10 @@ class Plan {
         best = { group, from, to }
       }
     }
-    return best !== undefined && this.#hasRoom(best.to) ? moveTo(group, membersAfter(best)) : undefined
+    return best !== undefined && this.#mayStartMove(best.to) ? moveTo(group, membersAfter(best)) : undefined
   }
 
-  #ledFromItsRegion(group: GroupDescriptor): GroupDescriptor | undefined {
+  #withLeaderInRegion(group: GroupDescriptor): GroupDescriptor | undefined {
     const { members, leaderRegion, isPinned } = group
     if (leaderRegion === undefined || isPinned === true) return undefined
     if (this.#places.leadersAmong(members, leaderRegion).includes(members[0] ?? 0)) return undefined
@@ -130,7 +133,7 @@ class Plan {
       this.#flawAfter(shift) <= this.#places.flawOf(shift.group.members, shift.group.leaderRegion)
     while (!this.#isFull) {
       const givers = this.#places.all
-      const takers = this.#places.available.filter((id) => this.#hasRoom(id))
+      const takers = this.#places.available.filter((id) => this.#mayStartMove(id))
       // A chain of moves copies more data than a direct one, which may become possible once the current moves end.
       const mayChain = !this.#movingFamilies.has(family)
       const shifts = this.#replicaCounts.balancingShifts({ family, givers, takers, mayChain, mayShift })
@@ -156,7 +159,7 @@ class Plan {
   }
 
   /** Extends `members` with the best nodes, until there are `replicas` or no more candidates. */
-  #filled(
+  #withBestNodesAdded(
     members: readonly NodeId[],
     replicas: number,
     preference: Preference,
@@ -182,10 +185,10 @@ class Plan {
   #mayMove(group: GroupDescriptor): boolean {
     const { members, isPinned } = group
     const hasMajority = members.filter((id) => this.#places.isAvailable(id)).length * 2 > members.length
-    return isPinned !== true && isSettled(group) && hasMajority && this.#hasRoom(members[0] ?? 0)
+    return isPinned !== true && isSettled(group) && hasMajority && this.#mayStartMove(members[0] ?? 0)
   }
 
-  #hasRoom(id: NodeId): boolean {
+  #mayStartMove(id: NodeId): boolean {
     return (this.#moves.get(id) ?? 0) < maxMovesPerNode
   }
 

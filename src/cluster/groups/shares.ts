@@ -1,7 +1,7 @@
 import type { NodeId } from '../../protocols/raft/types.ts'
 import type { GroupDescriptor } from './group-descriptor.ts'
 
-/** A group's family: its sharded store or topic, or `''` for a standalone group. Families are balanced separately. */
+/** A group's family: the prefix of a name such as `carts:3`, for a sharded store or topic. Other groups share `''`. */
 export function familyOf(name: string): string {
   return name.slice(0, name.lastIndexOf(':') + 1)
 }
@@ -73,35 +73,35 @@ export class Shares {
   balancingShifts(search: Search): readonly Shift[] {
     const { family, givers, takers, mayChain } = search
     const lightest = this.lightest(family, takers)
-    // Nodes that were a dead end for a fuller node are one for the next too.
-    const reached = new Set<NodeId>()
+    // If no path from a fuller node led through these nodes to a lighter one, none does from the next either.
+    const visited = new Set<NodeId>()
     for (const giver of givers.toSorted((a, b) => this.compare(family, b, a))) {
       if (lightest === undefined || !this.#improvesBalance(family, giver, lightest)) break
-      if (mayChain && reached.has(giver)) continue
-      const shifts = this.#pathFrom(giver, search, mayChain ? reached : new Set())
+      if (mayChain && visited.has(giver)) continue
+      const shifts = this.#pathFrom(giver, search, mayChain ? visited : new Set())
       if (shifts !== undefined) return shifts
     }
     return []
   }
 
   /** Searches breadth first for a path of shifts from `giver` to a lighter node. */
-  #pathFrom(giver: NodeId, search: Search, reached: Set<NodeId>): readonly Shift[] | undefined {
+  #pathFrom(giver: NodeId, search: Search, visited: Set<NodeId>): readonly Shift[] | undefined {
     const { family, mayChain, mayShift } = search
     const takers = search.takers
       .filter((to) => mayChain || this.#improvesBalance(family, giver, to))
       .sort((a, b) => this.compare(family, a, b))
     const queue: { readonly from: NodeId; readonly path: readonly Shift[] }[] = [{ from: giver, path: [] }]
-    reached.add(giver)
+    visited.add(giver)
     for (const { from, path } of queue) {
       const groups = [...(this.#families.get(family)?.get(from) ?? [])].filter((group) =>
         path.every((shift) => shift.group !== group),
       )
       for (const to of takers) {
-        const group = reached.has(to) ? undefined : groups.find((group) => mayShift({ group, from, to }))
+        const group = visited.has(to) ? undefined : groups.find((group) => mayShift({ group, from, to }))
         if (group === undefined) continue
         const longer = [...path, { group, from, to }]
         if (this.#improvesBalance(family, giver, to)) return longer
-        reached.add(to)
+        visited.add(to)
         queue.push({ from: to, path: longer })
       }
     }

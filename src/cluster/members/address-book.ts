@@ -3,13 +3,13 @@ import type { Configuration, NodeId } from '../../protocols/raft/types.ts'
 import type { Member } from '../transport/peer-transport.ts'
 import { byId } from './member-record.ts'
 
-/** The most non-members to remember. A lagging replica must answer them, since one may be the new leader. */
+/** The most strangers to remember: nodes that connected but are no known members. One may be the new leader. */
 const maxStrangers = 16
 
 /** The cluster's members and their addresses, from the replicated configuration or else the startup options. */
 export class AddressBook {
   readonly #startupAddresses: ReadonlyMap<NodeId, string>
-  readonly #changed: () => void
+  readonly #onChange: () => void
   readonly #strangers = new Map<NodeId, string>()
   #members: readonly Member[]
 
@@ -17,7 +17,7 @@ export class AddressBook {
   constructor(startupMembers: readonly Member[], changed: () => void) {
     this.#startupAddresses = new Map(startupMembers.map(({ id, address }) => [id, address]))
     this.#members = byId(startupMembers)
-    this.#changed = changed
+    this.#onChange = changed
   }
 
   /** The configured members, or the seed members until a new node has received a configuration. */
@@ -59,7 +59,7 @@ export class AddressBook {
       }),
     )
     for (const id of ids) this.#strangers.delete(id)
-    this.#changed()
+    this.#onChange()
   }
 
   /** Remembers the address of a node that has connected, evicting the oldest if there are too many. */
@@ -67,14 +67,12 @@ export class AddressBook {
     if (this.isMember(id) || this.#strangers.get(id) === address) return
     this.#strangers.delete(id)
     this.#strangers.set(id, address)
-    for (const oldest of this.#strangers.keys()) {
-      if (this.#strangers.size <= maxStrangers) break
-      this.#strangers.delete(oldest)
-    }
-    this.#changed()
+    const [oldest = id] = this.#strangers.keys()
+    if (this.#strangers.size > maxStrangers) this.#strangers.delete(oldest)
+    this.#onChange()
   }
 
   forget(id: NodeId): void {
-    if (this.#strangers.delete(id)) this.#changed()
+    if (this.#strangers.delete(id)) this.#onChange()
   }
 }

@@ -12,7 +12,7 @@ import type { KnownMembers } from './known-members.ts'
 import { type MemberRecord, memberKeys } from './member-record.ts'
 import type { Origin } from './origin.ts'
 
-/** The details from a member's handshake with this node. */
+/** What a member has said about itself in its handshake with this node. */
 export interface Sighting extends NodeLocation {
   readonly storageId?: string
   readonly peerVersion: number
@@ -38,12 +38,12 @@ export class Admission {
   readonly #options: AdmissionOptions
   readonly #sightings = new Map<NodeId, Sighting>()
   /** Why each member was last refused, if its cluster, release, origin, protocol or key does not match. */
-  readonly #misfits = new Map<NodeId, string>()
-  #isChanged = true
+  readonly #mismatches = new Map<NodeId, string>()
+  #haveRecordsChanged = true
 
   constructor(options: AdmissionOptions) {
     this.#options = options
-    options.system.follow(memberKeys.prefix, () => (this.#isChanged = true))
+    options.system.follow(memberKeys.prefix, () => (this.#haveRecordsChanged = true))
   }
 
   get sightings(): ReadonlyMap<NodeId, Sighting> {
@@ -52,13 +52,13 @@ export class Admission {
 
   /** Describes a configuration mismatch with another member, which may explain a missing quorum. */
   get misfit(): string | undefined {
-    return [...this.#misfits].find(([id]) => this.#options.book.isMember(id))?.[1]
+    return [...this.#mismatches].find(([id]) => this.#options.book.isMember(id))?.[1]
   }
 
   /** Checks a peer's handshake. Throws `not-member`, which is permanent, or `incompatible-peer`. */
   admit(hello: Hello): void {
     const { from, storageId, address, peerVersion = 1, region, zone } = hello
-    this.#assertFits(hello)
+    this.#assertCompatible(hello)
     const { self, system, known: folders, book, protocol } = this.#options
     const record = system.get<MemberRecord>(memberKeys.record(from))?.value
     if (record?.state === 'removed') throw removedMember(from)
@@ -80,13 +80,14 @@ export class Admission {
 
   /** Rechecks admitted peers against the current member records. Call it several times per election timeout. */
   tick(): void {
-    if (!this.#isChanged) return
-    this.#isChanged = false
+    if (!this.#haveRecordsChanged) return
+    this.#haveRecordsChanged = false
     const { system, known, book, disconnect } = this.#options
     const records = system.list<MemberRecord>(memberKeys.prefix).map(({ value }) => value)
     for (const { id, state, storageId } of records) {
-      const seen = this.#sightings.get(id)?.storageId
-      const hasOtherFolder = storageId !== undefined && seen !== undefined && seen !== storageId
+      const shownStorageId = this.#sightings.get(id)?.storageId
+      const hasOtherFolder =
+        storageId !== undefined && shownStorageId !== undefined && shownStorageId !== storageId
       if (state !== 'removed' && !hasOtherFolder) continue
       if (!this.#sightings.delete(id)) continue
       book.forget(id)
@@ -97,18 +98,20 @@ export class Admission {
     )
   }
 
-  /** Checked before the peer's data folder is recorded, so that a misconfigured founder can retry with an empty one. */
-  #assertFits(hello: Hello): void {
+  /**
+   * Throws for a peer that is configured differently. Its folder is not recorded yet, so it can retry with a new one.
+   */
+  #assertCompatible(hello: Hello): void {
     const { self, protocol, book, clusterId, origin } = this.#options
     const problem =
       hello.clusterId === clusterId
         ? (olderRelease(hello.from, hello.peerVersion) ??
-          misfitOf(hello, self, protocol) ??
+          protocolMismatch(hello, self, protocol) ??
           origin.misfitOf(hello))
         : `node ${hello.from} belongs to cluster ${hello.clusterId}, this node to ${clusterId}`
-    this.#misfits.delete(hello.from)
+    this.#mismatches.delete(hello.from)
     if (problem === undefined) return
-    if (book.isMember(hello.from)) this.#misfits.set(hello.from, problem)
+    if (book.isMember(hello.from)) this.#mismatches.set(hello.from, problem)
     throw new AlthingError('incompatible-peer', problem)
   }
 }
@@ -119,17 +122,17 @@ export function olderRelease(id: NodeId, peerVersion = 1): string | undefined {
   return `node ${id} runs a release that is too old: it speaks peer protocol version ${peerVersion}, but this node needs ${minPeerVersion} or later. ${upgradeStep}`
 }
 
-function misfitOf(
+function protocolMismatch(
   { from, protocol = 'raft', publicKey }: Hello,
   self: NodeId,
-  own: ClusterProtocol,
+  ownProtocol: ClusterProtocol,
 ): string | undefined {
-  if (protocol !== own.name) {
+  if (protocol !== ownProtocol.name) {
     const theirs = isConsensusProtocol(protocol) ? protocol : 'an unknown protocol'
     const advice = 'Start the wrong one again with an empty folder and the same --protocol as the others'
-    return `node ${from} runs ${theirs}, but node ${self} runs ${own.name}. ${advice}`
+    return `node ${from} runs ${theirs}, but node ${self} runs ${ownProtocol.name}. ${advice}`
   }
-  if (own.publicKeys === undefined || own.publicKeys[from] === publicKey) return undefined
+  if (ownProtocol.publicKeys === undefined || ownProtocol.publicKeys[from] === publicKey) return undefined
   return `node ${from} has another public key than node ${self} was given for it. Give all nodes the same --member-keys`
 }
 

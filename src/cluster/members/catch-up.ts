@@ -1,7 +1,7 @@
 import type { NodeId, ReplicationStatus } from '../replication/replicated-group.ts'
 import { Pace } from './pace.ts'
 
-/** A learner this close to the end of the log is near enough to vote. So is one that keeps its {@link Pace}. */
+/** A learner this close to the end of the log is near enough to vote. So is one that lags only by a short time. */
 export const nearEntries = 1_000
 /** In either case, it must have at least this share of the log. */
 const nearShare = 0.9
@@ -12,11 +12,8 @@ const nearShare = 0.9
  */
 export class CatchUp {
   readonly #steadyMs: number
-  /** Since when this leader has known each learner. */
-  readonly #learnerSince = new Map<NodeId, number>()
-  /** Since when each learner has continuously been near the end of the log. */
-  readonly #nearSince = new Map<NodeId, number>()
-  readonly #paces = new Map<NodeId, Pace>()
+  /** For each learner: since when this leader has known it, and since when it has stayed near the end of the log. */
+  readonly #learners = new Map<NodeId, { sinceMs: number; pace: Pace; nearSinceMs?: number | undefined }>()
 
   constructor(electionTimeoutMs: number) {
     this.#steadyMs = electionTimeoutMs
@@ -26,34 +23,26 @@ export class CatchUp {
   observe(nowMs: number, status: ReplicationStatus): ReadonlySet<NodeId> {
     const learners = status.configuration.learners ?? []
     const caughtUp = new Set<NodeId>()
-    for (const id of this.#nearSince.keys()) if (!learners.includes(id)) this.#nearSince.delete(id)
-    for (const id of this.#learnerSince.keys()) if (!learners.includes(id)) this.#learnerSince.delete(id)
-    for (const id of this.#paces.keys()) if (!learners.includes(id)) this.#paces.delete(id)
+    for (const id of this.#learners.keys()) if (!learners.includes(id)) this.#learners.delete(id)
     for (const id of learners) {
-      const pace = this.#paces.get(id) ?? new Pace(this.#steadyMs)
-      this.#paces.set(id, pace)
-      if (!this.#learnerSince.has(id)) this.#learnerSince.set(id, nowMs)
-      if (!isNear(status, id, nowMs, this.#steadyMs, pace)) {
-        this.#nearSince.delete(id)
-        continue
-      }
-      const since = this.#nearSince.get(id) ?? nowMs
-      this.#nearSince.set(id, since)
-      if (nowMs - since >= this.#steadyMs) caughtUp.add(id)
+      const learner = this.#learners.get(id) ?? { sinceMs: nowMs, pace: new Pace(this.#steadyMs) }
+      this.#learners.set(id, learner)
+      if (isNear(status, id, nowMs, this.#steadyMs, learner.pace)) {
+        learner.nearSinceMs ??= nowMs
+        if (nowMs - learner.nearSinceMs >= this.#steadyMs) caughtUp.add(id)
+      } else learner.nearSinceMs = undefined
     }
     return caughtUp
   }
 
   /** How long a member has been a learner under this leader, or `undefined` if it is not one. */
   learnerForMs(id: NodeId, nowMs: number): number | undefined {
-    const sinceMs = this.#learnerSince.get(id)
+    const sinceMs = this.#learners.get(id)?.sinceMs
     return sinceMs === undefined ? undefined : Math.round(nowMs - sinceMs)
   }
 
   reset(): void {
-    this.#nearSince.clear()
-    this.#learnerSince.clear()
-    this.#paces.clear()
+    this.#learners.clear()
   }
 }
 

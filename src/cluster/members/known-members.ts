@@ -13,28 +13,25 @@ const formatVersion = 1
  */
 export class KnownMembers {
   readonly #world: World
-  readonly #directory: string
+  readonly #file: string
   readonly #storageIds: Map<NodeId, string>
   #isWriting = false
   #isChanged = false
 
-  private constructor(world: World, directory: string, storageIds: ReadonlyMap<NodeId, string>) {
+  private constructor(world: World, file: string, storageIds: Iterable<[NodeId, string]>) {
     this.#world = world
-    this.#directory = directory
+    this.#file = file
     this.#storageIds = new Map(storageIds)
   }
 
   /** Reads the list from disk. Throws `corrupt` if it is malformed. */
   static async read(world: World, directory: string): Promise<KnownMembers> {
     const { disk } = world
-    if (!(await disk.list(directory)).includes(fileName)) return new KnownMembers(world, directory, new Map())
     const file = `${directory}/${fileName}`
-    const content = decodeCheckedJson<{ members: [NodeId, string][] }>(
-      file,
-      await disk.read(file),
-      formatVersion,
-    )
-    return new KnownMembers(world, directory, new Map((content ?? damaged(file)).members))
+    if (!(await disk.list(directory)).includes(fileName)) return new KnownMembers(world, file, [])
+    const bytes = await disk.read(file)
+    const content = decodeCheckedJson<{ members: [NodeId, string][] }>(file, bytes, formatVersion)
+    return new KnownMembers(world, file, (content ?? damaged(file)).members)
   }
 
   storageIdOf(id: NodeId): string | undefined {
@@ -56,7 +53,8 @@ export class KnownMembers {
     try {
       while (this.#isChanged) {
         this.#isChanged = false
-        await replaceFile(this.#world.disk, `${this.#directory}/${fileName}`, encode(this.#storageIds))
+        const members = [...this.#storageIds].sort(([a], [b]) => a - b)
+        await replaceFile(this.#world.disk, this.#file, encodeCheckedJson(formatVersion, { members }))
       }
     } catch (error) {
       // Retry with the next change or the next start. A failed disk stops the node through its log.
@@ -71,11 +69,6 @@ export class KnownMembers {
       this.#isWriting = false
     }
   }
-}
-
-function encode(storageIds: ReadonlyMap<NodeId, string>): Uint8Array {
-  const members = [...storageIds].sort(([a], [b]) => a - b)
-  return encodeCheckedJson(formatVersion, { members })
 }
 
 function damaged(file: string): never {

@@ -31,7 +31,11 @@ export interface MemberCallsOptions
   forward(name: string, argument: Plain): Promise<Plain>
 }
 
-type RecordParts = Partial<{ [Name in keyof MemberRecord]: MemberRecord[Name] | undefined }>
+type Invitation = Pick<RecordFields, 'id' | 'address' | 'promotes'> & {
+  readonly validForMs: number | undefined
+}
+
+type RecordFields = Partial<{ [Name in keyof MemberRecord]: MemberRecord[Name] | undefined }>
 
 /** An unused invitation expires after this time. */
 const invitationMsDefault = 24 * 60 * 60 * 1_000
@@ -93,9 +97,9 @@ export class MemberCalls {
 
   async #add(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'address', 'learner', 'validForMs'])
-    this.#require('add a member', 'reconfiguration', 'learners')
+    this.#requireCapabilities('add a member', 'reconfiguration', 'learners')
     const address = optionalAddress(fields, 'address')
-    if (address !== undefined) this.#assertFree(address, 0)
+    if (address !== undefined) this.#assertAddressFree(address, 0)
     const id = optionalWhole(fields, 'id')
     const promotes = optionalFlag(fields, 'learner') !== true
     return this.#invite({ id, address, promotes, validForMs: optionalWhole(fields, 'validForMs') }, [])
@@ -104,33 +108,28 @@ export class MemberCalls {
   /** Invites a replacement. The dead member leaves in the same change that makes the new one a voter. */
   async #replace(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['dead', 'address', 'force', 'validForMs'])
-    this.#require('replace a member', 'reconfiguration', 'learners')
+    this.#requireCapabilities('replace a member', 'reconfiguration', 'learners')
     const dead = requiredWhole(fields, 'dead')
     const { membership } = this.#options
     const { configuration, answering } = membership
     if (!membersOf(configuration).includes(dead)) throw notAMember(dead)
     const address = optionalAddress(fields, 'address')
-    if (address !== undefined) this.#assertFree(address, dead)
+    if (address !== undefined) this.#assertAddressFree(address, dead)
     if (optionalFlag(fields, 'force') !== true) {
       if (answering.has(dead))
         throw conflict(
           `node ${dead} answers: it is not dead. To replace a running member, add the new one and then remove this one`,
         )
-      this.#assertSafe(configuration.voters, configuration.voters)
+      this.#assertKeepsQuorum(configuration.voters, configuration.voters)
     }
     const validForMs = optionalWhole(fields, 'validForMs')
     return this.#invite({ id: undefined, address, promotes: true, validForMs }, [dead])
   }
 
-  async #invite(
-    invitation: {
-      readonly id: NodeId | undefined
-      readonly address: string | undefined
-      readonly promotes: boolean
-      readonly validForMs: number | undefined
-    },
-    replaced: readonly NodeId[],
-  ): Promise<Plain> {
+  /**
+   * Writes an invitation's record with a new id, marks the `replaced` members as leaving, and returns the join token.
+   */
+  async #invite(invitation: Invitation, replaced: readonly NodeId[]): Promise<Plain> {
     const { world, system, membership, book, clusterId, protocol } = this.#options
     const secret = drawSecret(world.random)
     const { address, promotes, validForMs = invitationMsDefault } = invitation
@@ -194,7 +193,7 @@ export class MemberCalls {
           'permission-denied',
           `the invitation of node ${id} has expired; create a new one: althing member add`,
         )
-      this.#assertFree(address, id)
+      this.#assertAddressFree(address, id)
       const peerVersion = requiredWhole(fields, 'peerVersion')
       const tooOld = olderRelease(id, peerVersion)
       if (tooOld !== undefined) throw refusal('incompatible-peer', tooOld)
@@ -208,7 +207,7 @@ export class MemberCalls {
 
   async #promote(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'waitMs'])
-    this.#require('promote a learner', 'learners')
+    this.#requireCapabilities('promote a learner', 'learners')
     const id = requiredWhole(fields, 'id')
     const { membership } = this.#options
     const isVoter = (): boolean =>
@@ -220,7 +219,7 @@ export class MemberCalls {
 
   async #remove(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'force', 'waitMs'])
-    this.#require('remove a member', 'reconfiguration')
+    this.#requireCapabilities('remove a member', 'reconfiguration')
     const id = requiredWhole(fields, 'id')
     const { membership, self, host } = this.#options
     const { configuration } = membership
@@ -233,7 +232,7 @@ export class MemberCalls {
       const voters = configuration.voters.filter((voter) => voter !== id)
       if (voters.length === 0) throw conflict(`node ${id} is the last voter, and cannot be removed`)
       if (optionalFlag(fields, 'force') !== true && voters.length < configuration.voters.length)
-        this.#assertSafe(configuration.voters, voters)
+        this.#assertKeepsQuorum(configuration.voters, voters)
       await this.#updateRecord(id, { state: 'leaving', replacedBy: undefined })
     }
     const waitMs = optionalWhole(fields, 'waitMs') ?? waitMsDefault
@@ -247,26 +246,26 @@ export class MemberCalls {
 
   async #updateAddress(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'address', 'waitMs'])
-    this.#require('change the address of a member', 'reconfiguration')
+    this.#requireCapabilities('change the address of a member', 'reconfiguration')
     const id = requiredWhole(fields, 'id')
     const address = optionalAddress(fields, 'address') ?? missing('address')
     const { membership, book } = this.#options
     if (!membersOf(membership.configuration).includes(id)) throw notAMember(id)
-    this.#assertFree(address, id)
+    this.#assertAddressFree(address, id)
     await this.#updateRecord(id, { address })
     const isDone = (): boolean => book.addresses[id] === address
     return { id, isDone: await membership.until(isDone, optionalWhole(fields, 'waitMs') ?? waitMsDefault) }
   }
 
   /** A write that replaces these fields of a member's record. A founding member may not have one yet. */
-  #recordChange(id: NodeId, fields: RecordParts): SystemChange {
+  #recordChange(id: NodeId, fields: RecordFields): SystemChange {
     const entry = this.#options.membership.entry(id)
     const value = { id, state: 'joined', ...entry?.value, ...fields }
     return { key: memberKeys.record(id), value, modRevision: entry?.modRevision ?? 0 }
   }
 
   /** Updates a member's record, and retries after a conflict, such as with the leader recording a handshake. */
-  async #updateRecord(id: NodeId, fields: RecordParts): Promise<void> {
+  async #updateRecord(id: NodeId, fields: RecordFields): Promise<void> {
     const { system, membership } = this.#options
     for (let attempt = 0; attempt < writeAttempts; attempt++) {
       if (!(await system.change([this.#recordChange(id, fields)]))) continue
@@ -277,12 +276,12 @@ export class MemberCalls {
   }
 
   /** Throws unless the protocol has these capabilities. Adding needs `learners`, since new members start as such. */
-  #require(action: string, ...capabilities: readonly ('reconfiguration' | 'learners')[]): void {
+  #requireCapabilities(action: string, ...capabilities: readonly ('reconfiguration' | 'learners')[]): void {
     for (const capability of capabilities) requireCapability(this.#options.protocol.name, capability, action)
   }
 
-  /** Throws if a member has the address. That of `except`, or of the member that it replaces, may be reused. */
-  #assertFree(address: string, except: NodeId): void {
+  /** Throws if a member has the address. The member `except`, and one that it replaces, do not count. 0 is nobody. */
+  #assertAddressFree(address: string, except: NodeId): void {
     const { book, membership } = this.#options
     const others = [
       ...book.members.filter(({ id }) => membership.records.get(id)?.replacedBy !== except),
@@ -292,7 +291,7 @@ export class MemberCalls {
     if (holder !== undefined) throw conflict(`${address} is already the address of node ${holder.id}`)
   }
 
-  #assertSafe(voters: readonly NodeId[], target: readonly NodeId[]): void {
+  #assertKeepsQuorum(voters: readonly NodeId[], target: readonly NodeId[]): void {
     const risk = riskOf({ voters, target, answering: this.#options.membership.answering })
     if (risk !== undefined) throw conflict(`${risk}. To proceed anyway, use --force`)
   }

@@ -29,15 +29,14 @@ const retryMs = 5_000
  * and the default store keeps them while the member is down.
  */
 export class MemberEndpoints {
-  /** The admin operation that records a member's endpoints. It runs on the leader. */
+  /** The admin operation that records a member's endpoints, on the leader. "Doors" is their name on the wire. */
   readonly calls: Readonly<Record<string, OperatorCall>> = {
     'member.doors': async (argument) => {
       const fields = fieldsOf(argument, ['id', 'doors'])
       const key = keyOf(requiredWhole(fields, 'id'))
       const endpoints = endpointsFrom(fields['doors'])
-      return await this.#options.system.change([
-        { key, value: endpoints.length === 0 ? undefined : endpoints },
-      ])
+      const value = endpoints.length === 0 ? undefined : endpoints
+      return await this.#options.system.change([{ key, value }])
     },
   }
   readonly #options: MemberEndpointsOptions

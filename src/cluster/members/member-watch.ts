@@ -22,11 +22,11 @@ export interface MemberWatchOptions {
   isDiskLow(): boolean
 }
 
-/** All nodes learn of a dead one in about five seconds. On a local network, three periods suffice to refute. */
+/** All nodes learn of a dead one in about five seconds. A live suspect has three probe intervals to refute that. */
 const timing = { probeIntervalMs: 1_000, probeTimeoutMs: 500, suspicionAlpha: 3 } as const
 /** Between regions, a round trip of 300 ms is healthy. */
 const distantTiming = { probeIntervalMs: 1_500, probeTimeoutMs: 750, slowMs: 550 } as const
-/** In effect never: consensus decides who is a member. */
+/** Gossip in effect never forgets a member, since consensus decides who is one. */
 const forgetMs = 2 ** 40
 /** A node reports itself degraded from these event loop delays on, measured over the last 10 to 20 seconds. */
 const loopDelayP99Ms = 250
@@ -53,7 +53,7 @@ export class MemberWatch {
       swim: {
         id: String(self),
         address: String(self),
-        // Higher than before a restart, unless the clock was set back. In that case, the member refutes.
+        // The time makes it higher than before a restart. If the clock was set back, SWIM raises it when needed.
         incarnation: Math.max(1, Math.floor(world.clock.wallMs() / 1_000)),
         forgetMs,
         ...timing,
@@ -95,6 +95,7 @@ export class MemberWatch {
     this.#runner.close()
   }
 
+  /** Tells SWIM which members have joined or left, and whether this node is degraded. */
   #syncWithCluster(): void {
     const { self, members } = this.#options
     const watched = new Set(

@@ -51,8 +51,8 @@ export interface MembershipOptions {
 const maxHandOvers = 3
 
 /**
- * Runs on the cluster's leader, and changes the membership step by step to match the member records. A new
- * leader resumes where the old one stopped.
+ * Runs on the cluster's leader. The member records in the default store say who should join or leave, and this
+ * changes the consensus configuration step by step to match. A new leader resumes where the old one stopped.
  */
 export class Membership {
   readonly #options: MembershipOptions
@@ -109,8 +109,8 @@ export class Membership {
     } else {
       const { configuration } = this
       const caughtUp = this.#catchUp.observe(world.clock.monotonicMs(), host.group.status())
-      if (!isJoint(configuration) && !this.#isChanging) this.#step(configuration, caughtUp)
-      if (!this.#isWriting) this.#write([...this.#newSightings(), ...this.#departures(configuration)])
+      if (!isJoint(configuration) && !this.#isChanging) this.#changeConfiguration(configuration, caughtUp)
+      if (!this.#isWriting) this.#write([...this.#handshakeWrites(), ...this.#removalWrites(configuration)])
     }
     this.wake()
   }
@@ -137,7 +137,7 @@ export class Membership {
     })
   }
 
-  #step(configuration: Configuration, caughtUp: ReadonlySet<NodeId>): void {
+  #changeConfiguration(configuration: Configuration, caughtUp: ReadonlySet<NodeId>): void {
     const { host, world, protocol } = this.#options
     if (!protocolCapabilities[protocol.name].reconfiguration) return
     const next = this.#nextConfiguration(configuration, caughtUp)
@@ -162,7 +162,7 @@ export class Membership {
     const { records } = this
     const { host, world, book, electionTimeoutMs } = this.#options
     const view = { configuration, addresses: book.addresses, records, caughtUp }
-    const next = nextConfiguration({ ...view, busy: this.#stillNeeded() })
+    const next = nextConfiguration({ ...view, busy: this.#leaversStillNeeded() })
     const followers = following(host.group.status(), world.clock.monotonicMs(), electionTimeoutMs)
     if (next === undefined || canDecide(next.voters, followers)) return next
     return nextConfiguration({ ...view, busy: new Set(records.keys()) })
@@ -173,33 +173,28 @@ export class Membership {
     const { host, self, world } = this.#options
     if (next.voters.includes(self) || this.#handOvers >= maxHandOvers) return false
     const { progress } = host.group.status()
-    const heirs = [...this.answering]
+    const candidates = [...this.answering]
       .filter((id) => next.voters.includes(id) && isVoterOf(this.configuration, id))
       .sort((a, b) => (progress.get(b)?.matchIndex ?? 0) - (progress.get(a)?.matchIndex ?? 0))
-    const [heir] = heirs
-    if (heir === undefined) return false
+    const [successor] = candidates
+    if (successor === undefined) return false
     this.#handOvers++
-    world.logger.log('info', 'transferring leadership before leaving the cluster', { to: heir })
-    host.group.transferLeadership(heir)
+    world.logger.log('info', 'transferring leadership before leaving the cluster', { to: successor })
+    host.group.transferLeadership(successor)
     return true
   }
 
   /** The leaving members that must stay for now: they can still hand over replicas, or a group needs their vote. */
-  #stillNeeded(): ReadonlySet<NodeId> {
+  #leaversStillNeeded(): ReadonlySet<NodeId> {
     const { answering } = this
     const leaving = [...this.records.values()].filter(({ state }) => state === 'leaving')
-    return new Set(
-      leaving
-        .map(({ id }) => id)
-        .filter(
-          (id) =>
-            (answering.has(id) && this.#options.holdsGroups(id)) || this.#options.isNeeded(id, answering),
-        ),
-    )
+    const isNeeded = (id: NodeId): boolean =>
+      (answering.has(id) && this.#options.holdsGroups(id)) || this.#options.isNeeded(id, answering)
+    return new Set(leaving.map(({ id }) => id).filter(isNeeded))
   }
 
   /** The writes that record what members' handshakes have shown: data folder, protocol version, region and zone. */
-  #newSightings(): SystemChange[] {
+  #handshakeWrites(): SystemChange[] {
     const { admission, self, storageId, location } = this.#options
     const members = membersOf(this.configuration)
     // A lone node has no peer to mistake, and its store's revisions should count only the user's writes.
@@ -225,7 +220,7 @@ export class Membership {
   }
 
   /** The writes that mark leaving members as removed, once the committed configuration no longer has them. */
-  #departures(configuration: Configuration): SystemChange[] {
+  #removalWrites(configuration: Configuration): SystemChange[] {
     const { configurationIndex, commitIndex } = this.#options.host.group.status()
     if (isJoint(configuration) || configurationIndex > commitIndex) return []
     const members = membersOf(configuration)
@@ -233,11 +228,7 @@ export class Membership {
       .filter(({ id, state }) => state === 'leaving' && !members.includes(id))
       .map(({ id, storageId }) => ({
         key: memberKeys.record(id),
-        value: {
-          id,
-          state: 'removed',
-          ...(storageId === undefined ? {} : { storageId }),
-        } satisfies MemberRecord,
+        value: { id, state: 'removed', storageId } satisfies MemberRecord,
         modRevision: this.entry(id)?.modRevision ?? 0,
       }))
   }

@@ -40,6 +40,7 @@ export function nextConfiguration(view: MembersView): Configuration | undefined 
   return isSame(configuration, view.addresses, next) ? undefined : next
 }
 
+/** Moves a joined member one step on: a new one becomes a learner, and a learner that has caught up a voter. */
 function admit(
   { id, address, promotes }: MemberRecord,
   voters: Set<NodeId>,

@@ -14,7 +14,7 @@ export const originKey = `${settingsPrefix}origin`
 /** A restored log begins after this position. */
 export const restoredPosition = { index: 1, term: 1 } as const
 
-const noBackup = 'an empty folder'
+const emptyOrigin = 'an empty folder'
 
 export interface OriginOptions {
   readonly self: NodeId
@@ -40,7 +40,7 @@ export class Origin {
   /** The origin's name, or `undefined` for an invited node, which takes whatever state the leader sends. */
   get name(): string | undefined {
     const founders = this.#options.storage.groups.get(ownGroup)?.restored.initialConfiguration.voters
-    return this.#backup ?? (founders?.length === 0 ? undefined : noBackup)
+    return this.#backup ?? (founders?.length === 0 ? undefined : emptyOrigin)
   }
 
   /** The founders' data folder IDs. They distinguish two restores of one backup, which have the same name. */
@@ -57,7 +57,7 @@ export class Origin {
     const { self, book } = this.#options
     const { name } = this
     if (origin === undefined) {
-      // An invited node could later get other state, and lead over this connection. It must reconnect with an origin.
+      // An invited node has no origin yet. Before a restored cluster has agreed, it could get another one and lead.
       const mustWait = this.#backup !== undefined && !this.#hasAgreed() && !book.isMember(from)
       return mustWait ? `node ${from} has not said which backup its cluster began with` : undefined
     }
@@ -87,7 +87,7 @@ export class Origin {
     return this.#options.system.get<string>(originKey)?.value
   }
 
-  /** Whether a quorum shares this origin, as any commit proves. The known members file keeps that across restarts. */
+  /** Whether a quorum shares this origin. Any commit proves that, and so does this node's entry in `KnownMembers`. */
   #hasAgreed(): boolean {
     const { host, known, self } = this.#options
     this.#isAgreed ||=

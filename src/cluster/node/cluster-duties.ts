@@ -1,9 +1,9 @@
+import { mapValues } from '../../core/base/map-values.ts'
 import { onTicks } from '../../core/contracts/beat.ts'
 import { every } from '../../core/contracts/every.ts'
 import type { Credentials } from '../access/access-control.ts'
 import { anonymous, node, type PrincipalRef } from '../access/principal.ts'
 import { asAlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { NodeLocation } from '../../core/contracts/location.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { Timer } from '../../core/contracts/world.ts'
 import { isConsensusProtocol } from '../../protocols/consensus.ts'
@@ -90,6 +90,7 @@ export class ClusterDuties {
   readonly endpoints: MemberEndpoints
   readonly routes: GroupRoutes
   readonly troubled: TroubledGroups
+  /** The running plug-ins of the blocks. */
   readonly plugged: readonly NodeDuty[]
   readonly #options: ClusterDutiesOptions
   readonly #registry: GroupRegistry
@@ -113,9 +114,9 @@ export class ClusterDuties {
     this.membership = new Membership({
       ...shared,
       admission: this.admission,
-      holdsGroups: (id) => this.#someGroup((group) => belongsOn(group, id)),
+      holdsGroups: (id) => [...this.groups.all.values()].some((group) => belongsOn(group, id)),
       isNeeded: (id, answering) =>
-        this.#someGroup((group) => isNeeded(group, id, answering)) ||
+        [...this.groups.all.values()].some((group) => isNeeded(group, id, answering)) ||
         this.plugged.some((duty) => duty.needs?.(id, answering)),
     })
     this.routes = new GroupRoutes({
@@ -142,14 +143,14 @@ export class ClusterDuties {
       membership: this.membership,
       forward: (name, argument) => this.#forward(name, argument),
     })
-    const parts = this.#parts()
+    const parts = this.#partsForPlugins()
     this.plugged = plugins.map((plugin) => plugin.start(parts))
     this.endpoints = this.#makeEndpoints()
     for (const { calls } of [memberCalls, this.#registry, this.access, this.endpoints])
-      operators.register(this.#atLeader(calls))
+      operators.register(this.#forwardedToLeader(calls))
     operators.register(this.access.ownCalls)
     for (const { leaderCalls, ownCalls } of this.plugged)
-      operators.register({ ...this.#atLeader(leaderCalls), ...ownCalls })
+      operators.register({ ...this.#forwardedToLeader(leaderCalls), ...ownCalls })
   }
 
   start(): void {
@@ -165,16 +166,11 @@ export class ClusterDuties {
     for (const duty of this.plugged) duty.stop?.()
   }
 
-  /** The region and zone of a member. */
-  placeOf(member: NodeId): NodeLocation {
-    return this.membership.placeOf(member)
-  }
-
-  /** Passes a replica its group's placement. Consensus protocols do not need it, since their log has it. */
-  showView(id: GroupId, copy: ReplicatedGroup): void {
+  /** Passes a replica its view: its group's placement. Consensus protocols do not need it, since their log has it. */
+  showView(id: GroupId, replica: ReplicatedGroup): void {
     const group = this.groups.all.get(id)
     if (group === undefined || isConsensusProtocol(group.protocol ?? 'raft')) return
-    copy.setView(viewOf(group, this.groups.revisionOf(group.name)))
+    replica.setView(viewOf(group, this.groups.revisionOf(group.name)))
   }
 
   showViews(): void {
@@ -193,7 +189,7 @@ export class ClusterDuties {
     return new MemberEndpoints({ clock: world.clock, self, system: this.system, operators, own, hasLeader })
   }
 
-  #parts(): ClusterParts {
+  #partsForPlugins(): ClusterParts {
     const { host, groupHost, transport } = this.#options
     return {
       ...this.#options,
@@ -202,14 +198,14 @@ export class ClusterDuties {
       system: this.system,
       groups: this.groups,
       registry: this.#registry,
-      placeOf: (member) => this.placeOf(member),
+      placeOf: (member) => this.membership.placeOf(member),
       membership: this.membership,
       isConnected: (peer) => transport.isConnected(peer) && !transport.blocked.has(peer),
       openPool: () => this.#openPool(),
     }
   }
 
-  /** Opens connections to all nodes as this node. Its identity is read on each dial, as access control may come on. */
+  /** Opens connections to all nodes, as this node. A getter gives its identity, which changes with access control. */
   #openPool(): EndpointPool {
     const { world, clusterId, address, book, location } = this.#options
     const principal = (): PrincipalRef => this.principal
@@ -263,23 +259,14 @@ export class ClusterDuties {
     return { groups: this.groups.all.values(), places, answering: this.membership.answering }
   }
 
-  #someGroup(matches: (group: GroupDescriptor) => boolean): boolean {
-    for (const group of this.groups.all.values()) if (matches(group)) return true
-    return false
-  }
-
   /** Wraps operations that must run on the cluster's leader, so that any other node forwards them. */
-  #atLeader(calls: Readonly<Record<string, OperatorCall>>): Record<string, OperatorCall> {
+  #forwardedToLeader(calls: Readonly<Record<string, OperatorCall>>): Record<string, OperatorCall> {
     const { group } = this.#options.host
-    const wrapped = Object.entries(calls).map(([name, call]): [string, OperatorCall] => [
-      name,
-      (argument: Plain, caller: Caller) => {
-        if (group.isLeaderReady) return call(argument, caller)
-        if (caller.isForwarded === true) throw refusal('unavailable', 'this node is not the leader')
-        return this.#callLeader(name, argument, () => call(argument, caller))
-      },
-    ])
-    return Object.fromEntries(wrapped)
+    return mapValues(calls, (call, name) => (argument: Plain, caller: Caller) => {
+      if (group.isLeaderReady) return call(argument, caller)
+      if (caller.isForwarded === true) throw refusal('unavailable', 'this node is not the leader')
+      return this.#callLeader(name, argument, () => call(argument, caller))
+    })
   }
 
   /** Runs a call at the leader, and retries at its successor. The leader may change, above all when it is removed. */

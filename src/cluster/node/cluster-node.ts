@@ -21,7 +21,6 @@ import { ownGroupName } from '../groups/group-descriptor.ts'
 import { GroupHost, ownGroup } from '../groups/group-host.ts'
 import { AddressBook } from '../members/address-book.ts'
 import { MemberWatch } from '../members/member-watch.ts'
-import type { KnownMembers } from '../members/known-members.ts'
 import type { NodeFolder } from './node-folder.ts'
 import { registerNodeCalls } from '../operating/node-calls.ts'
 import type { EndpointAddress, GroupStatus, NodeStatus } from './node-status.ts'
@@ -35,7 +34,7 @@ import { Readiness } from './readiness.ts'
 import { OwnMembership } from './own-membership.ts'
 import type { BlobGauges } from '../operating/operations-status.ts'
 
-const diskLow = "the leader's disk is almost full: delete keys, compact, or free disk space"
+const lowDiskReason = "the leader's disk is almost full: delete keys, compact, or free disk space"
 
 /** A running member of a cluster. Create one with `openClusterNode`. */
 export class ClusterNode {
@@ -53,9 +52,7 @@ export class ClusterNode {
   readonly #options: ClusterNodeOptions & { readonly directory: string }
   readonly #protocol: ClusterProtocol
   readonly #world: World
-  readonly #storage: NodeStorage
-  readonly #storageId: string
-  readonly #knownMembers: KnownMembers
+  readonly #folder: NodeFolder
   readonly #startedMs: number
   readonly #addressBook: AddressBook
   readonly #opener: CopyOpener
@@ -87,9 +84,7 @@ export class ClusterNode {
     this.#world = world
     this.id = id
     this.location = locationOf(options)
-    this.#storage = folder.storage
-    this.#storageId = folder.storageId
-    this.#knownMembers = folder.known
+    this.#folder = folder
     this.#startedMs = world.clock.monotonicMs()
     this.closed = new Promise((resolve) => (this.#resolveClosed = resolve))
     this.#advertised = addressOf(options, initial)
@@ -120,7 +115,7 @@ export class ClusterNode {
     this.#ownMembership = new OwnMembership(this, options, (reason) => this.#close(reason))
     this.#links = this.#makeLinks()
     this.#operations = this.#makeOperations()
-    this.#memberWatch = this.#makeWatch()
+    this.#memberWatch = this.#makeMemberWatch()
   }
 
   /** The consensus protocol of the default store. */
@@ -130,9 +125,9 @@ export class ClusterNode {
 
   /** This node's replica of the default store (group 1). */
   get host(): StoreHost {
-    const copy = this.copies.get(ownGroup)
-    if (copy === undefined) throw new AlthingError('closed', 'the node has not started')
-    return storeOf(copy)
+    const replica = this.copies.get(ownGroup)
+    if (replica === undefined) throw new AlthingError('closed', 'the node has not started')
+    return storeOf(replica)
   }
 
   /** The replicas currently on this node, by group id. */
@@ -143,13 +138,13 @@ export class ClusterNode {
   /** The replicas on this node that hold key-value stores, by group id. */
   get groups(): ReadonlyMap<GroupId, StoreHost> {
     const stores = new Map<GroupId, StoreHost>()
-    for (const [id, copy] of this.copies) if (copy instanceof StoreHost) stores.set(id, copy)
+    for (const [id, replica] of this.copies) if (replica instanceof StoreHost) stores.set(id, replica)
     return stores
   }
 
   /** This node's write-ahead log and snapshots. */
   get storage(): NodeStorage {
-    return this.#storage
+    return this.#folder.storage
   }
 
   /** The node's blob storage metrics since it started. */
@@ -208,7 +203,7 @@ export class ClusterNode {
     try {
       await this.#start(defaultGroup)
     } catch (error) {
-      // Its timer would keep the process alive.
+      // The failure detector's timer would keep the process alive.
       this.#memberWatch.close()
       throw error
     }
@@ -229,16 +224,16 @@ export class ClusterNode {
         protocol: this.#protocol,
         address: this.#advertised,
         directory: this.#options.directory,
-        storage: this.#storage,
+        storage: this.storage,
         spaceLowBytes: spaceLowBytesOf(this.#options.files),
-        storageId: this.#storageId,
+        storageId: this.#folder.storageId,
         location: this.location,
         electionTimeoutMs: raft?.electionTimeoutMs ?? raftDefaults.electionTimeoutMs,
         host,
         groupHost: this.#groupHost,
         links: this.#links,
         book: this.#addressBook,
-        known: this.#knownMembers,
+        known: this.#folder.known,
         access: this.#options.access ?? {},
         ownEndpoints: this.#options.doors ?? (() => []),
         groupsChanged: () => this.#reconcileGroups(),
@@ -250,7 +245,7 @@ export class ClusterNode {
     )
     this.#server = this.#makeServer(this.#duties)
     registerNodeCalls(this.operators, this)
-    this.#storage.onSpace(() => this.#applyDiskSpace())
+    this.storage.onSpace(() => this.#applyDiskSpace())
     this.#applyDiskSpace()
     this.#configurationChanged(host.group.configuration)
     this.#ownMembership.compareWithFlags(host.group.configuration)
@@ -261,7 +256,7 @@ export class ClusterNode {
     this.#operations.start()
     this.#memberWatch.start()
     this.#readiness.catchUp()
-    this.#ownMembership.joinWhenNew(this.#storageId, this.#advertised)
+    this.#ownMembership.joinWhenNew(this.#folder.storageId, this.#advertised)
   }
 
   /** Returns the node's current status. */
@@ -295,7 +290,7 @@ export class ClusterNode {
         nowMs: this.#world.clock.monotonicMs(),
         learnerForMs: (member) => this.#duties?.membership.learnerForMs(member),
         sightOf: (member) => this.#memberWatch.sightOf(member),
-        placeOf: (member) => this.#duties?.placeOf(member) ?? {},
+        placeOf: (member) => this.#duties?.membership.placeOf(member) ?? {},
         endpointsOf: (member) => this.endpointsOf(member),
       }),
       groups: { copies: this.copies.size, leading: this.#leading },
@@ -350,7 +345,7 @@ export class ClusterNode {
       peerVersion,
       origin: this.#duties?.origin.name,
       founders: this.#duties?.origin.founders,
-      storageId: this.#storageId,
+      storageId: this.#folder.storageId,
       address: this.#advertised,
       ...this.location,
       ...namedProtocol(this.protocol),
@@ -362,11 +357,11 @@ export class ClusterNode {
     return new CopyOpener(this.#options, this.#plugins, {
       protocol: this.#protocol,
       transport: this.transport,
-      opened: (id, copy) => {
-        this.#duties?.showView(id, copy.group)
-        this.#eligibility.apply(copy)
-        if (this.#storage.space.isLow) copy.refuseGrowth(diskLow)
-        if (copy instanceof StoreHost) this.#operations.opened(id, copy)
+      opened: (id, replica) => {
+        this.#duties?.showView(id, replica.group)
+        this.#eligibility.apply(replica)
+        if (this.storage.space.isLow) replica.refuseGrowth(lowDiskReason)
+        if (replica instanceof StoreHost) this.#operations.opened(id, replica)
       },
       changeView: (group, revision, sync) => this.#duties?.changeView(group, revision, sync),
       leaderChanged: (group, leader) => {
@@ -393,7 +388,7 @@ export class ClusterNode {
     return new GroupHost({
       world: this.#world,
       self: this.id,
-      storage: this.#storage,
+      storage: this.storage,
       open: (group, opened) => this.#opener.open(group, opened),
       closing: (group) => {
         this.#server?.closeGroup((route) => route.id() === group)
@@ -434,11 +429,11 @@ export class ClusterNode {
       copies: () => this.copies.values(),
       isConnected: (peer) => this.transport.isConnected(peer),
       electionTimeoutMs: raft?.electionTimeoutMs ?? raftDefaults.electionTimeoutMs,
-      lookAtSpace: () => void this.#storage.lookAtSpace(),
+      lookAtSpace: () => void this.storage.lookAtSpace(),
     })
   }
 
-  #makeWatch(): MemberWatch {
+  #makeMemberWatch(): MemberWatch {
     return new MemberWatch({
       world: this.#world,
       self: this.id,
@@ -475,7 +470,7 @@ export class ClusterNode {
       version,
       operators: this.operators,
       links: this.#links,
-      space: () => this.#storage.space,
+      space: () => this.storage.space,
       hindrances: () => this.#eligibility.hindrances,
       access: () => this.#duties?.access,
       groups: () => [...this.groups].map(([group, host]) => ({ group, name: this.#nameOf(group), host })),
@@ -490,9 +485,9 @@ export class ClusterNode {
 
   /** A node with a full disk gives up its leaderships. Where it must lead anyway, it refuses writes that add data. */
   #applyDiskSpace(): void {
-    const { isLow } = this.#storage.space
+    const { isLow } = this.storage.space
     this.#eligibility.set('no-space', isLow)
-    for (const copy of this.copies.values()) copy.refuseGrowth(isLow ? diskLow : undefined)
+    for (const replica of this.copies.values()) replica.refuseGrowth(isLow ? lowDiskReason : undefined)
   }
 
   #configurationChanged(configuration: Configuration): void {
@@ -528,7 +523,7 @@ export class ClusterNode {
     for (const duty of this.#duties?.plugged ?? []) if (duty.close) await duty.close()
     await this.#duties?.access.close()
     try {
-      await this.#storage.close()
+      await this.storage.close()
     } catch (error) {
       // After a failed write, the log cannot be closed cleanly either. That failure is already the reason.
       this.#world.logger.log(

@@ -19,7 +19,7 @@ import type { GroupObserver } from '../replication/group-shell-options.ts'
 interface OpeningNode {
   readonly protocol: ClusterProtocol
   readonly transport: PeerTransport
-  opened(group: GroupId, copy: GroupCopy): void
+  opened(group: GroupId, replica: GroupCopy): void
   changeView(group: GroupId, revision: number, sync: SyncSet): void
   leaderChanged(group: GroupId, leader: NodeId): void
   /** Called only for the default store. */
@@ -51,10 +51,10 @@ export class CopyOpener {
 
   async open(id: GroupId, opened: OpenedGroup): Promise<GroupCopy> {
     const { snapshotEntries, snapshotBytes, snapshotAgeMs, keepEntries } = this.#options
-    const beginning = opened.restored.initialConfiguration
-    const { model = storeModel } = beginning
-    const open = this.#models[model]
-    if (open === undefined) {
+    const initial = opened.restored.initialConfiguration
+    const { model = storeModel } = initial
+    const openModel = this.#models[model]
+    if (openModel === undefined) {
       const problem = `group ${id} uses the data model ${model}, which this node does not support`
       throw refusal('incompatible-peer', problem)
     }
@@ -62,7 +62,7 @@ export class CopyOpener {
       world: this.#options.world,
       raft: machineOptionsOf(
         this.#options,
-        beginning,
+        initial,
         id === ownGroup ? this.#node.protocol.keyring : undefined,
       ),
       transport: this.#node.transport.group(id),
@@ -73,11 +73,11 @@ export class CopyOpener {
       snapshotAgeMs,
       keepEntries,
       lingerMs: model === storeModel ? this.#options.lingerMs : 0,
-      slicesReplay: model === storeModel && ['raft', 'paxos', 'zab'].includes(beginning.protocol ?? 'raft'),
+      slicesReplay: model === storeModel && ['raft', 'paxos', 'zab'].includes(initial.protocol ?? 'raft'),
     }
-    const copy = await openCopy(opened, replication, (start) => open(start, id), machineOf)
-    this.#node.opened(id, copy)
-    return copy
+    const replica = await openCopy(opened, replication, (start) => openModel(start, id), machineOf)
+    this.#node.opened(id, replica)
+    return replica
   }
 
   #observe(

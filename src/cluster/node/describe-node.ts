@@ -86,14 +86,14 @@ function describeProgress(
 
 /** The status of each replica on this node, including the default store's. */
 export function describeGroups(
-  copies: ReadonlyMap<GroupId, GroupCopy>,
+  replicas: ReadonlyMap<GroupId, GroupCopy>,
   nameOf: (id: GroupId) => string,
 ): GroupStatus[] {
-  return [...copies].map(([id, copy]) => {
-    const { group } = copy
+  return [...replicas].map(([id, replica]) => {
+    const { group } = replica
     const { role, term, leader, commitIndex, appliedIndex, configuration } = group.status()
     const { voters, learners = [] } = configuration
-    const size = copy instanceof StoreHost ? sizeOf(copy) : { keys: 0, bytes: 0, quotaBytes: 0 }
+    const size = replica instanceof StoreHost ? sizeOf(replica) : { keys: 0, bytes: 0, quotaBytes: 0 }
     return { id, name: nameOf(id), role, term, leader, commitIndex, appliedIndex, ...size, voters, learners }
   })
 }

@@ -1,3 +1,4 @@
+import { mapValues } from '../../core/base/map-values.ts'
 import { AccessCalls } from '../access/access-calls.ts'
 import { AccessControl } from '../access/access-control.ts'
 import { AuditLog } from '../access/audit-log.ts'
@@ -62,18 +63,9 @@ export class NodeAccess {
       else this.control.applied(events)
     })
     this.#survivor = new SurvivorAccess(world, host, this.control)
-    const calls = new AccessCalls({
-      store: node.system,
-      clock: world.clock,
-      random: world.random,
-      passwords,
-    })
-    this.calls = Object.fromEntries(
-      Object.entries(calls.byName()).map(([name, call]) => [
-        name,
-        async (argument: Plain) => plain(await call(argument)),
-      ]),
-    )
+    const calls = new AccessCalls({ store: node.system, clock: world.clock, random: world.random, passwords })
+    const byName: Record<string, (argument: Plain) => Promise<unknown>> = calls.byName()
+    this.calls = mapValues(byName, (call) => async (argument: Plain) => plain(await call(argument)))
   }
 
   /** Throws `unavailable` while this node is still recovering its users and tokens. */

@@ -9,7 +9,7 @@ import { readIdentity, writeIdentity } from '../wal/identity.ts'
 import { removedMember } from '../members/admission.ts'
 import { KnownMembers } from '../members/known-members.ts'
 
-/** Marks the folder of a removed member. Its data stays, but no node may start from it. */
+/** This file, whatever its content, marks a removed member's folder. The data stays, but no node may start from it. */
 const removedFile = 'removed.json'
 
 export interface NodeFolderOptions {
@@ -30,7 +30,7 @@ export interface NodeFolder {
 /** Opens a node's data folder, and gives it a `storageId`. Rejects with `not-member` if the node was removed. */
 export async function openNodeFolder(options: NodeFolderOptions): Promise<NodeFolder> {
   const { world, directory, clusterId, nodeId, files } = options
-  await assertNotRemoved(world.disk, directory, nodeId)
+  if ((await world.disk.list(directory)).includes(removedFile)) throw removedMember(nodeId)
   const storageId = Buffer.from(world.random.bytes(12)).toString('hex')
   const identity = { clusterId, nodeId, storageId }
   const storage = await openNodeStorage(world, directory, { ...files, identity })
@@ -58,9 +58,4 @@ async function keptStorageId(
 /** Durably marks the folder, so that the node never starts from it again. */
 export function markRemoved(disk: Disk, directory: string, { message: reason }: AlthingError): Promise<void> {
   return replaceFile(disk, `${directory}/${removedFile}`, bytesFromText(`${JSON.stringify({ reason })}\n`))
-}
-
-async function assertNotRemoved(disk: Disk, directory: string, nodeId: NodeId): Promise<void> {
-  // The file's content does not matter.
-  if ((await disk.list(directory)).includes(removedFile)) throw removedMember(nodeId)
 }

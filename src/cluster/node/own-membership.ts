@@ -48,18 +48,19 @@ export class OwnMembership {
 
   /** Logs a note if `--members` differs from the stored membership, which takes precedence. */
   compareWithFlags({ voters, addresses = {} }: Configuration): void {
-    const flags = this.#options.members
+    const given = this.#options.members
     const isSame =
-      flags.length === voters.length &&
-      flags.every(({ id, address }) => voters.includes(id) && (addresses[id] ?? address) === address)
-    if (isSame || flags.length === 0 || voters.length === 0) return
+      given.length === voters.length &&
+      given.every(({ id, address }) => voters.includes(id) && (addresses[id] ?? address) === address)
+    if (isSame || given.length === 0 || voters.length === 0) return
     this.#logger.log(
       'info',
       'ignoring the configured member list, which differs from the membership stored in the log',
-      { given: flags, members: this.#node.members },
+      { given, members: this.#node.members },
     )
   }
 
+  /** Asks to join with the invitation's secret, if this node does not know the cluster's voters yet. */
   joinWhenNew(storageId: string, address: string): void {
     const { host } = this.#node
     if (host.group.configuration.voters.length > 0) return
@@ -81,7 +82,7 @@ export class OwnMembership {
     }).catch((error: unknown) => this.#close(asAlthingError(error)))
   }
 
-  /** Handles a peer's reply to this node's handshake, which is sent only to refuse it. */
+  /** Handles a peer's reply to this node's handshake. Peers reply only to refuse, so decoding it throws the reason. */
   refusedBy(peer: NodeId, frame: Uint8Array): void {
     try {
       decodeWelcome(frame)
@@ -93,7 +94,7 @@ export class OwnMembership {
         { peer, reason: error.message },
       )
       this.#refusers.add(peer)
-      // In a Byzantine cluster, a few liars must not be able to stop this node.
+      // With PBFT, some members may lie. So this node leaves only once more have refused it than may be faulty.
       const liars = liarsTolerated(this.#node.protocol, this.#node.host.group.configuration.voters.length)
       if (this.#refusers.size > liars) this.#leave(error)
     }

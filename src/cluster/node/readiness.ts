@@ -36,9 +36,9 @@ export class Readiness {
     if (node.isClosing) return 'closing'
     const { leader, commitIndex, appliedIndex, configuration } = group.status()
     if (configuration.voters.length === 0) return 'waiting to be admitted to the cluster'
-    const misfit = this.#options.misfit()
-    if (leader === 0) return misfit ?? 'no leader is known: a quorum of the members is needed'
-    if (!this.#isCaughtUp) return misfit ?? 'catching up with the leader'
+    const mismatch = this.#options.misfit()
+    if (leader === 0) return mismatch ?? 'no leader is known: a quorum of the members is needed'
+    if (!this.#isCaughtUp) return mismatch ?? 'catching up with the leader'
     if (commitIndex - appliedIndex > maxReadyLag)
       return `${commitIndex - appliedIndex} committed entries are not yet applied`
     if (eligibility.hindrances.has('no-space'))

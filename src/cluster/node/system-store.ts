@@ -1,3 +1,4 @@
+import type { AppliedKeys } from '../access/access-state.ts'
 import { noSession } from '../store/command-store.ts'
 import { bytesFromText, prefixRange, textFromBytes } from '../../core/base/bytes.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
@@ -105,7 +106,7 @@ function noReply(): AlthingError {
 }
 
 /** Reads all keys under a prefix from the local replica, in as many pages as needed. */
-export function allUnder({ model }: StoreHost, prefix: string): KeyValue[] {
+export function allUnder({ model }: { readonly model: AppliedKeys }, prefix: string): KeyValue[] {
   const { end } = prefixRange(prefix)
   let all: KeyValue[] = []
   for (let key = prefix; ; ) {

@@ -59,3 +59,8 @@ export function contended(what: string): AlthingError {
   const problem = `someone else has just changed the ${what}: try again`
   return new AlthingError('conflict', problem, { outcome: 'none', retryable: true })
 }
+
+/** Returns the fields of an admin operation's reply, or none if it is not an object. The caller validates them. */
+export function answerFields(answer: Plain): Fields {
+  return typeof answer !== 'object' || answer === null || Array.isArray(answer) ? {} : (answer as Fields)
+}

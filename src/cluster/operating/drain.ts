@@ -62,16 +62,17 @@ export class Eligibility {
     if (isPresent === this.#hindrances.has(hindrance)) return
     if (isPresent) this.#hindrances.add(hindrance)
     else this.#hindrances.delete(hindrance)
-    for (const copy of this.#options.copies()) this.apply(copy)
+    for (const replica of this.#options.copies()) this.apply(replica)
   }
 
   /** Tells a replica whether it may lead. Call it for each replica that opens later, too. */
-  apply(copy: GroupCopy): void {
-    const isEligible = this.#hindrances.size === 0 || (this.#isFullOnly && this.#standInSinceMs.has(copy))
-    copy.group.setEligible(isEligible)
+  apply(replica: GroupCopy): void {
+    const isEligible =
+      this.#hindrances.size === 0 || (this.#isOnlyDiskFull && this.#standInSinceMs.has(replica))
+    replica.group.setEligible(isEligible)
   }
 
-  get #isFullOnly(): boolean {
+  get #isOnlyDiskFull(): boolean {
     return this.#hindrances.size === 1 && this.#hindrances.has('no-space')
   }
 
@@ -81,34 +82,36 @@ export class Eligibility {
       this.#spaceCheckedMs = nowMs
       this.#options.lookAtSpace()
     }
-    for (const copy of this.#options.copies()) this.#considerStandIn(copy, nowMs)
+    for (const replica of this.#options.copies()) this.#considerStandIn(replica, nowMs)
   }
 
-  /** If no member with free space can be elected, the group would not even serve the deletes that free some. */
-  #considerStandIn(copy: GroupCopy, nowMs: number): void {
-    const { leader } = copy.group
-    if (leader !== 0) this.#leaderlessSinceMs.delete(copy)
-    const standInSinceMs = this.#standInSinceMs.get(copy)
+  /**
+   * Lets a node with a full disk stand in as leader while the group has none. Otherwise not even deletes would work.
+   */
+  #considerStandIn(replica: GroupCopy, nowMs: number): void {
+    const { leader } = replica.group
+    if (leader !== 0) this.#leaderlessSinceMs.delete(replica)
+    const standInSinceMs = this.#standInSinceMs.get(replica)
     if (standInSinceMs !== undefined) {
       const hasOtherLeader = leader !== 0 && leader !== this.#options.self
-      if (this.#isFullOnly && !hasOtherLeader && nowMs - standInSinceMs < standInMs) return
-      this.#standInSinceMs.delete(copy)
-      this.apply(copy)
+      if (this.#isOnlyDiskFull && !hasOtherLeader && nowMs - standInSinceMs < standInMs) return
+      this.#standInSinceMs.delete(replica)
+      this.apply(replica)
       return
     }
-    if (leader !== 0 || !this.#isFullOnly) return
-    const sinceMs = this.#leaderlessSinceMs.get(copy) ?? nowMs
-    this.#leaderlessSinceMs.set(copy, sinceMs)
+    if (leader !== 0 || !this.#isOnlyDiskFull) return
+    const sinceMs = this.#leaderlessSinceMs.get(replica) ?? nowMs
+    this.#leaderlessSinceMs.set(replica, sinceMs)
     if (nowMs - sinceMs < leaderlessTimeouts * this.#options.electionTimeoutMs) return
-    this.#standInSinceMs.set(copy, nowMs)
-    this.apply(copy)
+    this.#standInSinceMs.set(replica, nowMs)
+    this.apply(replica)
   }
 
   /** The number of groups that this node leads, and that another reachable voter could take over. */
   get leading(): number {
     let leading = 0
     for (const { group } of this.#options.copies())
-      if (group.role === 'leader' && this.#hasHeir(group)) leading++
+      if (group.role === 'leader' && this.#hasSuccessor(group)) leading++
     return leading
   }
 
@@ -122,7 +125,7 @@ export class Eligibility {
     return this.leading
   }
 
-  #hasHeir({ configuration }: ReplicatedGroup): boolean {
+  #hasSuccessor({ configuration }: ReplicatedGroup): boolean {
     return configuration.voters.some((id) => id !== this.#options.self && this.#options.isConnected(id))
   }
 }

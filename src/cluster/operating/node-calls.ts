@@ -1,16 +1,10 @@
-import type { ConsensusProtocol } from '../../protocols/consensus.ts'
+import type { ClusterNode } from '../node/cluster-node.ts'
 import { requireCapability } from '../node/cluster-protocol.ts'
 import { fieldsOf, optionalWhole } from './call-fields.ts'
-import type { GroupStatus } from '../node/node-status.ts'
 import type { OperatorCalls, Plain } from './operator-calls.ts'
 
 /** The parts of a node that these operations need. */
-export interface DrainedNode {
-  readonly protocol: ConsensusProtocol
-  drain(withinMs: number): Promise<number>
-  undrain(): void
-  groupStatuses(): readonly GroupStatus[]
-}
+type DrainedNode = Pick<ClusterNode, 'protocol' | 'drain' | 'undrain' | 'groupStatuses'>
 
 const drainMsDefault = 10_000
 

@@ -52,7 +52,7 @@ export interface OperationsOptions {
 /** The most groups that a status lists by name. */
 const maxListed = 20
 
-/** Wires up a running node's backups, replica checks and store maintenance, and reports its operational status. */
+/** Sets up a node's backups, replica checks and quota calls, and builds the `operations` part of its status. */
 export class Operations {
   readonly #options: OperationsOptions
   readonly #checkpoints = new Map<GroupId, { readonly host: StoreHost; readonly log: CheckpointLog }>()
@@ -63,15 +63,8 @@ export class Operations {
     this.#options = options
     this.#leadership = new LeadershipLog(options.world.clock)
     const { operators } = options
-    registerReplicaCalls(operators, {
-      find: (group) =>
-        this.#checkedGroups().find((hosted) => hosted.group === group || hosted.name === group),
-      fail: (error) => options.fail(error),
-    })
-    registerStoreCalls(operators, {
-      groups: () => options.groups(),
-      callsOf: (node) => options.links.to(node),
-    })
+    registerReplicaCalls(operators, { groups: () => this.#checkedGroups(), fail: options.fail })
+    registerStoreCalls(operators, { groups: options.groups, callsOf: (node) => options.links.to(node) })
     void options.closed.then(() => this.#close())
   }
 
@@ -108,26 +101,26 @@ export class Operations {
 
   status(): OperationsStatus {
     const { groups, space, access, hindrances } = this.#options
-    const hosts = groups()
-    const defaultStore = hosts.find(({ group }) => group === ownGroup)?.host
+    const hosted = groups()
+    const defaultStore = hosted.find(({ group }) => group === ownGroup)?.host
     const lastBackup = defaultStore === undefined ? undefined : readLastBackup(defaultStore)
     const auditProblem = access()?.audit?.failure?.message
     const pluginStatus: Partial<OperationsStatus> = {}
     for (const duty of this.#options.duties()) Object.assign(pluginStatus, duty.status?.())
     return {
       store: storeOf(defaultStore),
-      crowded: crowdedOf(hosts),
-      leaderless: leaderlessOf(hosts),
+      crowded: crowdedOf(hosted),
+      leaderless: leaderlessOf(hosted),
       troubled: this.#options.troubled(),
       ...pluginStatus,
-      activity: activityOf(hosts),
+      activity: activityOf(hosted),
       leadership: this.#leadership.status(),
       disk: space(),
       hindrances: [...hindrances()],
       rateLimitedTotal: access()?.limits.refusedTotal ?? 0,
       isEligible: defaultStore?.group.status().isEligible ?? false,
       access: { isEnabled: access()?.control.isEnabled ?? false, auditProblem },
-      watchers: watchersOf(hosts.map(({ host }) => host)),
+      watchers: watchersOf(hosted.map(({ host }) => host)),
       lastBackup,
       incompleteBackup: defaultStore && readIncompleteBackup(defaultStore),
       replicaChecks: this.#checker?.results ?? [],
@@ -165,13 +158,11 @@ function storeOf(host: StoreHost | undefined): OperationsStatus['store'] {
 }
 
 function crowdedOf(hosts: readonly HostedGroup[]): CrowdedStore[] {
-  const crowded: CrowdedStore[] = []
-  for (const { group, name, host } of hosts) {
+  const crowded = hosts.flatMap(({ group, name, host }) => {
     const { bytes, quotaBytes, state } = host.space
-    if (group !== ownGroup && state !== 'ok' && crowded.length < maxListed)
-      crowded.push({ name, bytes, quotaBytes, state })
-  }
-  return crowded
+    return group !== ownGroup && state !== 'ok' ? [{ name, bytes, quotaBytes, state }] : []
+  })
+  return crowded.slice(0, maxListed)
 }
 
 function leaderlessOf(hosts: readonly HostedGroup[]): string[] {

@@ -53,13 +53,9 @@ export class OperatorLinks {
     if (this.#isClosed)
       return Promise.reject(refusal('closed', 'the node is shutting down; retry on another node'))
     return new Promise((resolve, reject) => {
-      const timer = timers.after(callTimeoutMs, () =>
-        reject(
-          new AlthingError('timeout', `node ${node} did not answer the admin request ${name}`, {
-            outcome: 'unknown',
-          }),
-        ),
-      )
+      const silence = `node ${node} did not answer the admin request ${name}`
+      const timeOut = (): void => reject(new AlthingError('timeout', silence, { outcome: 'unknown' }))
+      const timer = timers.after(callTimeoutMs, timeOut)
       const handler = {
         done: (error: AlthingError | undefined, answer: unknown) => {
           timer.cancel()

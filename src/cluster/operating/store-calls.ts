@@ -20,7 +20,7 @@ export interface StoreCallsOptions {
 export function registerStoreCalls(operators: OperatorCalls, options: StoreCallsOptions): void {
   operators.register({
     'store.space': async (argument) => {
-      const { host } = groupOf(options, argument)
+      const { host } = findGroup(options.groups(), fieldsOf(argument, fieldNames)['group'])
       return { ...host.space, historyBytes: host.model.stats.historyBytes }
     },
     'store.set-quota': (argument, caller) => setQuota(options, argument, caller),
@@ -30,12 +30,13 @@ export function registerStoreCalls(operators: OperatorCalls, options: StoreCalls
 const fieldNames = ['group', 'quotaBytes']
 
 async function setQuota(options: StoreCallsOptions, argument: Plain, caller: Caller): Promise<Plain> {
-  const { host } = groupOf(options, argument)
+  const fields = fieldsOf(argument, fieldNames)
+  const { host } = findGroup(options.groups(), fields['group'])
   const { role, leader } = host.group
   if (role !== 'leader' && leader !== 0 && caller.isForwarded !== true) {
     return await options.callsOf(leader).operate('store.set-quota', argument)
   }
-  const quotaBytes = requiredWhole(fieldsOf(argument, fieldNames), 'quotaBytes')
+  const quotaBytes = requiredWhole(fields, 'quotaBytes')
   return await new Promise<Plain>((resolve, reject) => {
     host.setQuota(quotaBytes, (error, set) => {
       if (set === undefined || error !== undefined) reject(error)
@@ -44,9 +45,9 @@ async function setQuota(options: StoreCallsOptions, argument: Plain, caller: Cal
   })
 }
 
-function groupOf(options: StoreCallsOptions, argument: Plain): HostedGroup {
-  const { group = 1 } = fieldsOf(argument, fieldNames)
-  const hosted = options.groups().find((candidate) => candidate.group === group || candidate.name === group)
+/** Finds a group by its name or ID, by default the default store. Throws `not-found`. */
+export function findGroup<Group extends HostedGroup>(groups: readonly Group[], group: unknown = 1): Group {
+  const hosted = groups.find((candidate) => candidate.group === group || candidate.name === group)
   if (hosted !== undefined) return hosted
   throw refusal('not-found', `this node has no replica of group ${String(group)}`)
 }

@@ -41,7 +41,7 @@ export interface GroupsView {
 
 type Trouble = TroubledGroup['trouble']
 
-/** How long each problem is tolerated, worst first. Each occurs briefly whenever members change or restart. */
+/** How long each problem is tolerated, worst first. `few-copies` means under-replicated. Each is brief in a restart. */
 const toleratedMs: Readonly<Record<Trouble, number>> = {
   'no-majority': 2_000,
   'few-copies': 2_000,
@@ -94,9 +94,9 @@ function hasTrouble(trouble: Trouble, group: GroupDescriptor, view: GroupsView):
   const voters = holdersOf(group)
   const answering = voters.filter((id) => view.answering.has(id))
   if (!isSyncProtocol(group.protocol)) return answering.length < votersNeeded(group, voters.length)
-  const groupView = viewOf(group, 0)
+  const placement = viewOf(group, 0)
   return (
-    answering.length < minimumOf(groupView) || !groupView.sync.inSync.some((id) => view.answering.has(id))
+    answering.length < minimumOf(placement) || !placement.sync.inSync.some((id) => view.answering.has(id))
   )
 }
 

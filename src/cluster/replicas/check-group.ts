@@ -1,7 +1,7 @@
 import { asAlthingError } from '../../core/contracts/errors.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { answerFields } from '../backup/answer-fields.ts'
+import { answerFields, type Fields } from '../operating/call-fields.ts'
 import type { Plain } from '../operating/operator-calls.ts'
 import type { CalledNode } from '../operating/operator-links.ts'
 import { malformed } from '../client/protocol.ts'
@@ -54,7 +54,7 @@ async function answerOf(
   deadlineMs: number,
 ): Promise<ReplicaAnswer> {
   for (;;) {
-    let answer: Readonly<Record<string, unknown>>
+    let answer: Fields
     try {
       answer = answerFields(await call.operate('replicas.hash', checkpoint))
     } catch (error) {
@@ -69,7 +69,7 @@ async function answerOf(
   }
 }
 
-function hashFrom(answer: Readonly<Record<string, unknown>>): ReplicaHash | undefined {
+function hashFrom(answer: Fields): ReplicaHash | undefined {
   const { index, revision, hash, sessionsHash, recomputed } = answer
   if (typeof hash !== 'string' || typeof sessionsHash !== 'string') return undefined
   const replicaHash = { index: Number(index), revision: Number(revision), hash, sessionsHash }

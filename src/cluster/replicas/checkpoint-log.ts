@@ -19,11 +19,14 @@ const maxCheckpoints = 16
 /** The pause between two steps of hashing, which leaves the event loop free at least half the time. */
 const pauseMs = 2
 
-// A scrub reads about 6,000 keys a second, or ten million in half an hour. Under load, it pauses `msPerWrite` for
-// each write per second, up to `busyPauseMs`. After the load, each pause is `decay` times the one before.
+// A scrub rereads all keys on disk: about 6,000 a second, or ten million in half an hour. Under load, it pauses
+// `msPerWrite` for each write per second, up to `busyPauseMs`. After the load, pauses shrink by `decay`.
 const scrub = { keysPerStep: 128, pauseMs: 20, busyPauseMs: 400, msPerWrite: 10, decay: 0.9 } as const
 
-/** Remembers a replica's state hashes at its last checkpoints, so that they can be compared with other replicas'. */
+/**
+ * Remembers a replica's state hash at its last checkpoints: log entries at which all replicas hash their state, so
+ * that they can be compared.
+ */
 export class CheckpointLog {
   readonly #world: World
   readonly #hashes = new Map<number, ReplicaHash>()
@@ -43,7 +46,7 @@ export class CheckpointLog {
         return
       }
       this.#remember(replicaHash)
-      this.#run(
+      this.#hashInSteps(
         host.model.recomputeStateHash(),
         () => pauseMs,
         (recomputed) => {
@@ -65,10 +68,8 @@ export class CheckpointLog {
 
   #remember(hash: ReplicaHash): void {
     this.#hashes.set(hash.index, hash)
-    for (const index of this.#hashes.keys()) {
-      if (this.#hashes.size <= maxCheckpoints) return
-      this.#hashes.delete(index)
-    }
+    const [oldest = hash.index] = this.#hashes.keys()
+    if (this.#hashes.size > maxCheckpoints) this.#hashes.delete(oldest)
   }
 
   /** Reads every key from disk, to find damage in keys that nobody requests. */
@@ -85,14 +86,14 @@ export class CheckpointLog {
       revision = host.model.revision
       return delayMs
     }
-    this.#run(host.model.recomputeStateHash(scrub.keysPerStep), nextDelayMs, (recomputed) => {
+    this.#hashInSteps(host.model.recomputeStateHash(scrub.keysPerStep), nextDelayMs, (recomputed) => {
       this.#isScrubbing = false
       if (recomputed !== undefined) this.#wrongHash = recomputed === hash ? undefined : recomputed
     })
   }
 
   /** Runs the hashing in steps. The first runs at once, while the state is still the checkpoint's. */
-  #run(
+  #hashInSteps(
     steps: Iterator<void, StateHash, undefined>,
     delayMs: () => number,
     done: (hash?: string) => void,
@@ -107,6 +108,6 @@ export class CheckpointLog {
     }
     if (step.done === true) done(step.value.hash)
     else if (!this.#isClosed)
-      this.#timer = this.#world.timers.after(delayMs(), () => this.#run(steps, delayMs, done))
+      this.#timer = this.#world.timers.after(delayMs(), () => this.#hashInSteps(steps, delayMs, done))
   }
 }

@@ -36,9 +36,9 @@ export function compareReplicas(
   group: { readonly group: number; readonly name: string; readonly index: number },
   answers: readonly ReplicaAnswer[],
 ): ReplicaComparison {
-  const sound = answers.flatMap(({ hash }) => (hash === undefined || isDamaged(hash) ? [] : [hash]))
-  const agreed = sound.find(
-    (hash) => sound.filter((other) => stateOf(other) === stateOf(hash)).length > answers.length / 2,
+  const undamaged = answers.flatMap(({ hash }) => (hash === undefined || isDamaged(hash) ? [] : [hash]))
+  const agreed = undamaged.find(
+    (hash) => undamaged.filter((other) => stateOf(other) === stateOf(hash)).length > answers.length / 2,
   )
   const areAllSame =
     new Set(answers.flatMap(({ hash }) => (hash === undefined ? [] : [stateOf(hash)]))).size <= 1

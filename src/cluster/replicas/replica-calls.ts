@@ -1,22 +1,19 @@
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { encodeCommand } from '../../core/model/codec.ts'
 import type { StoreReply } from '../../core/model/types.ts'
-import type { StoreHost } from '../store/store-host.ts'
+import type { HostedGroup } from '../backup/backup-calls.ts'
+import { findGroup } from '../operating/store-calls.ts'
 import { fieldsOf, requiredText, requiredWhole } from '../operating/call-fields.ts'
 import type { OperatorCalls, Plain } from '../operating/operator-calls.ts'
 import { type CheckpointLog, type ReplicaHash } from './checkpoint-log.ts'
 import { isDamaged } from './compare-replicas.ts'
 
-export interface CheckedGroup {
-  readonly group: number
-  readonly name: string
-  readonly host: StoreHost
+export interface CheckedGroup extends HostedGroup {
   readonly checkpoints: CheckpointLog
 }
 
 export interface ReplicaCallsOptions {
-  /** Finds a group by name or ID, or returns `undefined` if this node has no replica of it. */
-  find(group: unknown): CheckedGroup | undefined
+  groups(): readonly CheckedGroup[]
   /** Stops the node, because one of its replicas is faulty. */
   fail(error: AlthingError): void
 }
@@ -74,12 +71,8 @@ function condemn(options: ReplicaCallsOptions, argument: Plain): Plain {
   if (fault === undefined) return { isStopped: false }
   const advice =
     "replace this node with 'althing member replace', or on pbft restore a backup (docs/operations/cluster.md)"
-  options.fail(
-    new AlthingError(
-      'corrupt',
-      `the replica of group ${group} on this node ${fault} at entry ${local.index}: ${advice}`,
-    ),
-  )
+  const problem = `the replica of group ${group} on this node ${fault} at entry ${local.index}: ${advice}`
+  options.fail(new AlthingError('corrupt', problem))
   return { isStopped: true }
 }
 
@@ -90,8 +83,5 @@ function faultOf(local: ReplicaHash, hash: string, sessionsHash: string): string
 }
 
 function groupOf(options: ReplicaCallsOptions, argument: Plain): CheckedGroup {
-  const { group = 1 } = fieldsOf(argument, ['group', 'index', 'hash', 'sessionsHash'])
-  const checked = options.find(group)
-  if (checked !== undefined) return checked
-  throw refusal('not-found', `this node has no replica of group ${String(group)}`)
+  return findGroup(options.groups(), fieldsOf(argument, ['group', 'index', 'hash', 'sessionsHash'])['group'])
 }

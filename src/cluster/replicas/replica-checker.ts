@@ -43,12 +43,11 @@ export class ReplicaChecker {
   readonly #options: ReplicaCheckerOptions
   readonly #results = new Map<number, ReplicaCheckStatus>()
   #timer: Timer | undefined
-  #isFirst = true
   #isClosed = false
 
   constructor(options: ReplicaCheckerOptions) {
     this.#options = options
-    this.#arm(firstMs)
+    this.#arm(firstMs, true)
   }
 
   /** The last result for each group that this node has compared and still hosts. */
@@ -62,13 +61,12 @@ export class ReplicaChecker {
     this.#timer?.cancel()
   }
 
-  #arm(delayMs: number): void {
-    if (!this.#isClosed) this.#timer = this.#options.world.timers.after(delayMs, () => void this.#checkAll())
+  #arm(delayMs: number, isFirst = false): void {
+    if (!this.#isClosed)
+      this.#timer = this.#options.world.timers.after(delayMs, () => void this.#checkAll(isFirst))
   }
 
-  async #checkAll(): Promise<void> {
-    const isFirst = this.#isFirst
-    this.#isFirst = false
+  async #checkAll(isFirst: boolean): Promise<void> {
     for (const group of this.#options.groups()) {
       if (this.#isClosed) return
       if (isFirst || group.host.group.isLeaderReady) await this.#check(group)

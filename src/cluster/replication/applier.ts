@@ -12,9 +12,12 @@ export interface ApplierOptions {
   readonly proposals: Proposals
   /** The snapshot from which the model was restored at startup. */
   readonly restoredFrom: SnapshotMeta | undefined
-  /** Entries up to this index are applied in slices, one per event loop turn. `undefined` disables slicing. */
+  /**
+   * Entries up to this index are a backlog, which is applied one slice per event loop turn. `undefined` disables
+   * that.
+   */
   readonly slicedUpTo: number | undefined
-  /** Absent if the protocol needs entries to be applied synchronously. */
+  /** Loads the data that entries need from disk. Absent if the protocol needs entries applied synchronously. */
   readonly prefetch?: GroupModel['prefetch']
   isServing(): boolean
   /** Called after an entry has been applied, and its proposer answered. */
@@ -71,11 +74,11 @@ export class Applier {
       this.#waiting.push(entries)
       return
     }
-    if (this.#isSliced(entries)) {
+    if (this.#isBacklog(entries)) {
       this.#waiting = slicesOf(entries, this.#sliceBytes)
-      this.#replay()
+      this.#applyNextSlice()
     } else if (this.#options.prefetch === undefined) this.#applyAll({ entries })
-    else this.#prefetching.add(this.#prefetched(entries))
+    else this.#prefetching.add(this.#startPrefetch(entries))
   }
 
   /** Applies at once the entries that are waiting for the model's prefetch. */
@@ -83,32 +86,35 @@ export class Applier {
     this.#prefetching.flush()
   }
 
-  #prefetched(entries: readonly Entry[]): Batch {
+  #startPrefetch(entries: readonly Entry[]): Batch {
     const { prefetch, fail } = this.#options
     if (prefetch === undefined || entries.some(({ kind }) => kind !== 'command')) return { entries }
     const hints = entries.map((entry) => this.#hintOf(entry))
     return { entries, hints, ready: prefetch(entries, hints)?.catch(fail) }
   }
 
+  /**
+   * Returns the decoded command that a proposer on this node has passed along, so that the model need not decode it.
+   */
   #hintOf(entry: Entry): unknown {
     const proposal = this.#options.proposals.at(entry)
     return proposal?.term === entry.term ? proposal.hint : undefined
   }
 
-  #isSliced([first]: readonly Entry[]): boolean {
+  #isBacklog([first]: readonly Entry[]): boolean {
     return first !== undefined && first.index <= this.#slicedUpTo
   }
 
   /** Applies the next slice, while the model prefetches the data of the one after it. */
-  #replay(prefetched?: Batch): void {
+  #applyNextSlice(prefetched?: Batch): void {
     const [slice] = this.#waiting
     if (slice === undefined || this.#isRestoring || !this.#options.isServing()) return
-    if (!this.#isSliced(slice)) return this.applyWaiting()
+    if (!this.#isBacklog(slice)) return this.applyWaiting()
     this.#waiting.shift()
     const [following = []] = this.#waiting
-    const next = this.#isSliced(following) ? this.#prefetched(following) : undefined
+    const next = this.#isBacklog(following) ? this.#startPrefetch(following) : undefined
     this.#applyAll(prefetched?.entries === slice ? prefetched : { entries: slice })
-    const replayNext = (): unknown => this.#options.world.timers.immediate(() => this.#replay(next))
+    const replayNext = (): unknown => this.#options.world.timers.immediate(() => this.#applyNextSlice(next))
     if (next?.ready !== undefined) void next.ready.then(replayNext)
     else if (this.#waiting.length > 0) replayNext()
   }
@@ -186,14 +192,14 @@ export class Applier {
 
 function slicesOf(entries: readonly Entry[], sliceBytes: number): Entry[][] {
   const slices: Entry[][] = []
-  let room = 0
+  let bytesLeftInSlice = 0
   for (const entry of entries) {
-    if (room <= 0) {
+    if (bytesLeftInSlice <= 0) {
       slices.push([])
-      room = sliceBytes
+      bytesLeftInSlice = sliceBytes
     }
     slices.at(-1)?.push(entry)
-    room -= entry.data.byteLength
+    bytesLeftInSlice -= entry.data.byteLength
   }
   return slices
 }

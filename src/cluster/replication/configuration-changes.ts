@@ -16,6 +16,7 @@ const refusals: Readonly<Record<Refusal, string>> = {
 /** Holds the callback of each membership change requested here, until its final configuration is applied. */
 export class ConfigurationChanges {
   readonly #requested = new Map<number, ChangeCallback>()
+  /** The one change that is in the log, and not yet applied. */
   #appended: { readonly index: number; readonly done: ChangeCallback } | undefined
 
   /** Registers a change. Returns false, after calling `done`, if its target is invalid. */

@@ -30,15 +30,16 @@ export class GroupCalls {
   readonly #requests = new Map<number, AnswerCallback>()
   readonly #world: World
   readonly #shell: Shell
+  /** Decides when the queued calls start the next consensus round. */
   readonly #linger: Linger
   #nextId = 1
 
   constructor(options: GroupShellOptions, electionTimeoutMs: number, shell: Shell) {
     this.#world = options.world
     this.#shell = shell
-    // The callers of an embedded store share its event loop, so they already arrive together.
+    // An embedded store has no transport. Its callers share its event loop, so waiting would gather no more of them.
     const lingerMs = options.lingerMs ?? (options.transport === undefined ? 0 : undefined)
-    this.#linger = new Linger(options.world, lingerMs, () => this.#flush())
+    this.#linger = new Linger(options.world, lingerMs, () => this.#startRound())
     this.proposals = new Proposals(
       options.maxWaitingProposals ?? 50_000,
       options.maxUnwrittenBytes ?? 64 * 1024 * 1024,
@@ -50,13 +51,13 @@ export class GroupCalls {
     const refusal = this.#shell.refusal()
     if (refusal !== undefined) done({ ok: false, error: refusal })
     else if (this.proposals.add(data, hint, done, this.#shell.unwrittenBytes()))
-      this.#armFlush(this.proposals)
+      this.#scheduleRound(this.proposals)
   }
 
   readBarrier(done: ReadCallback): void {
     const refusal = this.#shell.refusal()
     if (refusal !== undefined) done(refusal)
-    else if (this.readers.add(done)) this.#armFlush()
+    else if (this.readers.add(done)) this.#scheduleRound()
   }
 
   changeConfiguration(target: Configuration, done: ChangeCallback): void {
@@ -89,12 +90,12 @@ export class GroupCalls {
     for (const done of requests) done(error, undefined)
   }
 
-  #armFlush(writes?: Proposals): void {
+  #scheduleRound(writes?: Proposals): void {
     this.#linger.arm(this.#shell.isLeader() && this.proposals.waitingBytes < fullBatchBytes, writes)
   }
 
   /** Passes all calls since the last round to the protocol, as one proposal and one read. */
-  #flush(): void {
+  #startRound(): void {
     if (this.#shell.refusal() !== undefined) return
     if (this.proposals.hasWaiting) {
       const id = this.#nextId++

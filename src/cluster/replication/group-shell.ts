@@ -69,7 +69,7 @@ export class GroupShell {
   #failure: AlthingError | undefined
   #isClosed = false
   #isStarted = false
-  #view: GroupView | undefined
+  #placement: GroupView | undefined
   readonly #events: MachineEvent[] = []
   #isStepping = false
   #isTicking = false
@@ -78,8 +78,9 @@ export class GroupShell {
   #role: Role
   #term: number
   #leader: NodeId
-  #isWantedEligible = true
+  #isAllowedToLead = true
   #isEligible = true
+  /** The last term in which this node, as leader, had applied every entry of earlier terms. */
   #readyTerm = 0
 
   constructor(options: GroupShellOptions) {
@@ -134,7 +135,7 @@ export class GroupShell {
       reachable: (peer) => this.#step({ type: 'peerReachable', peer }),
     })
     this.#isStarted = true
-    if (this.#view !== undefined) this.#step({ type: 'view', view: this.#view })
+    if (this.#placement !== undefined) this.#step({ type: 'view', view: this.#placement })
     this.#step({ type: 'tick' })
   }
 
@@ -217,8 +218,8 @@ export class GroupShell {
 
   /** Gives the replica its group's placement from the cluster's metadata. An outdated one is ignored. */
   setView(view: GroupView): void {
-    if (this.#view !== undefined && view.revision <= this.#view.revision) return
-    this.#view = view
+    if (this.#placement !== undefined && view.revision <= this.#placement.revision) return
+    this.#placement = view
     if (this.#isStarted) this.#step({ type: 'view', view })
   }
 
@@ -234,7 +235,7 @@ export class GroupShell {
 
   /** Sets whether this node can become leader. A slow disk also prevents it. */
   setEligible(isEligible: boolean): void {
-    this.#isWantedEligible = isEligible
+    this.#isAllowedToLead = isEligible
     this.#decideEligibility()
   }
 
@@ -299,8 +300,8 @@ export class GroupShell {
       slicedUpTo: slicesReplay === true ? (restored.entries.at(-1)?.index ?? 0) : undefined,
       prefetch: slicesReplay === true ? model.prefetch : undefined,
       isServing: () => this.#isServing,
-      appliedOne: (entry) => this.#appliedOne(entry),
-      applied: (index) => this.#applied(index),
+      appliedOne: (entry) => this.#entryApplied(entry),
+      applied: (index) => this.#batchApplied(index),
       fail: (cause) => this.fail(cause),
     })
   }
@@ -389,13 +390,17 @@ export class GroupShell {
     }
   }
 
-  /** Tells the leader that nobody reads this replica, in a field that a successful reply does not otherwise use. */
+  /**
+   * Marks a successful reply if nobody reads this replica, so the leader may let it lag. `conflictIndex` is free
+   * there.
+   */
   #withLagFlag(message: Message): Message {
     if (message.type !== 'appendEntriesReply' || !message.success) return message
     const mayLag = this.#calls.readers.isEmpty && this.#model.mayLag?.() === true
     return mayLag ? { ...message, conflictIndex: mayLagFlag } : message
   }
 
+  /** Sends a message. If `after` names a disk write that is not durable yet, the message waits for it. */
   #send(message: Message, after: number): void {
     if (after > 0 && !this.#persistQueue.mayLeave(message, after)) return
     // All groups of a node send heartbeats at the same moment, so these may wait to share a frame.
@@ -403,12 +408,12 @@ export class GroupShell {
     this.#transport?.send(message, canWait)
   }
 
-  #appliedOne(entry: Entry): void {
+  #entryApplied(entry: Entry): void {
     this.#snapshots.applied(entry.data.byteLength)
     if (entry.kind === 'configuration') this.#configurationApplied(entry)
   }
 
-  #applied(index: number): void {
+  #batchApplied(index: number): void {
     this.#step({ type: 'applied', index })
     this.#observer.applied?.(index)
     this.#calls.readers.serve(index)
@@ -446,7 +451,7 @@ export class GroupShell {
   }
 
   #decideEligibility(): void {
-    const isEligible = this.#isWantedEligible && !this.#slowDisk.isSlow
+    const isEligible = this.#isAllowedToLead && !this.#slowDisk.isSlow
     if (isEligible === this.#isEligible) return
     this.#isEligible = isEligible
     this.#step({ type: 'setEligible', eligible: isEligible })

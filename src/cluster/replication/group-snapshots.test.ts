@@ -177,15 +177,15 @@ describe('a snapshot of a large state', () => {
 
 describe('snapshots that the members agree on', () => {
   test('are only asked for when they are due, and again while none comes', async () => {
-    let wishes = 0
+    let requests = 0
     await withSnapshots(
       async ({ apply, saved, sleep }) => {
         for (let i = 0; i < 3; i++) apply()
-        expect(wishes).toBe(1)
+        expect(requests).toBe(1)
         await sleep(2_500)
-        expect([wishes, saved]).toEqual([3, []])
+        expect([requests, saved]).toEqual([3, []])
       },
-      { wanted: () => wishes++ },
+      { wanted: () => requests++ },
     )
   })
 

@@ -41,13 +41,16 @@ const maxAgreed = 8
 const maxKeepBytes = 16 * 1024 * 1024
 
 // A snapshot's cost grows with the state. So beyond this size, the log between snapshots grows in proportion (Raft
-// thesis, section 5.1.2), up to `maxStretch` times, since the log is in memory and is replayed at startup.
+// thesis, section 5.1.2), up to `maxLimitFactor` times, since the log is in memory and is replayed at startup.
 const largeStateBytes = 128 * 1024 * 1024
-const maxStretch = 4
+const maxLimitFactor = 4
 /** The pause after each chunk of a large state. All members snapshot at about the same time, and must keep serving. */
 const chunkPauseMs = 10
 
-/** Decides when a replica takes a snapshot, by the log's size and age or on request, and saves one at a time. */
+/**
+ * Decides when a replica takes a snapshot, by the log's size and age or on request, and saves one at a time. Under
+ * PBFT, all members must take theirs at the same index. Those are "agreed" snapshots, which go through the log.
+ */
 export class GroupSnapshots {
   readonly #options: GroupSnapshotsOptions
   #newest: SnapshotMeta | undefined
@@ -91,19 +94,21 @@ export class GroupSnapshots {
     const { entriesMax, bytesMax, keepEntries, model } = this.#options
     if (this.#saving !== undefined) return
     const entries = appliedIndex - (this.#newest?.index ?? 0)
-    const isPast = (stretch: number): boolean =>
-      entries >= entriesMax * stretch || this.#bytesSince >= bytesMax * stretch
-    // The plain limits are tested first, since the stretch has to ask the model for its size.
-    const isLogLong = isPast(1) && isPast(this.#stretch)
+    const isPast = (factor: number): boolean =>
+      entries >= entriesMax * factor || this.#bytesSince >= bytesMax * factor
+    // The plain limits are tested first, since the factor for a large state has to ask the model for its size.
+    const isLogLong = isPast(1) && isPast(this.#limitFactor)
     if (!isLogLong && model.isSnapshotDue?.() !== true) return
     const entriesThatFit = Math.floor((entries * maxKeepBytes) / Math.max(1, this.#bytesSince))
     this.takeSoon(Math.min(keepEntries, entriesThatFit))
   }
 
-  /** Called when only this group pins the log's oldest segment. Returns whether its snapshot may still wait. */
+  /**
+   * Called when only this group keeps the shared log's oldest segment. Returns whether a large state may wait longer.
+   */
   mayKeepSegment(): boolean {
     this.#segmentsKept += 1
-    return this.#segmentsKept < this.#stretch
+    return this.#segmentsKept < this.#limitFactor
   }
 
   /**
@@ -130,7 +135,7 @@ export class GroupSnapshots {
     this.#bytesSince = 0
     this.#isUrgent = isUrgent
     const frozen = this.#options.model.snapshot()
-    const chunks = this.#stretch > 1 ? this.#paced(frozen) : frozen
+    const chunks = this.#limitFactor > 1 ? this.#withPauses(frozen) : frozen
     this.#saving = this.#save({ snapshot, chunks }, keepEntries).finally(() => (this.#saving = undefined))
     return this.#saving
   }
@@ -159,14 +164,14 @@ export class GroupSnapshots {
   }
 
   /** The factor by which a large state raises the limits on the log between two snapshots. */
-  get #stretch(): number {
+  get #limitFactor(): number {
     const { isFixed, model } = this.#options
     const bytes = isFixed === true ? 0 : (model.stateBytes?.() ?? 0)
-    return Math.min(maxStretch, Math.max(1, bytes / largeStateBytes))
+    return Math.min(maxLimitFactor, Math.max(1, bytes / largeStateBytes))
   }
 
   /** Pauses between chunks, unless the group is idle, or its log has grown too much meanwhile. */
-  async *#paced(chunks: Frozen['chunks']): AsyncIterable<Uint8Array> {
+  async *#withPauses(chunks: Frozen['chunks']): AsyncIterable<Uint8Array> {
     const { timers, bytesMax } = this.#options
     for await (const chunk of chunks) {
       yield chunk

@@ -6,7 +6,7 @@ import { ExpectedWriters } from './expected-writers.ts'
 /** Without a period, a round waits at most this long for the writers that it expects. */
 const gatherMs = 2
 const maxLingerMs = 50
-/** Rounds start this share of a period after each multiple of it, when the batches of clients have arrived. */
+/** Clients send batches at each multiple of the period. Rounds start this share of a period later, to include them. */
 const lagShare = 0.15
 /** A batch of this size gains nothing by waiting. */
 export const fullBatchBytes = 128 * 1024
@@ -19,16 +19,16 @@ export function checkedLingerMs(field: string, ms: number | undefined, given: un
 }
 
 /**
- * Decides when a group starts its next consensus round, to batch writes. With a period, a busy group starts one per
- * period; 0 means at the end of the event loop turn. Without one, a round waits briefly for the {@link
- * ExpectedWriters}.
+ * Decides when a group starts its next consensus round, to batch writes. With a period, a busy group starts one round
+ * per period; 0 means at the end of the event loop turn. Without a period, a round waits briefly until as many writes
+ * have arrived as `ExpectedWriters` predicts.
  */
 export class Linger {
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #periodMs: number
   readonly #expected: ExpectedWriters | undefined
-  readonly #start: () => void
-  #isDue = false
+  readonly #startRound: () => void
+  #isStartScheduled = false
   #timer: Timer | undefined
   #startedMs = -Infinity
 
@@ -36,14 +36,14 @@ export class Linger {
     this.#world = world
     this.#periodMs = periodMs ?? 0
     this.#expected = periodMs === undefined ? new ExpectedWriters() : undefined
-    this.#start = start
+    this.#startRound = start
   }
 
   /** Schedules a round for a new call. `writes` is absent for a read. */
   arm(mayWait: boolean, writes?: { readonly waiting: number; readonly inFlight: number }): void {
     const { clock, timers } = this.#world
     if (writes !== undefined) this.#expected?.arrived(writes.inFlight, clock.monotonicMs())
-    if (this.#isDue) return
+    if (this.#isStartScheduled) return
     const waitMs = mayWait && !clock.isFake ? this.#waitMs(writes?.waiting) : 0
     if (waitMs > 0) this.#timer ??= timers.after(waitMs, () => this.#endWait(true))
     else this.#endWait(false)
@@ -62,12 +62,12 @@ export class Linger {
     if (this.#timer !== undefined) this.#expected?.waited(hasTimedOut)
     this.#timer?.cancel()
     this.#timer = undefined
-    this.#isDue = true
+    this.#isStartScheduled = true
     this.#world.timers.immediate(() => {
-      this.#isDue = false
+      this.#isStartScheduled = false
       if (this.#periodMs > 0) this.#startedMs = this.#world.clock.monotonicMs()
       this.#expected?.roundStarted()
-      this.#start()
+      this.#startRound()
     })
   }
 }

@@ -32,7 +32,7 @@ export class PersistQueue {
   #startedMs = 0
   #unwrittenBytes = 0
   #durableSequence = 0
-  #held: { readonly message: Message; readonly after: number }[] = []
+  #heldMessages: { readonly message: Message; readonly after: number }[] = []
   #hardState: HardState
   #isClosed = false
 
@@ -62,17 +62,17 @@ export class PersistQueue {
     this.#writeNext()
   }
 
-  /** Returns whether write `after` is durable. If not, it holds the message, and sends it then. */
+  /** Returns whether the write numbered `after` is durable. If not, it holds the message, and sends it later. */
   mayLeave(message: Message, after: number): boolean {
     if (after <= this.#durableSequence) return true
-    this.#held.push({ message, after })
+    this.#heldMessages.push({ message, after })
     return false
   }
 
   close(): void {
     this.#isClosed = true
     this.#effects = []
-    this.#held = []
+    this.#heldMessages = []
   }
 
   #writeNext(): void {
@@ -100,8 +100,8 @@ export class PersistQueue {
     this.#isWriting = false
     this.#unwrittenBytes -= bytes
     this.#durableSequence = sequence
-    const held = this.#held
-    this.#held = []
+    const held = this.#heldMessages
+    this.#heldMessages = []
     for (const { message, after } of held) if (this.mayLeave(message, after)) this.#options.send(message)
     this.#writeNext()
     this.#options.persisted(sequence, tookMs)

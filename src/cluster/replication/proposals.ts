@@ -15,6 +15,7 @@ type DropReason = Extract<MachineEffect, { type: 'proposalsDropped' }>['reason']
 
 export interface Proposal {
   readonly data: Uint8Array
+  /** Passed to the model with the command, so that this node need not decode it. */
   readonly hint: unknown
   readonly done: ProposalCallback
   /** The term of its log entry, or 0 until it is in the log. */

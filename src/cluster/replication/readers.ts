@@ -10,9 +10,12 @@ interface ReadBatch {
   index: number
 }
 
-/** Tracks linearizable reads until they may run: queued, then awaiting a read index, then awaiting its application. */
+/**
+ * Holds linearizable reads until they may run. A batch of reads asks the leader for its commit index (the read
+ * index), and runs once this replica has applied the log up to there.
+ */
 export class Readers {
-  readonly #max: number
+  readonly #maxReads: number
   readonly #timeoutMs: number
   #waiting: ReadCallback[] = []
   #count = 0
@@ -22,7 +25,7 @@ export class Readers {
 
   /** Reads beyond `max` are refused, and those that wait longer than `timeoutMs` fail. */
   constructor(max: number, timeoutMs: number) {
-    this.#max = max
+    this.#maxReads = max
     this.#timeoutMs = timeoutMs
   }
 
@@ -36,7 +39,7 @@ export class Readers {
 
   /** Queues a read. Returns false, after calling `done` with `overloaded`, if too many wait. */
   add(done: ReadCallback): boolean {
-    if (this.#count >= this.#max) {
+    if (this.#count >= this.#maxReads) {
       done(refusal('overloaded', `${this.#count} reads are already waiting; retry later`))
       return false
     }

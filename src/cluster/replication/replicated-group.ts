@@ -100,20 +100,20 @@ export async function openCopy<Copy>(
   machineOf: (protocol?: GroupProtocol | 'raft') => MakeMachine = onlyRaft,
 ): Promise<Copy> {
   const { storage, restored, files } = opened
-  const file = restored.snapshot === undefined ? undefined : await storage.openSnapshot()
+  const snapshotFile = restored.snapshot === undefined ? undefined : await storage.openSnapshot()
   assert(
-    restored.snapshot === undefined || file !== undefined,
+    restored.snapshot === undefined || snapshotFile !== undefined,
     'the snapshot that the log starts after is on disk',
   )
   const { protocol } = restored.initialConfiguration
   options.observer?.opened?.(restored)
   try {
     const digest =
-      mayHaveLiars(protocol) && file !== undefined
-        ? { snapshotDigest: await ContentDigest.of(file.chunks()) }
+      mayHaveLiars(protocol) && snapshotFile !== undefined
+        ? { snapshotDigest: await ContentDigest.of(snapshotFile.chunks()) }
         : {}
-    const copy = await open({
-      snapshot: file?.chunks(),
+    const replica = await open({
+      snapshot: snapshotFile?.chunks(),
       replayedIndex: restored.entries.at(-1)?.index ?? 0,
       files,
       protocol,
@@ -129,9 +129,9 @@ export async function openCopy<Copy>(
         }),
     })
     if (restored.entries.length > 0) opened.restored = withoutEntries(restored)
-    return copy
+    return replica
   } finally {
-    await file?.close()
+    await snapshotFile?.close()
   }
 }
 

@@ -29,7 +29,7 @@ export class SlowDisk {
   #isSlow = false
   #lastSlowWriteMs = 0
   #lastLeaderMs = 0
-  #lenientUntilMs = Number.NEGATIVE_INFINITY
+  #waivedUntilMs = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
   #isClosed = false
 
@@ -52,9 +52,9 @@ export class SlowDisk {
     const forMs = this.#options.writingForMs(nowMs)
     const { electionTimeoutMs } = this.#options
     if (forMs > electionTimeoutMs / 2 && this.#areFollowersWriting(nowMs - electionTimeoutMs / 2))
-      this.#lenientUntilMs = nowMs + fastTimeouts * electionTimeoutMs
+      this.#waivedUntilMs = nowMs + fastTimeouts * electionTimeoutMs
     if (forMs > electionTimeoutMs) this.#sawSlowWrite(nowMs, forMs)
-    else if (this.#isSlow) this.#reconsider(nowMs)
+    else if (this.#isSlow) this.#endIfFastOrLeaderless(nowMs)
   }
 
   close(): void {
@@ -62,7 +62,10 @@ export class SlowDisk {
     this.#timer?.cancel()
   }
 
-  /** Whether every responsive follower was sent what this disk is writing, and is still writing it too. */
+  /**
+   * Whether all responsive followers are as slow: they were sent what this disk is writing, and have not confirmed
+   * it.
+   */
   #areFollowersWriting(answeredSinceMs: number): boolean {
     const { progress, persistedIndex } = this.#options.status()
     const followers = [...progress.values()].filter(({ lastReplyMs }) => lastReplyMs > answeredSinceMs)
@@ -76,8 +79,8 @@ export class SlowDisk {
 
   #sawSlowWrite(nowMs: number, forMs: number): void {
     this.#lastSlowWriteMs = nowMs
-    if (this.#isSlow) this.#reconsider(nowMs)
-    if (this.#isSlow || nowMs < this.#lenientUntilMs || this.#isClosed) return
+    if (this.#isSlow) this.#endIfFastOrLeaderless(nowMs)
+    if (this.#isSlow || nowMs < this.#waivedUntilMs || this.#isClosed) return
     this.#options.logger.log('warn', 'the disk is slow: this node will not act as leader until it recovers', {
       writeMs: Math.round(forMs),
     })
@@ -87,13 +90,13 @@ export class SlowDisk {
     this.#options.changed()
   }
 
-  #reconsider(nowMs: number): void {
+  #endIfFastOrLeaderless(nowMs: number): void {
     const { electionTimeoutMs, logger } = this.#options
     if (this.#options.hasLeader()) this.#lastLeaderMs = nowMs
     const isFast = nowMs - this.#lastSlowWriteMs >= fastTimeouts * electionTimeoutMs
     const isLeaderless = nowMs - this.#lastLeaderMs >= leaderlessTimeouts * electionTimeoutMs
     if (!isFast && !isLeaderless) return
-    if (!isFast) this.#lenientUntilMs = nowMs + fastTimeouts * electionTimeoutMs
+    if (!isFast) this.#waivedUntilMs = nowMs + fastTimeouts * electionTimeoutMs
     logger.log(
       'info',
       isFast
@@ -105,7 +108,7 @@ export class SlowDisk {
     this.#options.changed()
   }
 
-  /** A protocol that may not campaign sets no timer, so this class needs its own. */
+  /** Checks again while the disk counts as slow. A replica that may not lead gets no ticks, which would do that. */
   #arm(): void {
     this.#timer = this.#options.timers.after(this.#options.electionTimeoutMs, () => {
       this.check()

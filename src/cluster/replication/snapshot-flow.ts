@@ -28,7 +28,7 @@ export class SnapshotFlow {
   readonly outbox: SnapshotOutbox
   readonly #options: Pick<GroupShellOptions, 'world' | 'storage' | 'model' | 'transport' | 'observer'>
   readonly #shell: Shell
-  readonly #kept = new KeptForPeers()
+  readonly #keptForPeers = new KeptForPeers()
 
   constructor(options: GroupShellOptions, shell: Shell) {
     // Keeping all of the options would keep the restored log in memory.
@@ -43,7 +43,7 @@ export class SnapshotFlow {
 
   applied(bytes: number): void {
     this.own.applied(bytes)
-    this.#kept.applied(bytes)
+    this.#keptForPeers.applied(bytes)
   }
 
   close(): void {
@@ -52,7 +52,9 @@ export class SnapshotFlow {
     this.inbox.close()
   }
 
-  /** Takes a snapshot because only this group's entries pin old segments of the node's log. */
+  /**
+   * Takes a snapshot because only this group's entries keep old segments of the node's shared log from being deleted.
+   */
   freeLog(): void {
     if (!this.#shell.isServing() || this.own.mayKeepSegment()) return
     const mustMembersAgree = this.#shell.machine.vouchesFor !== undefined
@@ -81,8 +83,10 @@ export class SnapshotFlow {
       keepEntries: this.keepEntries,
       describe: () => this.#describeState(),
       wanted: this.#shell.machine.vouchesFor && (() => this.#shell.step({ type: 'snapshotWanted' })),
-      saved: (snapshot, usual, digest) => {
-        const keepEntries = this.#kept.keepEntries(snapshot.index, usual, () => this.#shell.machine.status())
+      saved: (snapshot, usualEntries, digest) => {
+        const keepEntries = this.#keptForPeers.keepEntries(snapshot.index, usualEntries, () =>
+          this.#shell.machine.status(),
+        )
         this.#shell.step({ type: 'compacted', snapshot, keepEntries, ...(digest && { digest }) })
       },
       fail: (cause) => this.#shell.fail(cause),
@@ -110,19 +114,20 @@ export class SnapshotFlow {
       world: this.#options.world,
       send: (message) => this.#options.transport?.send(message),
       finished: (to, index, ok) => {
-        if (!ok) this.#kept.failed(to)
+        if (!ok) this.#keptForPeers.failed(to)
         this.#shell.step({ type: 'snapshotSent', to, index, ok })
       },
       fail: (cause) => this.#shell.fail(cause),
     })
   }
 
+  /** Opens the snapshot to send: the stored file, or a stream of the current state if that file is only usable here. */
   #openFor(peer: NodeId): Promise<SnapshotSource | undefined> {
     const { model, storage, world } = this.#options
     const chunks = model.wholeState?.()
     if (chunks === undefined) return storage.openSnapshot()
     const meta = this.#describeState()
-    if (meta !== undefined) this.#kept.sending(peer, meta.index)
+    if (meta !== undefined) this.#keptForPeers.sending(peer, meta.index)
     return Promise.resolve(meta && new StreamedSnapshot(world.timers, meta, chunks, rewindBytes))
   }
 

@@ -13,7 +13,7 @@ export interface SnapshotInboxOptions {
   readonly machine: GroupMachine
   readonly logger: Logger
   send(message: Message): void
-  /** See `GroupModel.prepare`. */
+  /** Fetches the files that a snapshot refers to, before it is installed. See `GroupModel.prepare`. */
   readonly prepare?: ((from: NodeId) => Promise<void>) | undefined
   /** Whether the model reads snapshots as a stream. */
   readonly isStreamed?: boolean
@@ -101,7 +101,7 @@ export class SnapshotInbox {
       return
     }
     transfer.isFinishing = true
-    if (this.#options.prepare !== undefined && !(await this.#isPrepared(transfer))) return
+    if (this.#options.prepare !== undefined && !(await this.#fetchReferencedFiles(transfer))) return
     const { machine } = this.#options
     await transfer.receiver.finish(machine.vouchesFor?.bind(machine, transfer.snapshot))
     const install = async (chunks: SnapshotChunks | undefined): Promise<void> => {
@@ -113,7 +113,7 @@ export class SnapshotInbox {
     if (this.#transfer === transfer) this.#transfer = undefined
   }
 
-  async #isPrepared(transfer: Transfer): Promise<boolean> {
+  async #fetchReferencedFiles(transfer: Transfer): Promise<boolean> {
     const { from } = transfer
     try {
       await this.#options.prepare?.(from)

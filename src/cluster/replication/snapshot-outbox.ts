@@ -16,7 +16,7 @@ export interface SnapshotOutboxOptions {
   fail(cause: unknown): void
 }
 
-interface Stream {
+interface Transfer {
   readonly to: NodeId
   readonly transferId: number
   reader: SnapshotSource | undefined
@@ -45,7 +45,7 @@ const maxSilentRounds = 10
  */
 export class SnapshotOutbox {
   readonly #options: SnapshotOutboxOptions
-  readonly #streams = new Map<NodeId, Stream>()
+  readonly #transfers = new Map<NodeId, Transfer>()
   #nextTransferId: number
 
   constructor(options: SnapshotOutboxOptions) {
@@ -55,8 +55,8 @@ export class SnapshotOutbox {
   }
 
   start(to: NodeId): void {
-    if (this.#streams.has(to)) return
-    const stream: Stream = {
+    if (this.#transfers.has(to)) return
+    const transfer: Transfer = {
       to,
       transferId: this.#nextTransferId++,
       reader: undefined,
@@ -67,70 +67,70 @@ export class SnapshotOutbox {
       timer: undefined,
       ended: false,
     }
-    this.#streams.set(to, stream)
-    this.#open(stream).catch((cause: unknown) => this.#handleError(stream, cause))
+    this.#transfers.set(to, transfer)
+    this.#open(transfer).catch((cause: unknown) => this.#handleError(transfer, cause))
   }
 
   progress(message: Extract<Message, { type: 'installSnapshotReply' }>): void {
-    const stream = this.#streams.get(message.from)
-    if (stream?.reader === undefined || stream.transferId !== message.transferId) return
+    const transfer = this.#transfers.get(message.from)
+    if (transfer?.reader === undefined || transfer.transferId !== message.transferId) return
     if (message.installed) {
-      this.#end(stream, true)
+      this.#end(transfer, true)
       return
     }
-    if (message.offset > stream.reader.size) return
-    // Even a reply without progress shows that the follower is alive, and may just be busy.
-    if (message.offset >= stream.acknowledged) stream.silentRounds = 0
-    else stream.offset = message.offset
-    stream.acknowledged = message.offset
-    stream.offset = Math.max(stream.offset, message.offset)
-    this.#pump(stream)
+    if (message.offset > transfer.reader.size) return
+    // A reply without progress still shows that the follower is alive. A lower offset asks to send from there again.
+    if (message.offset >= transfer.acknowledged) transfer.silentRounds = 0
+    else transfer.offset = message.offset
+    transfer.acknowledged = message.offset
+    transfer.offset = Math.max(transfer.offset, message.offset)
+    this.#startSending(transfer)
   }
 
   cancel(to: NodeId): void {
-    const stream = this.#streams.get(to)
-    if (stream !== undefined) this.#release(stream)
+    const transfer = this.#transfers.get(to)
+    if (transfer !== undefined) this.#release(transfer)
   }
 
   close(): void {
-    for (const stream of this.#streams.values()) this.#release(stream)
+    for (const transfer of this.#transfers.values()) this.#release(transfer)
   }
 
-  async #open(stream: Stream): Promise<void> {
-    const reader = await this.#options.open(stream.to)
-    if (stream.ended || reader === undefined) {
+  async #open(transfer: Transfer): Promise<void> {
+    const reader = await this.#options.open(transfer.to)
+    if (transfer.ended || reader === undefined) {
       await reader?.close()
-      if (!stream.ended) this.#end(stream, false)
+      if (!transfer.ended) this.#end(transfer, false)
       return
     }
-    stream.reader = reader
-    this.#armResend(stream)
-    this.#pump(stream)
+    transfer.reader = reader
+    this.#armResend(transfer)
+    this.#startSending(transfer)
   }
 
-  #pump(stream: Stream): void {
-    if (stream.isSending || stream.ended) return
-    stream.isSending = true
-    this.#sendChunks(stream)
-      .catch((cause: unknown) => this.#handleError(stream, cause))
-      .finally(() => (stream.isSending = false))
+  #startSending(transfer: Transfer): void {
+    if (transfer.isSending || transfer.ended) return
+    transfer.isSending = true
+    this.#sendChunks(transfer)
+      .catch((cause: unknown) => this.#handleError(transfer, cause))
+      .finally(() => (transfer.isSending = false))
   }
 
-  async #sendChunks(stream: Stream): Promise<void> {
+  async #sendChunks(transfer: Transfer): Promise<void> {
     const { machine, send } = this.#options
-    const { reader } = stream
+    const { reader } = transfer
     if (reader === undefined) return
-    const isWindowFull = (): boolean => stream.offset - stream.acknowledged >= windowBytes
-    while (!stream.ended && stream.offset < reader.size && !isWindowFull()) {
-      const { offset } = stream
+    const isWindowFull = (): boolean => transfer.offset - transfer.acknowledged >= windowBytes
+    while (!transfer.ended && transfer.offset < reader.size && !isWindowFull()) {
+      const { offset } = transfer
       const data = await reader.read(offset, Math.min(chunkBytes, reader.size - offset))
       // The offset may have been rewound during the read.
-      if (stream.ended || stream.offset !== offset) continue
-      stream.offset = offset + data.byteLength
-      const isLast = stream.offset === reader.size
+      if (transfer.ended || transfer.offset !== offset) continue
+      transfer.offset = offset + data.byteLength
+      const isLast = transfer.offset === reader.size
       const message = machine.snapshotMessage?.(
-        stream.to,
-        stream.transferId,
+        transfer.to,
+        transfer.transferId,
         reader.meta,
         offset,
         data,
@@ -142,22 +142,22 @@ export class SnapshotOutbox {
     }
   }
 
-  #armResend(stream: Stream): void {
-    stream.timer = this.#options.world.timers.after(resendMs, () => {
+  #armResend(transfer: Transfer): void {
+    transfer.timer = this.#options.world.timers.after(resendMs, () => {
       // A follower that has every byte sent is not silent. It is waiting for this node's slow read.
-      if (stream.isSending && stream.offset === stream.acknowledged) stream.silentRounds = 0
-      if (++stream.silentRounds > maxSilentRounds) {
-        this.#end(stream, false)
+      if (transfer.isSending && transfer.offset === transfer.acknowledged) transfer.silentRounds = 0
+      if (++transfer.silentRounds > maxSilentRounds) {
+        this.#end(transfer, false)
         return
       }
-      if (stream.silentRounds > 1) stream.offset = stream.acknowledged
-      this.#armResend(stream)
-      this.#pump(stream)
+      if (transfer.silentRounds > 1) transfer.offset = transfer.acknowledged
+      this.#armResend(transfer)
+      this.#startSending(transfer)
     })
   }
 
-  #handleError(stream: Stream, cause: unknown): void {
-    if (stream.ended) return
+  #handleError(transfer: Transfer, cause: unknown): void {
+    if (transfer.ended) return
     if (isAlthingError(cause, 'corrupt')) {
       this.#options.fail(cause)
       return
@@ -166,21 +166,21 @@ export class SnapshotOutbox {
     this.#options.world.logger.log(
       'error',
       'could not send a snapshot to a follower; the leader will retry',
-      { to: stream.to, reason },
+      { to: transfer.to, reason },
     )
-    this.#end(stream, false)
+    this.#end(transfer, false)
   }
 
-  #end(stream: Stream, ok: boolean): void {
-    const index = stream.reader?.meta.index ?? 0
-    this.#release(stream)
-    this.#options.finished(stream.to, index, ok)
+  #end(transfer: Transfer, ok: boolean): void {
+    const index = transfer.reader?.meta.index ?? 0
+    this.#release(transfer)
+    this.#options.finished(transfer.to, index, ok)
   }
 
-  #release(stream: Stream): void {
-    stream.ended = true
-    stream.timer?.cancel()
-    if (this.#streams.get(stream.to) === stream) this.#streams.delete(stream.to)
-    void stream.reader?.close().catch(() => {})
+  #release(transfer: Transfer): void {
+    transfer.ended = true
+    transfer.timer?.cancel()
+    if (this.#transfers.get(transfer.to) === transfer) this.#transfers.delete(transfer.to)
+    void transfer.reader?.close().catch(() => {})
   }
 }

@@ -15,7 +15,10 @@ interface Alarm {
   timer?: Timer
 }
 
-/** Wakes a protocol's state machine at its next deadline. Two alarms spare it a new timer whenever that moves. */
+/**
+ * Wakes a protocol's state machine at its next deadline, which moves at nearly every step. To avoid a new timer each
+ * time, the main alarm stays where it is, and a second alarm serves deadlines that come before it.
+ */
 export class TickTimer {
   readonly #world: World
   readonly #tick: () => void

@@ -42,7 +42,7 @@ export interface ClientSessionOptions {
   readonly isTooLate: boolean
   /** The region that the client reports. */
   readonly region?: string
-  /** The default store's protocol, in a session with it. All other groups support leadership transfer. */
+  /** The protocol, if this session is with the default store. Only that one may lack leadership transfer. */
   readonly protocol?: ConsensusProtocol | undefined
   readonly operators: OperatorCalls
   readonly access: SessionAccess
@@ -134,7 +134,7 @@ export class ClientSession {
   #transferLeadership(request: OwnedRequest): void {
     const to = memberFrom(request.body)
     const { protocol } = this.#options
-    this.#operation(request, 'transfer-leadership', to, async () => {
+    this.#runAdminOperation(request, 'transfer-leadership', to, async () => {
       if (protocol !== undefined) requireCapability(protocol, 'transfer', 'choose the leader')
       this.gate.host.group.transferLeadership(to)
       return null
@@ -197,7 +197,7 @@ export class ClientSession {
         return this.#transferLeadership(request)
       case methods.block: {
         const peers = membersFrom(request.body)
-        return this.#operation(request, 'block', peers, async () => {
+        return this.#runAdminOperation(request, 'block', peers, async () => {
           this.#options.block(peers)
           return null
         })
@@ -209,11 +209,11 @@ export class ClientSession {
       case methods.groupCall:
         return this.#groupCall(request)
       default:
-        return this.#dutyOf(request.method).serve(request, this)
+        return this.#pluginServing(request.method).serve(request, this)
     }
   }
 
-  #dutyOf(method: number): NodeDuty {
+  #pluginServing(method: number): NodeDuty {
     for (const duty of this.#options.duties) if (duty.method === method) return duty
     throw refusal(
       'incompatible-peer',
@@ -224,10 +224,13 @@ export class ClientSession {
   #operate(request: OwnedRequest): void {
     const [name, argument] = Array.isArray(request.body) ? (request.body as unknown[]) : []
     if (typeof name !== 'string') throw malformed('admin request')
-    this.#operation(request, name, argument, (caller) => this.#options.operators.call(request.body, caller))
+    this.#runAdminOperation(request, name, argument, (caller) =>
+      this.#options.operators.call(request.body, caller),
+    )
   }
 
-  #operation(
+  /** Runs an admin operation once the caller's permission is checked. */
+  #runAdminOperation(
     request: OwnedRequest,
     name: string,
     argument: unknown,
@@ -267,23 +270,23 @@ export class ClientSession {
       throw malformed('request to a replication group')
     const route = this.#options.routes.find(name)
     if (route === undefined) throw refusal('not-found', `there is no group ${name}`)
-    const copy = this.gate.copyOf(route)
+    const replica = this.gate.copyOf(route)
     const check = (): void =>
       this.access.authorizeGroup(ref, name, verb === groupVerbs.command ? 'write' : 'read')
-    if (verb === groupVerbs.command && copy.command !== undefined) {
+    if (verb === groupVerbs.command && replica.command !== undefined) {
       const run = (): void =>
-        copy.command?.(bytes, (error, reply) => this.replies.reply(id, error, () => reply))
+        replica.command?.(bytes, (error, reply) => this.replies.reply(id, error, () => reply))
       this.gate.atLeader(route, request, () => this.gate.whenAllowed(id, check, run))
-    } else if (verb === groupVerbs.read && copy.read !== undefined) {
-      const run = (error?: AlthingError): void => this.replies.reply(id, error, () => copy.read?.(bytes))
-      this.gate.whenAllowed(id, check, () => copy.group.readBarrier(run))
-    } else if (verb === groupVerbs.follow && copy.follow !== undefined) {
+    } else if (verb === groupVerbs.read && replica.read !== undefined) {
+      const run = (error?: AlthingError): void => this.replies.reply(id, error, () => replica.read?.(bytes))
+      this.gate.whenAllowed(id, check, () => replica.group.readBarrier(run))
+    } else if (verb === groupVerbs.follow && replica.follow !== undefined) {
       const sink = { push: (part: Uint8Array) => this.replies.push(id, [encodeBody(part)]) }
       this.gate.follow(id, check, (isCancelled, started) =>
-        copy.group.readBarrier((error) => {
+        replica.group.readBarrier((error) => {
           if (isCancelled()) return
           try {
-            started(error, error === undefined ? copy.follow?.(bytes, sink) : undefined)
+            started(error, error === undefined ? replica.follow?.(bytes, sink) : undefined)
           } catch (refusal) {
             started(asAlthingError(refusal), undefined)
           }

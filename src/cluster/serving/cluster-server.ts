@@ -49,6 +49,7 @@ const helloTimeoutMs = 5_000
 /** The most connections that may be in their handshake. Further ones are closed at once. */
 const maxHandshakes = 1_024
 
+/** The errors that are sent to a refused caller, because it can act on them. */
 const reportedRefusals: ReadonlySet<string> = new Set([
   'not-member',
   'not-found',
@@ -161,7 +162,7 @@ export class ClusterServer {
     })
   }
 
-  /** Closes a connection. The caller is told why, unless it could not use the answer, as when it is not Althing. */
+  /** Closes a connection, and logs why. */
   #refuse(connection: Connection, error: AlthingError): void {
     const reason = error.message
     this.#options.world.logger.log('warn', 'this node rejected an incoming connection', {
@@ -200,43 +201,51 @@ export class ClusterServer {
 
   #signIn(connection: Connection, hello: Hello): void {
     const { access, routes } = this.#options
-    const signedIn = (ref: PrincipalRef): void => {
+    const signedIn = (principal: PrincipalRef): void => {
       const route = routes.find(hello.group)
-      if (route !== undefined) this.#startSession(connection, route, hello, ref)
-      else this.#startSessionLater(connection, hello, ref)
+      if (route !== undefined) this.#startSession(connection, route, hello, principal)
+      else this.#startSessionLater(connection, hello, principal)
     }
-    const ref = refOf(access, connection, hello.credentials ?? {}, hello.as)
-    if (!(ref instanceof Promise)) {
-      signedIn(ref)
+    const principal = refOf(access, connection, hello.credentials ?? {}, hello.as)
+    if (!(principal instanceof Promise)) {
+      signedIn(principal)
       return
     }
     // It counts as in its handshake until it has signed in, since checking a password takes time.
     this.#handshakes++
-    ref
+    principal
       .then(signedIn)
       .catch((error: unknown) => this.#refuse(connection, asAlthingError(error)))
       .finally(() => this.#handshakes--)
   }
 
   /** Catches up before refusing an unknown group, which may have been created a moment ago. */
-  #startSessionLater(connection: Connection, hello: Hello, ref: PrincipalRef): void {
+  #startSessionLater(connection: Connection, hello: Hello, principal: PrincipalRef): void {
     const name = hello.group ?? ''
     this.#options.catchUp((error) => {
       const route = this.#options.routes.find(name)
-      if (route !== undefined) this.#startSession(connection, route, hello, ref)
+      if (route !== undefined) this.#startSession(connection, route, hello, principal)
       else if (error !== undefined) this.#refuse(connection, error)
       else this.#refuse(connection, refusal('not-found', `there is no group ${name}`))
     })
   }
 
-  #startSession(connection: Connection, route: GroupRoute, hello: Hello, ref: PrincipalRef): void {
+  #startSession(connection: Connection, route: GroupRoute, hello: Hello, principal: PrincipalRef): void {
     const { clusterId, nodeId, transport, world, operators, status, routes, duties } = this.#options
     const { access: control, limits } = this.#options
     const group = route === routes.own ? undefined : hello.group
+    // A node that acts for a caller has already charged that caller's rate limit.
     const isCountedElsewhere = hello.as !== undefined && control.isNode(hello.credentials ?? {}, connection)
     const session: ClientSession = new ClientSession({
       connection,
-      access: new SessionAccess({ control, limits, origin: connection, ref, isCountedElsewhere, group }),
+      access: new SessionAccess({
+        control,
+        limits,
+        origin: connection,
+        ref: principal,
+        isCountedElsewhere,
+        group,
+      }),
       logger: world.logger,
       admission: this.#admission,
       route,

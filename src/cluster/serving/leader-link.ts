@@ -97,7 +97,7 @@ export class LeaderLink {
     const isWanted = (): boolean => this.#opening === opening && !this.#abort.signal.aborted
     opening.then(
       (connection) => {
-        // The leader may have changed meanwhile, even back to this node. Another connection then serves.
+        // If the leader has changed meanwhile, even back to the same one, a newer attempt has replaced this one.
         if (isWanted()) this.#connection = connection
         else connection.close()
         if (this.#opening === opening) this.#opening = undefined
@@ -117,8 +117,8 @@ export class LeaderLink {
         'unavailable',
         'no leader is known: an election is in progress, or the cluster has no quorum',
       )
-    const shown = credentials?.()
-    const hello: Hello = { kind: 'client', clusterId, from: 0, group, credentials: shown, region }
+    const ownCredentials = credentials?.()
+    const hello: Hello = { kind: 'client', clusterId, from: 0, group, credentials: ownCredentials, region }
     const options = { world: this.#world, address, hello, as: 'node' } as const
     return RpcConnection.open(options, this.#abort.signal, connectTimeoutMs)
   }

@@ -1,9 +1,10 @@
 import { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 
+/** The delay of the timer that measures the event loop. The later it fires, the longer the turn was. */
 const tickMs = 10
-/** The longest acceptable event loop turn. Heartbeats and lease renewals wait for a few turns. */
-const turnMs = 40
+/** The longest acceptable event loop turn. Heartbeats and lease renewals wait for a few turns, so it must be short. */
+const maxTurnMs = 40
 const minWindow = 8
 /** Measuring goes on for this many ticks after a burst, since a batch's cost may come long after its start. */
 const watchedTicks = 10
@@ -11,22 +12,22 @@ const watchedTicks = 10
 const calmTicks = 100
 
 /**
- * A node's load shedding: the queue that all client requests pass. Time slices bound the reads that are answered at
- * once. Other requests cost most after their quorum has answered, so a window bounds those in flight. Only event loop
- * delay narrows the window, since requests that wait for a disk or a quorum must not hold up others.
+ * A node's load shedding: the queue that all client requests pass. Reads that are answered at once get half a turn of
+ * the event loop. Other requests cost most after their quorum has answered, so a window limits how many are in
+ * flight. Only a slow event loop narrows it, since requests that wait for a disk or a quorum must not hold up others.
  */
 export class NodeAdmission {
   readonly world: World
   readonly queue: AdmissionQueue
   #timer: Timer | undefined
-  #answers = 0
+  #answersThisTick = 0
   #peakInFlight = 0
   #calmTickCount = 0
   #ticksToWatch = 0
 
   constructor(world: World) {
     this.world = world
-    this.queue = new AdmissionQueue(world, { place: 'node', isOrdered: true, sliceMs: turnMs / 2 })
+    this.queue = new AdmissionQueue(world, { place: 'node', isOrdered: true, sliceMs: maxTurnMs / 2 })
   }
 
   started(): void {
@@ -37,7 +38,7 @@ export class NodeAdmission {
   }
 
   answered(): void {
-    this.#answers++
+    this.#answersThisTick++
     this.queue.leave()
   }
 
@@ -49,20 +50,21 @@ export class NodeAdmission {
     if (this.#timer !== undefined) return
     const { clock, timers } = this.world
     const sinceMs = clock.monotonicMs()
-    this.#answers = 0
+    this.#answersThisTick = 0
     this.#timer = timers.after(tickMs, () => this.#adjust(clock.monotonicMs() - sinceMs))
   }
 
   /** After a long turn, narrows the window by the requests that did not fit. After a short one, widens it. */
   #adjust(tookMs: number): void {
     const { queue } = this
-    if (tookMs > turnMs && this.#answers >= minWindow) {
+    if (tookMs > maxTurnMs && this.#answersThisTick >= minWindow) {
       const window = Math.min(queue.concurrency, this.#peakInFlight)
-      const excess = Math.min(window, this.#answers) * (1 - turnMs / tookMs)
+      const excess = Math.min(window, this.#answersThisTick) * (1 - maxTurnMs / tookMs)
       queue.concurrency = Math.max(minWindow, window - excess)
       this.#calmTickCount = 0
     } else if (++this.#calmTickCount >= calmTicks) queue.concurrency = Infinity
-    else if (queue.waiting > 0) queue.concurrency += this.#calmTickCount + this.#answers / 4
+    // The window grows faster the longer the turns have been short, and the more requests were answered.
+    else if (queue.waiting > 0) queue.concurrency += this.#calmTickCount + this.#answersThisTick / 4
     this.#peakInFlight = queue.running
     this.#timer = undefined
     if (queue.concurrency < Infinity || this.#ticksToWatch-- > 0) this.#measureTurn()

@@ -4,7 +4,7 @@ import { encodeError, encodeReply, encodeReplyAround, malformed, replyStatus } f
 import type { ClientSessionOptions } from './client-session.ts'
 import type { Callback, Feed } from '../store/group-copy.ts'
 
-/** A stream that the client follows: a watch, or a feed of another data model. */
+/** A stream that the client follows: a watch, or a similar feed of a group that is not a key-value store. */
 interface Following {
   /** Throws if the client may no longer follow it. */
   readonly check: () => void
@@ -99,12 +99,13 @@ export class ReplyChannel {
     this.#pausedWatches.delete(body)
   }
 
+  /** Sends one batch of a watch. Returns false if the watch must pause until the client has read more. */
   push(id: number, parts: Iterable<Uint8Array>): boolean {
     if (this.isClosed || this.#disconnectIfNotReading()) return false
     // Send the whole batch, whatever its size. The next one waits until it has been read.
     for (const part of parts) this.#connection.send(encodeReplyAround(id, replyStatus.more, part))
     this.#disconnectBytes = Math.max(this.#disconnectBytes, this.#connection.queuedBytes + maxQueuedBytes)
-    if (!this.#isFull) return true
+    if (!this.#mustPauseWatches) return true
     this.#pausedWatches.add(id)
     return false
   }
@@ -129,7 +130,7 @@ export class ReplyChannel {
     this.#send(id, encodeReply(id, replyStatus.error, encodeError(error)))
   }
 
-  get #isFull(): boolean {
+  get #mustPauseWatches(): boolean {
     return this.#connection.queuedBytes >= maxWatchBytes
   }
 
@@ -137,7 +138,7 @@ export class ReplyChannel {
   #resumeWatches(): void {
     this.#disconnectBytes = maxQueuedBytes
     for (const id of [...this.#pausedWatches]) {
-      if (this.#isFull || this.isClosed) return
+      if (this.#mustPauseWatches || this.isClosed) return
       this.#pausedWatches.delete(id)
       this.#followed.get(id)?.feed?.resume()
     }

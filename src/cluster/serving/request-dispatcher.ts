@@ -49,15 +49,15 @@ export class RequestDispatcher {
    * up, in case the permission was just granted.
    */
   whenAllowed(id: number, check: () => void, work: () => void): void {
-    const refusal = this.#options.access.rehearse(check)
-    if (refusal === undefined) {
+    const denial = this.#options.access.rehearse(check)
+    if (denial === undefined) {
       work()
       return
     }
     this.#options.access.control
       .caughtUp()
       .catch(() => {
-        throw refusal
+        throw denial
       })
       .then(() => {
         check()
@@ -68,7 +68,7 @@ export class RequestDispatcher {
 
   /** Runs the request on the leader. A new leader first applies earlier entries, to check current permissions. */
   atLeader(route: GroupRoute, request: OwnedRequest, work: () => void): void {
-    if (this.#forwards(route, request)) return
+    if (this.#forwardUnlessLeader(route, request)) return
     const { group } = this.copyOf(route)
     if (group.isLeaderReady) {
       work()
@@ -77,7 +77,7 @@ export class RequestDispatcher {
     group.readBarrier((error) => {
       try {
         if (error !== undefined) throw withOutcome(error, 'none')
-        if (!this.#forwards(route, request)) work()
+        if (!this.#forwardUnlessLeader(route, request)) work()
       } catch (cause) {
         this.#replies.fail(request.id, asAlthingError(cause))
       }
@@ -85,7 +85,7 @@ export class RequestDispatcher {
   }
 
   /** Forwards the request if another node leads, and returns whether it did. Throws if no leader is known. */
-  #forwards(route: GroupRoute, request: OwnedRequest): boolean {
+  #forwardUnlessLeader(route: GroupRoute, request: OwnedRequest): boolean {
     const { role, leader, failure } = this.copyOf(route).group
     if (role === 'leader') return false
     const isForwarded = (request.flags & forwardedFlag) !== 0

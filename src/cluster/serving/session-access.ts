@@ -49,8 +49,8 @@ export function refOf(
 
 function delegatedRef(control: AccessControl, ref: PrincipalRef, as: unknown): PrincipalRef {
   if (as === undefined) return ref
-  const wanted = principalRefFrom(as)
-  if (ref[0] === 'node') return wanted
+  const represented = principalRefFrom(as)
+  if (ref[0] === 'node') return represented
   if (!control.isEnabled) return ref
   throw notANode()
 }
@@ -67,8 +67,8 @@ export class SessionAccess {
   readonly #limits: RateLimits
   readonly #ref: PrincipalRef
   readonly #group: string | undefined
-  readonly #isCounted: boolean
-  #isRehearsal = false
+  readonly #isRateLimited: boolean
+  #isTrial = false
 
   constructor(options: SessionAccessOptions) {
     this.control = options.control
@@ -76,7 +76,7 @@ export class SessionAccess {
     this.#limits = options.limits
     this.#ref = options.ref
     this.#group = options.group
-    this.#isCounted = options.isCountedElsewhere !== true && options.ref[0] !== 'node'
+    this.#isRateLimited = options.isCountedElsewhere !== true && options.ref[0] !== 'node'
   }
 
   /** Whether the caller's credentials are still valid. */
@@ -90,7 +90,7 @@ export class SessionAccess {
     }
   }
 
-  /** Attaches the caller's identity to a request. Throws `unavailable` if a non-node caller acts for someone else. */
+  /** Returns the request with `ref`, the identity under which it runs. Only a node may name another caller's. */
   owned(request: Request): OwnedRequest {
     const isNode = this.#ref[0] === 'node'
     if ((request.flags & speaksForFlag) !== 0) {
@@ -109,7 +109,7 @@ export class SessionAccess {
 
   /** Charges a request to the caller's rate limit, and throws `overloaded` if it is exceeded. Nodes are exempt. */
   take(bytes: number): void {
-    if (this.#limits.isUnlimited || !this.#isCounted) return
+    if (this.#limits.isUnlimited || !this.#isRateLimited) return
     this.#limits.take(this.nameOf(this.#ref), bytes)
   }
 
@@ -179,17 +179,17 @@ export class SessionAccess {
     )
   }
 
-  /** Runs `check` without audit logging, and returns the error that it throws, if any. */
+  /** Runs a permission check as a trial: a denial is not audited, and its error is returned instead of thrown. */
   rehearse(check: () => void): unknown {
-    const before = this.#isRehearsal
-    this.#isRehearsal = true
+    const before = this.#isTrial
+    this.#isTrial = true
     try {
       check()
       return undefined
     } catch (error) {
       return error
     } finally {
-      this.#isRehearsal = before
+      this.#isTrial = before
     }
   }
 
@@ -216,7 +216,7 @@ export class SessionAccess {
       return check(this.control.principal(ref))
     } catch (error) {
       const isRefusal = isAlthingError(error, 'permission-denied') || isAlthingError(error, 'unauthenticated')
-      if (isRefusal && !this.#isRehearsal)
+      if (isRefusal && !this.#isTrial)
         this.control.audit?.denied({ who: this.control.nameOf(ref), from: this.remoteAddress, what })
       throw error
     }

@@ -22,8 +22,8 @@ export class SessionAdmission {
   readonly #queuedMethods = new Set<number>(queuedMethods)
   readonly #waiting = new Set<Ticket | undefined>()
   readonly #running = new Set<number>()
-  #sinceMs = 0
-  #starts = 0
+  #intervalStartMs = 0
+  #startsInInterval = 0
 
   constructor(node: NodeAdmission, duties: readonly NodeDuty[], session: Session) {
     this.#node = node
@@ -67,7 +67,7 @@ export class SessionAdmission {
       start: () => {
         this.#waiting.delete(entry.ticket)
         const startMs = world.clock.monotonicMs()
-        this.#pace(startMs)
+        this.#reportBacklog(startMs)
         // Pass on the remaining time, which a follower forwards to the leader.
         this.#start({ ...request, timeoutMs: Math.max(1, Math.ceil(deadlineMs - startMs)) })
       },
@@ -79,16 +79,18 @@ export class SessionAdmission {
     if (entry.ticket !== undefined) this.#waiting.add(entry.ticket)
   }
 
-  /** Asks the client to slow down. A backlog is better kept there, where refusing it costs the node nothing. */
-  #pace(nowMs: number): void {
-    this.#starts++
-    if (nowMs - this.#sinceMs < targetMs) return
-    this.#session.slowDown(Math.max(0, this.#waiting.size - this.#starts))
+  /**
+   * Now and then, tells the client by how many requests to slow down. A backlog costs the node nothing at the client.
+   */
+  #reportBacklog(nowMs: number): void {
+    this.#startsInInterval++
+    if (nowMs - this.#intervalStartMs < targetMs) return
+    this.#session.slowDown(Math.max(0, this.#waiting.size - this.#startsInInterval))
     this.#beginInterval(nowMs)
   }
 
   #beginInterval(nowMs: number): void {
-    this.#sinceMs = nowMs
-    this.#starts = 0
+    this.#intervalStartMs = nowMs
+    this.#startsInInterval = 0
   }
 }

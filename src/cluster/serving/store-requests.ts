@@ -22,18 +22,23 @@ import type { OwnedRequest, SessionAccess } from './session-access.ts'
 import { encodedFirstParts, encodedPartsOf } from './watch-parts.ts'
 import type { Consistency } from '../store/store-host.ts'
 
-/** Serves one client's reads, writes, leases and watches. */
+/**
+ * Serves one client's reads, writes, leases and watches. Each method decodes the request, checks the permissions of
+ * its caller `ref`, and replies. The `shown…` functions hide secrets in values that the caller may not write.
+ */
 export class StoreRequests {
   readonly #access: SessionAccess
-  readonly #gate: RequestDispatcher
+  readonly #dispatcher: RequestDispatcher
   readonly #replies: ReplyChannel
   readonly #route: GroupRoute
-  /** How to decode values, as of the last command. The next one may be for a replica on another node. */
+  /**
+   * Whether to copy a command's values when decoding. It is learned from the last command, as this node may forward.
+   */
   #valuesAre: ValuesAre = 'copies'
 
   constructor({ access, gate, replies }: ServedSession, route: GroupRoute) {
     this.#access = access
-    this.#gate = gate
+    this.#dispatcher = gate
     this.#replies = replies
     this.#route = route
   }
@@ -46,10 +51,10 @@ export class StoreRequests {
     if (isMutation(command)) validateMutation(command)
     const data = command === requested ? body : encodeCommand(command)
     const run = (): void => {
-      const host = this.#gate.host
+      const host = this.#dispatcher.host
       this.#valuesAre = host.valuesAre
       const check = (): void => this.#access.authorizeCommand(command, ref, host.model)
-      this.#gate.whenAllowed(request.id, check, () =>
+      this.#dispatcher.whenAllowed(request.id, check, () =>
         host.mutate(data, command, (error, reply) => {
           this.#replies.reply(request.id, error, () => {
             // A read-only transaction is checked again after its read, as in `range`.
@@ -62,7 +67,7 @@ export class StoreRequests {
     }
     // Any node can serve a read-only transaction.
     if (command.type === 'txn' && isReadOnly(command)) run()
-    else this.#gate.atLeader(this.#route, { ...request, body: data }, run)
+    else this.#dispatcher.atLeader(this.#route, { ...request, body: data }, run)
   }
 
   /** Serves a read-only transaction, from the local replica without a quorum if the client asks for that. */
@@ -72,7 +77,7 @@ export class StoreRequests {
     if (!(bytes instanceof Uint8Array)) throw malformed('command')
     const command = this.#access.clientCommand(decodeCommand(bytes), ref)
     if (command.type !== 'txn') throw malformed('transaction')
-    const host = this.#gate.host
+    const host = this.#dispatcher.host
     host.readTxn(command, consistencyFrom(consistency), (error, reply) =>
       this.#replies.reply(request.id, error, () => {
         this.#access.authorizeCommand(command, ref, host.model)
@@ -89,8 +94,8 @@ export class StoreRequests {
     validateRange(requested)
     const range = this.#access.clientRange(requested, ref)
     const check = (): void => this.#access.authorizeRead(range, ref, 'range')
-    this.#gate.whenAllowed(request.id, check, () =>
-      this.#gate.host.range(range, consistencyFrom(consistency), (error, reply) =>
+    this.#dispatcher.whenAllowed(request.id, check, () =>
+      this.#dispatcher.host.range(range, consistencyFrom(consistency), (error, reply) =>
         this.#replies.reply(request.id, error, () => {
           // Check again against the state that was read, which includes any permission revoked before the read.
           check()
@@ -105,11 +110,11 @@ export class StoreRequests {
     const [wire, after, limit] = Array.isArray(body) ? (body as unknown[]) : []
     if (typeof after !== 'number' || typeof limit !== 'number') throw malformed('request to list leases')
     const consistency = consistencyFrom(wire)
-    this.#gate.whenAllowed(
+    this.#dispatcher.whenAllowed(
       id,
       () => this.#access.authorizeLease(ref),
       () =>
-        this.#gate.host.leases({ after, limit }, consistency, (error, page) =>
+        this.#dispatcher.host.leases({ after, limit }, consistency, (error, page) =>
           this.#replies.reply(id, error, () =>
             page === undefined
               ? null
@@ -127,21 +132,23 @@ export class StoreRequests {
     validateRenewals(leases)
     const check = (): void => this.#access.authorizeLease(request.ref)
     const renew = (): void =>
-      this.#gate.host.keepLeasesAlive(leases, (error, results = []) => {
+      this.#dispatcher.host.keepLeasesAlive(leases, (error, results = []) => {
         const single = results[0]
         if (Array.isArray(body)) this.#replies.reply(request.id, error, () => results.map(encodeRenewal))
         else if (single instanceof AlthingError) this.#replies.fail(request.id, single)
         else
           this.#replies.reply(request.id, error, () => (single === undefined ? null : encodeRenewal(single)))
       })
-    this.#gate.atLeader(this.#route, request, () => this.#gate.whenAllowed(request.id, check, renew))
+    this.#dispatcher.atLeader(this.#route, request, () =>
+      this.#dispatcher.whenAllowed(request.id, check, renew),
+    )
   }
 
   watch({ id, body, ref }: OwnedRequest): void {
     const range = this.#access.clientRange(decodeWatchRequest(body), ref)
     const check = (): void => this.#access.authorizeRead(range, ref, 'watch')
     const mayWrite = this.#access.mayWrite(ref)
-    this.#gate.follow(id, check, (isCancelled, started) => {
+    this.#dispatcher.follow(id, check, (isCancelled, started) => {
       const parts = {
         push: (part: WatchBatch) => this.#replies.push(id, encodedFirstParts(shownBatch(part, mayWrite))),
         fail: (error: AlthingError) => {
@@ -153,7 +160,7 @@ export class StoreRequests {
         push: (batch: WatchBatch) => this.#replies.push(id, encodedPartsOf(shownBatch(batch, mayWrite))),
         parts,
       }
-      this.#gate.host.watch(range, sink, isCancelled, started)
+      this.#dispatcher.host.watch(range, sink, isCancelled, started)
     })
   }
 }

@@ -17,7 +17,7 @@ export function* partsOf(batch: WatchBatch): Iterable<readonly [boolean, Wire]> 
   } else yield [true, encodeWatchBatch(batch)]
 }
 
-// Only a cache. It is not a field of the batch, because embedded stores hand the same batches to users.
+// A cache of each batch's encoding. It is no field of the batch, because embedded stores hand batches to users.
 const encodings = new WeakMap<WatchBatch, readonly Uint8Array[]>()
 
 /**

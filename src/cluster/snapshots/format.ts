@@ -109,14 +109,14 @@ function versionFor({ outgoingVoters = [], learners = [] }: Configuration): numb
 
 export function encodeBlockHeader(
   layout: SnapshotLayout,
-  number: number,
+  blockNumber: number,
   data: Uint8Array,
   isLast: boolean,
 ): Buffer {
   const bytes = Buffer.allocUnsafe(blockHeaderBytes)
-  const word = (data.byteLength | (isLast ? lastFlag : 0)) >>> 0
-  bytes.writeUInt32LE(word, 0)
-  bytes.writeUInt32LE(blockCrc(layout, number, word, data), 4)
+  const lengthAndFlag = (data.byteLength | (isLast ? lastFlag : 0)) >>> 0
+  bytes.writeUInt32LE(lengthAndFlag, 0)
+  bytes.writeUInt32LE(blockCrc(layout, blockNumber, lengthAndFlag, data), 4)
   return bytes
 }
 
@@ -126,22 +126,23 @@ export interface Block {
 }
 
 /** Decodes the block at the start of `bytes`, or returns a string that describes the damage. */
-export function decodeBlock(layout: SnapshotLayout, number: number, bytes: Buffer): Block | string {
+export function decodeBlock(layout: SnapshotLayout, blockNumber: number, bytes: Buffer): Block | string {
   if (bytes.length < blockHeaderBytes) return 'the file ends inside a block'
-  const word = bytes.readUInt32LE(0)
-  const isLast = word >= lastFlag
-  const length = isLast ? word - lastFlag : word
+  const lengthAndFlag = bytes.readUInt32LE(0)
+  const isLast = lengthAndFlag >= lastFlag
+  const length = isLast ? lengthAndFlag - lastFlag : lengthAndFlag
   if (length > layout.blockBytes || (!isLast && length < layout.blockBytes)) {
     return 'a block has a length that is not allowed'
   }
   if (bytes.length < blockHeaderBytes + length) return 'the file ends inside a block'
   const data = bytes.subarray(blockHeaderBytes, blockHeaderBytes + length)
-  if (blockCrc(layout, number, word, data) !== bytes.readUInt32LE(4)) return 'a block has a checksum mismatch'
+  if (blockCrc(layout, blockNumber, lengthAndFlag, data) !== bytes.readUInt32LE(4))
+    return 'a block has a checksum mismatch'
   return { data, isLast }
 }
 
-export function blockOffset(layout: SnapshotLayout, number: number): number {
-  return layout.blocksOffset + number * (blockHeaderBytes + layout.blockBytes)
+export function blockOffset(layout: SnapshotLayout, blockNumber: number): number {
+  return layout.blocksOffset + blockNumber * (blockHeaderBytes + layout.blockBytes)
 }
 
 export function sameMeta(a: SnapshotMeta, b: SnapshotMeta): boolean {
@@ -153,9 +154,14 @@ function headerCrc(bytes: Buffer): number {
 }
 
 /** The seed binds a block to its file and position, so a block from anywhere else fails the check. */
-function blockCrc(layout: SnapshotLayout, number: number, word: number, data: Uint8Array): number {
+function blockCrc(
+  layout: SnapshotLayout,
+  blockNumber: number,
+  lengthAndFlag: number,
+  data: Uint8Array,
+): number {
   const position = Buffer.allocUnsafe(8)
-  position.writeUInt32LE(number >>> 0, 0)
-  position.writeUInt32LE(word, 4)
+  position.writeUInt32LE(blockNumber >>> 0, 0)
+  position.writeUInt32LE(lengthAndFlag, 4)
   return crc32(data, crc32(position, layout.headerCrc))
 }

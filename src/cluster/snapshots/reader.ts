@@ -40,7 +40,7 @@ export class SnapshotFileReader implements SnapshotReader {
   readonly #path: string
   readonly #layout: SnapshotLayout
   readonly #onClose: () => Promise<void>
-  #checkedBlock = -1
+  #lastVerifiedBlock = -1
   #isClosed = false
 
   private constructor(
@@ -84,11 +84,12 @@ export class SnapshotFileReader implements SnapshotReader {
     this.#checkOpen()
     const end = Math.min(offset + length, this.size)
     if (end <= offset) return new Uint8Array(0)
+    // The peer gets the raw bytes, so first verify each block that they touch.
     const stride = blockHeaderBytes + this.#layout.blockBytes
     const first = Math.max(0, Math.floor((offset - this.#layout.blocksOffset) / stride))
     for (let number = first; blockOffset(this.#layout, number) < end; number++) {
-      if (number !== this.#checkedBlock) await this.#readBlock(number)
-      this.#checkedBlock = number
+      if (number !== this.#lastVerifiedBlock) await this.#readBlock(number)
+      this.#lastVerifiedBlock = number
     }
     return this.#file.read(offset, end - offset)
   }

@@ -7,6 +7,7 @@ import { ContentDigest } from './content-digest.ts'
 import { sameMeta } from './format.ts'
 import { SnapshotFileReader } from './reader.ts'
 
+/** Whether enough members confirm a snapshot with this digest. Only PBFT asks for that, since its peers may lie. */
 type Vouch = (digest: Uint8Array) => boolean
 
 /** Receives a snapshot from a peer. Concurrent calls take effect in call order. */
@@ -85,11 +86,11 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
 
   async #store(offset: number, data: Uint8Array): Promise<number> {
     this.#assertNotEnded()
-    const skipped = this.#received - offset
-    if (skipped < 0 || skipped >= data.byteLength) return this.#received
+    const knownBytes = this.#received - offset
+    if (knownBytes < 0 || knownBytes >= data.byteLength) return this.#received
     const file = await this.#open()
-    await this.#options.latch.guardNew(() => file.write(this.#received, [data.subarray(skipped)]))
-    this.#received += data.byteLength - skipped
+    await this.#options.latch.guardNew(() => file.write(this.#received, [data.subarray(knownBytes)]))
+    this.#received += data.byteLength - knownBytes
     return this.#received
   }
 

@@ -8,7 +8,7 @@ import { SnapshotFileReader, type SnapshotReader } from './reader.ts'
 import { SnapshotFileReceiver, type SnapshotReceiver } from './receiver.ts'
 import { SnapshotFileWriter } from './writer.ts'
 
-const pattern = /^(snapshot-\d{16}-\d{16})\.(?:snap|state)$/
+const fileNamePattern = /^(snapshot-\d{16}-\d{16})\.(?:snap|state)$/
 
 export type SnapshotSuffix = '.snap' | '.state'
 
@@ -16,12 +16,13 @@ export type SnapshotSuffix = '.snap' | '.state'
 export class SnapshotStore {
   readonly #disk: Disk
   readonly #directory: string
+  /** Runs disk writes. After one has failed, it refuses all further ones. `guardNew` tolerates a full disk. */
   readonly #latch: FailureLatch
   readonly #blockBytes: number
-  readonly #saved: (meta: SnapshotMeta) => void
+  readonly #onSaved: (meta: SnapshotMeta) => void
   /** The number of open readers, by file name. */
   readonly #readers = new Map<string, number>()
-  #names: string[] = []
+  #fileNames: string[] = []
   #suffix: SnapshotSuffix = '.snap'
   #temporaries = 0
   readonly #saving = new Set<Promise<void>>()
@@ -37,7 +38,7 @@ export class SnapshotStore {
     blockBytes: number = blockBytesDefault,
     saved: (meta: SnapshotMeta) => void = () => {},
   ) {
-    this.#saved = saved
+    this.#onSaved = saved
     this.#disk = disk
     this.#directory = directory
     this.#latch = latch
@@ -48,7 +49,7 @@ export class SnapshotStore {
   async useSuffix(suffix: SnapshotSuffix): Promise<void> {
     this.#suffix = suffix
     for (const name of await this.#disk.list(this.#directory)) {
-      const wanted = name.replace(pattern, `$1${suffix}`)
+      const wanted = name.replace(fileNamePattern, `$1${suffix}`)
       if (wanted !== name)
         await this.#disk.rename(`${this.#directory}/${name}`, `${this.#directory}/${wanted}`)
     }
@@ -56,12 +57,12 @@ export class SnapshotStore {
 
   /** Lists the files, and returns the newest one's metadata. Throws `corrupt` if its header is damaged. */
   async load(): Promise<SnapshotMeta | undefined> {
-    this.#names = (await this.#disk.list(this.#directory)).filter((name) => pattern.test(name))
+    this.#fileNames = (await this.#disk.list(this.#directory)).filter((name) => fileNamePattern.test(name))
     const reader = await this.open()
     try {
-      if (reader !== undefined && !this.#names.at(-1)?.startsWith(baseName(reader.meta))) {
+      if (reader !== undefined && !this.#fileNames.at(-1)?.startsWith(baseName(reader.meta))) {
         throw corruptFile(
-          `${this.#directory}/${this.#names.at(-1)}`,
+          `${this.#directory}/${this.#fileNames.at(-1)}`,
           0,
           'the file contains a different snapshot than its name says',
         )
@@ -111,7 +112,7 @@ export class SnapshotStore {
   }
 
   async open(): Promise<SnapshotReader | undefined> {
-    const name = this.#names.at(-1)
+    const name = this.#fileNames.at(-1)
     if (name === undefined) return undefined
     // Count the reader before the first await, so that a save that ends meanwhile keeps the file.
     this.#readers.set(name, (this.#readers.get(name) ?? 0) + 1)
@@ -148,7 +149,7 @@ export class SnapshotStore {
   #install(temporaryPath: string, meta: SnapshotMeta): Promise<void> {
     return this.#inOrder(async () => {
       const name = baseName(meta) + this.#suffix
-      const newest = this.#names.at(-1)
+      const newest = this.#fileNames.at(-1)
       if (newest !== undefined && name < newest) {
         // A newer snapshot was installed while this one was being written.
         await this.#disk.remove(temporaryPath)
@@ -156,17 +157,17 @@ export class SnapshotStore {
       }
       await this.#latch.guardNew(() => this.#disk.rename(temporaryPath, `${this.#directory}/${name}`))
       await this.#disk.syncDirectory(this.#directory)
-      if (newest !== name) this.#names.push(name)
-      this.#saved(meta)
+      if (newest !== name) this.#fileNames.push(name)
+      this.#onSaved(meta)
       await this.#removeOlder()
     })
   }
 
   async #removeOlder(): Promise<void> {
-    const newest = this.#names.at(-1)
-    const unread = this.#names.filter((name) => name !== newest && !this.#readers.has(name))
+    const newest = this.#fileNames.at(-1)
+    const unread = this.#fileNames.filter((name) => name !== newest && !this.#readers.has(name))
     for (const name of unread) await this.#disk.remove(`${this.#directory}/${name}`)
-    this.#names = this.#names.filter((name) => !unread.includes(name))
+    this.#fileNames = this.#fileNames.filter((name) => !unread.includes(name))
   }
 
   async #release(name: string): Promise<void> {
@@ -178,7 +179,7 @@ export class SnapshotStore {
     this.#readers.delete(name)
     // After a close, the folder may belong to another store, with a file of the same name.
     if (this.#isClosed || this.#latch.failed) return
-    if (name !== this.#names.at(-1)) await this.#inOrder(() => this.#removeOlder())
+    if (name !== this.#fileNames.at(-1)) await this.#inOrder(() => this.#removeOlder())
   }
 
   #temporaryPath(kind: string): string {

@@ -48,12 +48,12 @@ export class StreamedSnapshot implements SnapshotSource {
     }
     this.#dropBefore(offset - this.#rewindBytes)
     let at = this.#start
-    const wanted = this.#buffered.map((part) => {
+    const overlaps = this.#buffered.map((part) => {
       const from = offset - at
       at += part.byteLength
       return part.subarray(Math.max(0, from), Math.max(0, from + length))
     })
-    return Buffer.concat(wanted)
+    return Buffer.concat(overlaps)
   }
 
   async close(): Promise<void> {

@@ -8,10 +8,12 @@ export const minCacheBytes = 1024
 export const cacheShares = {
   /** Recent changes are flushed once they reach this size. */
   flush: 1 / 4,
-  /** Writers may change this much as a checkpoint begins, rising to `changedLast`, so they slow down but never stop. */
+  /**
+   * During a checkpoint and its flush, writers wait once their changes pass a limit, which rises from first to last.
+   */
   changedFirst: 1 / 8,
   changedLast: 3 / 8,
-  /** While the changes stay below this rising limit, the checkpoint and the flush pause to leave time for writers. */
+  /** Below this second rising limit, the checkpoint and the flush pause now and then, to leave time for writers. */
   unhurriedFirst: 1 / 32,
   unhurriedLast: 1 / 6,
   /** A store moves to disk once its history is this large, even with few keys. Busy queues of small jobs stay below. */

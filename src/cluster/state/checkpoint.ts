@@ -17,7 +17,7 @@ import { checkpointFormat, snapshotMagic } from '../../core/model/snapshot.ts'
 import type { PageIds } from './history-files.ts'
 import type { StateReader } from './state-form.ts'
 
-/** Format 3, which is still read, lacks the last three kinds of record. */
+/** The format that is written. Format 3, which is still read, lacks the last three kinds of record. */
 const format = checkpointFormat
 const kinds = {
   header: 1,

@@ -31,7 +31,7 @@ export interface DiskStateEvents {
 }
 
 /** The share of `#progress` that the checkpoint accounts for. The flush is the rest. */
-const savingShare = 1 / 3
+const checkpointShare = 1 / 3
 /** The most to copy back into memory in one go, which takes about a tenth of a second. */
 const maxCopiedAtOnceBytes = 6 * 1024 * 1024
 const maxLargeDeleteBytes = 1024 * 1024
@@ -49,7 +49,7 @@ export class DiskState {
   readonly cacheBytes: number
   readonly #world: World
   readonly #folder: GroupFiles
-  readonly #form: StateForm
+  readonly #model: StateForm
   /** Serializes all work that opens, closes or removes engines. */
   readonly #steps = new InOrder()
   readonly #pace: FlushPace
@@ -57,12 +57,12 @@ export class DiskState {
   #files: KeyFiles | undefined
   /** Files that the model no longer reads, but that the newest snapshot file may still refer to. */
   #retired: KeyFiles[] = []
-  /** The layer of changes that is frozen for a checkpoint, and is not being flushed yet. */
+  /** The changes that were frozen for a checkpoint, and whose flush has not begun yet. */
   #sealed: SealedLayer | undefined
   /** Resolves with whether the last flush succeeded. It never rejects. */
   #flushed = Promise.resolve(true)
   #isFlushing = false
-  #isSaving = false
+  #isWritingCheckpoint = false
   #isSettling = false
   /** The ID of the first history page that the last checkpoint lists. */
   #neededPageId = 0
@@ -72,7 +72,8 @@ export class DiskState {
   #historyAtPhaseStart = 0
   #needsSnapshot = false
   #hasMoved = false
-  #mayCreate = true
+  /** False from an attempt to move to disk until the next snapshot, so that a failing one is not repeated at once. */
+  #mayMoveToDisk = true
   #hasEngine = true
   #isClosed = false
 
@@ -93,7 +94,7 @@ export class DiskState {
   private constructor(world: World, folder: GroupFiles, form: StateForm, cacheBytes: number) {
     this.#world = world
     this.#folder = folder
-    this.#form = form
+    this.#model = form
     this.#pace = new FlushPace(world)
     form.keys().largeDeleteBytes = Math.min(maxLargeDeleteBytes, cacheBytes / 8)
     this.cacheBytes = cacheBytes
@@ -126,7 +127,7 @@ export class DiskState {
       snapshotSaved: () => this.saved(),
       isSnapshotDue: () => this.isSnapshotDue,
       // The newest snapshot file may be a checkpoint, which is useless to another member.
-      wholeState: () => (this.isOnDisk || this.#retired.length > 0 ? this.#form.snapshot() : undefined),
+      wholeState: () => (this.isOnDisk || this.#retired.length > 0 ? this.#model.snapshot() : undefined),
       load: (chunks) => this.load(chunks),
     }
   }
@@ -139,14 +140,14 @@ export class DiskState {
     )
   }
 
-  /** Whether changes come faster than they are flushed, so that writers must wait. */
+  /** Whether writers must wait for the disk. They may run ahead by a share of the cache that grows with `#progress`. */
   get isBehind(): boolean {
     const { changedFirst, changedLast } = cacheShares
-    if (!this.#isSaving && !this.#isFlushing) return false
+    if (!this.#isWritingCheckpoint && !this.#isFlushing) return false
     const share = changedFirst + this.#progress * (changedLast - changedFirst)
     if (this.#changedBytes > share * this.cacheBytes) return true
     // Keys that are rewritten, or soon deleted, leave few changes but a large history.
-    const phaseProgress = this.#isSaving ? this.#progress / savingShare : this.#progress
+    const phaseProgress = this.#isWritingCheckpoint ? this.#progress / checkpointShare : this.#progress
     const growth = changedFirst + phaseProgress * cacheShares.historyGrowth
     return (
       this.#throttlingHistoryBytes >
@@ -160,16 +161,16 @@ export class DiskState {
       const loaded = await loadState(chunks, {
         world: this.#world,
         cacheBytes: this.cacheBytes,
-        reader: this.#form.reader(),
-        createFiles: () => this.#create(),
-        openFiles: (number) => this.#open(number, false),
+        reader: this.#model.reader(),
+        createFiles: () => this.#createFiles(),
+        openFiles: (number) => this.#openFiles(number, false),
         isWanted: () => !this.#isClosed,
       })
       const { adopt, files, unflushed, isImported = false, isLeaving = false } = loaded
       adopt()
-      this.#retire()
+      this.#retireFiles()
       this.#files = files
-      if (isLeaving) this.#retire()
+      if (isLeaving) this.#retireFiles()
       this.#hasMoved = isImported || isLeaving
       this.#needsSnapshot = this.#hasMoved
       this.#sealed = unflushed
@@ -184,21 +185,21 @@ export class DiskState {
 
   /** Loads keys from disk ahead of their use. See `FixedVersions.prefetch`. */
   prefetch(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined {
-    return this.#form.keys().versions.prefetch?.(keys, values)
+    return this.#model.keys().versions.prefetch?.(keys, values)
   }
 
   /** Call it after changes. It moves a store that has outgrown its cache to disk, and accounts for large deletes. */
   check(): void {
     if (this.isOnDisk) return this.#settleLargeDeletes()
     const fits =
-      this.#form.keys().versionBytes <= this.cacheBytes &&
+      this.#model.keys().versionBytes <= this.cacheBytes &&
       this.#historyBytes <= cacheShares.historyInMemory * this.cacheBytes
-    if (!this.#mayCreate || fits) return
-    this.#mayCreate = false
+    if (!this.#mayMoveToDisk || fits) return
+    this.#mayMoveToDisk = false
     this.#steps
       .run(async () => {
         if (this.isOnDisk || this.#isClosed) return
-        this.#files = await this.#create()
+        this.#files = await this.#createFiles()
         this.#needsSnapshot ||= this.isOnDisk
         if (this.isOnDisk)
           this.#world.logger.log(
@@ -218,18 +219,18 @@ export class DiskState {
 
   /** Freezes the content of the next snapshot file. Call {@link saved} once it is durable. Allows one at a time. */
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
-    const model = this.#form.keys()
+    const keys = this.#model.keys()
     this.#needsSnapshot = false
     if (this.#mayLeaveDisk) {
-      model.versions = runToEnd(copyToMemory(model.versions))
-      this.#retire()
+      keys.versions = runToEnd(copyToMemory(keys.versions))
+      this.#retireFiles()
     }
     const files = this.#files
-    if (files === undefined) return this.#form.snapshot()
-    const layered = layOver(model, files)
+    if (files === undefined) return this.#model.snapshot()
+    const layered = layOver(keys, files)
     if (this.#sealed !== undefined) layered.unseal(this.#sealed)
     this.#sealed = layered.seal()
-    const checkpoint = new PendingCheckpoint(this.#form, files, this.#sealed.layer.changes)
+    const checkpoint = new PendingCheckpoint(this.#model, files, this.#sealed.layer.changes)
     this.#neededPageId = checkpoint.neededPageId
     return this.#writeCheckpoint(this.#flushed, checkpoint)
   }
@@ -241,10 +242,12 @@ export class DiskState {
 
   /** Flushes the changes in the newest snapshot file, and removes the engines that it does not refer to. */
   #afterSnapshotSaved(unreferenced: readonly KeyFiles[]): void {
-    this.#mayCreate = this.#hasEngine
+    this.#mayMoveToDisk = this.#hasEngine
     if (this.#files !== undefined && this.#sealed !== undefined) this.#flush(this.#files, this.#sealed)
     this.#sealed = undefined
-    this.#files?.history.sweep(this.#neededPageId).catch((cause: unknown) => this.#failUnlessGone(cause))
+    this.#files?.history
+      .sweep(this.#neededPageId)
+      .catch((cause: unknown) => this.#failUnlessFilesClosed(cause))
     this.#steps
       .run(async () => {
         for (const files of unreferenced) await files.close()
@@ -253,36 +256,37 @@ export class DiskState {
       .catch((cause: unknown) => this.#fail(cause))
   }
 
-  /** Reads the keys of large deletes in the background, to correct the size and the hash, unless a checkpoint does. */
+  /** A large delete does not read its keys. This reads them in the background, to correct the store's size and hash. */
   #settleLargeDeletes(): void {
-    const { sums } = this.#form.keys()
-    if (this.#isSettling || this.#isSaving || sums.isSettled) return
+    const { sums } = this.#model.keys()
+    if (this.#isSettling || this.#isWritingCheckpoint || sums.isSettled) return
     this.#isSettling = true
-    const isWanted = (): boolean => !this.#isClosed && !this.#isSaving && this.#form.keys().sums === sums
+    const isWanted = (): boolean =>
+      !this.#isClosed && !this.#isWritingCheckpoint && this.#model.keys().sums === sums
     runInSlices(this.#world, sums.settle(), isWanted).then(
       () => {
         this.#isSettling = false
         if (!this.#isClosed) this.#settleLargeDeletes()
         this.#reportIfEmptied()
       },
-      (cause: unknown) => this.#failUnlessGone(cause),
+      (cause: unknown) => this.#failUnlessFilesClosed(cause),
     )
   }
 
   get #mayLeaveDisk(): boolean {
-    const { sums, versionBytes } = this.#form.keys()
+    const { sums, versionBytes } = this.#model.keys()
     return (
       this.isOnDisk &&
       sums.isSettled &&
       versionBytes < Math.min(cacheShares.small * this.cacheBytes, maxCopiedAtOnceBytes) &&
       this.#historyBytes <= this.cacheBytes &&
-      this.#form.history?.().needsDisk !== true
+      this.#model.history?.().needsDisk !== true
     )
   }
 
   /** The size of the history that is in memory. */
   get #historyBytes(): number {
-    return this.#form.history?.().recordBytes ?? 0
+    return this.#model.history?.().recordBytes ?? 0
   }
 
   /** Called after background work, since an emptied store must free its files even if no write follows. */
@@ -292,11 +296,11 @@ export class DiskState {
 
   /** The size of the history in memory without large deletes, which must not hold up writers. */
   get #throttlingHistoryBytes(): number {
-    return this.#form.history?.().listedBytes ?? 0
+    return this.#model.history?.().listedBytes ?? 0
   }
 
   get #changedBytes(): number {
-    const { versions } = this.#form.keys()
+    const { versions } = this.#model.keys()
     return versions instanceof LayeredVersions ? versions.changes.bytes : 0
   }
 
@@ -310,21 +314,21 @@ export class DiskState {
         "could not take a snapshot: the store's key files were replaced meanwhile, or cannot be written",
       )
     await checkpoint.checkRoom(this.#folder)
-    this.#isSaving = true
+    this.#isWritingCheckpoint = true
     this.#historyAtPhaseStart = this.#throttlingHistoryBytes
     try {
       for await (const chunk of checkpoint.chunks(this.#world)) {
-        await this.#advanceAndPause(savingShare * checkpoint.progress)
+        await this.#advanceAndPause(checkpointShare * checkpoint.progress)
         yield chunk
       }
     } catch (cause) {
-      this.#failUnlessGone(cause)
+      this.#failUnlessFilesClosed(cause)
       throw this.#isClosed ? closedError() : cause
     } finally {
-      this.#isSaving = false
+      this.#isWritingCheckpoint = false
       this.#historyAtPhaseStart = this.#throttlingHistoryBytes
       this.#settleLargeDeletes()
-      this.#advance(savingShare)
+      this.#advance(checkpointShare)
     }
   }
 
@@ -343,7 +347,7 @@ export class DiskState {
 
   #flush(files: KeyFiles, sealed: SealedLayer): void {
     this.#isFlushing = true
-    this.#progress = savingShare
+    this.#progress = checkpointShare
     const ended = (isFlushed: boolean): boolean => {
       if (this.#files === files) this.#isFlushing = false
       this.#events?.caughtUp()
@@ -351,7 +355,7 @@ export class DiskState {
       return isFlushed
     }
     this.#flushed = files
-      .flush(sealed, (share) => this.#advanceAndPause(savingShare + share * (1 - savingShare)))
+      .flush(sealed, (share) => this.#advanceAndPause(checkpointShare + share * (1 - checkpointShare)))
       .then(
         () => ended(true),
         (cause: unknown) => {
@@ -361,7 +365,7 @@ export class DiskState {
       )
   }
 
-  #retire(): void {
+  #retireFiles(): void {
     if (this.#files !== undefined) this.#retired.push(this.#files)
     this.#files = undefined
     this.#neededPageId = 0
@@ -370,10 +374,10 @@ export class DiskState {
     this.#isFlushing = false
   }
 
-  async #create(): Promise<KeyFiles | undefined> {
+  async #createFiles(): Promise<KeyFiles | undefined> {
     if (!this.#hasEngine) return undefined
     try {
-      return await this.#open(await this.#removeUnused(), true)
+      return await this.#openFiles(await this.#removeUnused(), true)
     } catch (error) {
       if (!isAlthingError(error, 'missing-guarantee')) throw error
       this.#hasEngine = false
@@ -384,7 +388,7 @@ export class DiskState {
     }
   }
 
-  #open(number: number, isNew: boolean): Promise<KeyFiles> {
+  #openFiles(number: number, isNew: boolean): Promise<KeyFiles> {
     const { disk, directory } = this.#folder
     const { cacheBytes } = this
     const converting = (keys: number): void => {
@@ -402,7 +406,7 @@ export class DiskState {
     return removeEngines(this.#folder.disk, this.#folder.directory, kept)
   }
 
-  #failUnlessGone(cause: unknown): void {
+  #failUnlessFilesClosed(cause: unknown): void {
     if (!isAlthingError(cause, 'unavailable')) this.#fail(cause)
   }
 

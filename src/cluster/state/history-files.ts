@@ -58,10 +58,13 @@ export class HistoryFiles {
   /** Opens the pages that a checkpoint lists. */
   async open(ids: PageIds, pages: readonly HistoryPage[]): Promise<StoredHistory> {
     this.ids = ids
-    return this.#storedOf(await this.#use(async (engine) => engine), pages)
+    return this.#storedHistory(await this.#withEngine(async (engine) => engine), pages)
   }
 
-  /** The newest revision that should move to disk, or 0. All large deletes move, as the flush drops their versions. */
+  /**
+   * Returns the revision up to which history should move to disk, or 0.
+   * A large delete (`removals`) always moves, because the flush drops the versions that it removed.
+   */
   dueRevision(history: History): number {
     const share = history.stored.pages.length > 0 ? cacheShares.spilledHistory : cacheShares.history
     const keptBytes = share * this.#options.cacheBytes
@@ -81,7 +84,7 @@ export class HistoryFiles {
     const pages = [...history.stored.pages]
     const events = history.after(0).events(everyKey, 0, revision)
     for (const pageEvents of inPages(events, Math.min(maxPageBytes, this.#options.cacheBytes / 8))) {
-      yield await this.#use(async (engine) => {
+      yield await this.#withEngine(async (engine) => {
         const { page, content } = encodePage(this.ids.nextId, pageEvents)
         this.ids = { ...this.ids, nextId: page.id + 1 }
         pages.push(page)
@@ -89,9 +92,9 @@ export class HistoryFiles {
         return page.bytes
       })
     }
-    await this.#use(async (engine) => {
+    await this.#withEngine(async (engine) => {
       await engine.settle()
-      history.moved(revision, this.#storedOf(engine, pages))
+      history.moved(revision, this.#storedHistory(engine, pages))
     })
   }
 
@@ -108,7 +111,7 @@ export class HistoryFiles {
       this.ids = { ...this.ids, firstId: end }
       return true
     }
-    while (this.#engine !== undefined && (await this.#use(dropGroup)));
+    while (this.#engine !== undefined && (await this.#withEngine(dropGroup)));
   }
 
   /** Idempotent. */
@@ -121,7 +124,7 @@ export class HistoryFiles {
   }
 
   /** Runs `work` with the engine, one call at a time. Rejects with `unavailable` once closed. */
-  #use<T>(work: (engine: StorageEngine) => Promise<T>): Promise<T> {
+  #withEngine<T>(work: (engine: StorageEngine) => Promise<T>): Promise<T> {
     return this.#steps.run(async () => {
       if (this.#isClosed) throw noLongerOnDisk()
       try {
@@ -147,7 +150,7 @@ export class HistoryFiles {
     return await disk.openEngine(this.#folder, isNew)
   }
 
-  #storedOf(engine: StorageEngine, pages: readonly HistoryPage[]): StoredHistory {
+  #storedHistory(engine: StorageEngine, pages: readonly HistoryPage[]): StoredHistory {
     const view = engine.view(pages[0]?.id ?? this.ids.nextId)
     return { pages, read: (page) => this.#read(view, page) }
   }
@@ -206,6 +209,7 @@ function* inPages(events: Iterable<WatchEvent>, maxBytes: number): Generator<Wat
 }
 
 function encodePage(id: number, events: readonly WatchEvent[]): { page: HistoryPage; content: Uint8Array } {
+  // The size is only a first guess.
   const writer = new BinaryWriter(384 * events.length)
   const sums = { created: 0, deleted: 0, bytes: 0 }
   for (const event of events) {

@@ -26,14 +26,17 @@ export function readHead(index: EngineView): BinaryReader {
 }
 
 /**
- * The in-memory root of the index of a store's keys on disk, as of one flush. It lists the sections, which each
- * locate a run of keys (see `key-records.ts`). `ranks[i]` keys come before section `i`. No section is empty.
+ * The in-memory root of the index of a store's keys on disk, as of one flush. It lists the sections. Each section
+ * covers a run of keys, and has one row per key with its value's address (see `key-records.ts`). `ranks[i]` keys come
+ * before section `i`. No section is empty.
  */
 export class KeyDirectory {
   readonly flushes: number
   readonly segments: Segments
   readonly sections: SectionHandle[] = []
-  /** For each section, the rows changed since it was written, oldest first. They spare an update a rewrite. */
+  /**
+   * For each section, the rows changed since it was written, oldest first. So an update need not rewrite the section.
+   */
   readonly patches: Buffer[] = []
   readonly ranks: number[] = [0]
   /** True right after a conversion, when records of the first format may be left in the engines. */
@@ -56,7 +59,7 @@ export class KeyDirectory {
     const directory = new KeyDirectory(flushes, Segments.read(head))
     directory.isConverted = isConverted
     for (let part = 0; part < parts; part++) {
-      const [name, seed] = directory.#part(part)
+      const [name, seed] = directory.#partNameAndSeed(part)
       for (const reader = readerOf(checked(index.get(name), seed)); !reader.isAtEnd; ) {
         const firstKey = reader.byteString()
         const keyCount = reader.uint()
@@ -116,7 +119,7 @@ export class KeyDirectory {
         writer.uint(address)
         writer.bytes(sectionPatches)
       }
-      const [name, seed] = this.#part(first / sectionsPerPart)
+      const [name, seed] = this.#partNameAndSeed(first / sectionsPerPart)
       yield [name, seal(recordOf(writer), seed)]
     }
   }
@@ -131,7 +134,7 @@ export class KeyDirectory {
     return [headName, seal(recordOf(writer), crc32(headName))]
   }
 
-  #part(part: number): readonly [name: string, seed: number] {
+  #partNameAndSeed(part: number): readonly [name: string, seed: number] {
     const name = `d${this.flushes % 2}${part}`
     return [name, crc32(name, this.flushes >>> 0)]
   }

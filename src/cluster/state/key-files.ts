@@ -36,10 +36,13 @@ export interface KeyFilesOptions {
 type OnProgress = (share: number) => Promise<void> | undefined
 
 const convertedAtOnceBytes = 24 * 1024 * 1024
-/** A flush waits until this many dead segments have been dropped, which is more than it adds. */
+/** A flush waits until this many dead segments (without live records) are dropped, which is more than it adds. */
 const minDropped = 4
 
-/** A store's keys on disk: two storage engines, and the flushes that change them. `key-records.ts` has the layout. */
+/**
+ * A store's keys on disk, in two storage engines: `values` has the records, and `index` the directory that locates
+ * them. A flush appends the recent changes in new segments, and then replaces the directory. See `key-records.ts`.
+ */
 export class KeyFiles {
   readonly number: number
   readonly history: HistoryFiles
@@ -136,8 +139,8 @@ export class KeyFiles {
 
   async #load(): Promise<void> {
     const index = this.#index.view(0)
-    const first = readFirstFormat(this.#stored.options.values, index)
-    if (first !== undefined) await this.#convert(first)
+    const firstFormat = readFirstFormat(this.#stored.options.values, index)
+    if (firstFormat !== undefined) await this.#convert(firstFormat)
     else this.#stored = this.#storedAt(KeyDirectory.read(index))
     if (this.#stored.options.directory.isConverted) await dropFirstFormat(this.#values, this.#index)
   }
@@ -175,7 +178,7 @@ export class KeyFiles {
       assert(directory.keyCount === layer.size, 'the pages list every key', { keys: layer.size })
       await this.#commit(directory)
       place.versions = this.#stored
-      this.#dropping = this.#dropAll(directory.segments.dead)
+      this.#dropping = this.#dropDeadSegments(directory.segments.dead)
     } catch (error) {
       const isNewDamage = isAlthingError(error, 'corrupt') && !(error instanceof UnreadableKeys)
       throw isNewDamage ? damage(this.#options, error) : error
@@ -207,7 +210,7 @@ export class KeyFiles {
   }
 
   /** Drops dead segments, and removes them from `dead`. It stops early for a waiting flush, and resumes after that. */
-  async #dropAll(dead: Set<DeadSegment>): Promise<void> {
+  async #dropDeadSegments(dead: Set<DeadSegment>): Promise<void> {
     const allowedToRemain = dead.size - minDropped
     for (const segment of dead) {
       if (this.isClosed || (this.#isFlushWaiting && dead.size <= allowedToRemain)) return

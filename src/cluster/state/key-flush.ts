@@ -15,9 +15,10 @@ const maxWriteSteps = 192
 const maxWriteBytes = 256 * 1024
 
 /**
- * Computes the records that one flush writes to a store's key files. First come the versions, then the pages and
- * sections, which are replaced sooner and so get their own segment. The old records stay intact for readers of the
- * old directory. The same changes always give the same records, so a flush can be repeated after a crash.
+ * Computes the records that one flush writes to a store's key files (see `key-records.ts`). First come the versions:
+ * keys with their values. Then come the pages and sections that index them, which are replaced sooner and so get
+ * their own segment. The old records stay intact for readers of the old directory. The same changes always give the
+ * same records, so a flush can be repeated after a crash.
  */
 export class KeyFlush {
   /** The new directory, which is complete once {@link writes} has ended. */
@@ -25,13 +26,13 @@ export class KeyFlush {
   readonly #old: StoredVersions
   readonly #changes: Changes
   readonly #removed: Iterable<ByteString>
-  /** The patches of each old section, including this flush's. */
+  /** For each old section, its patches: the rows that point to a newer version. This flush's are included. */
   readonly #patches: Buffer[]
-  /** Marks the segments whose live records are moved, so that their space can be freed. */
+  /** Has a 1 for each segment that garbage collection empties. Its live records are moved, to free its space. */
   readonly #victims: Uint8Array | undefined
   /** The new address of each changed row in the current section. */
   readonly #newRows = new Map<number, Address>()
-  #done = 0
+  #stepsDone = 0
 
   constructor(old: StoredVersions, changes: Changes, removed: Iterable<ByteString>, flushes: number) {
     const { segments, patches } = old.options.directory
@@ -47,7 +48,7 @@ export class KeyFlush {
   get progress(): number {
     const { added, updated } = this.#changes
     const listed = this.directory.keyCount / Math.max(1, this.#old.size + added.size)
-    const written = this.#done / Math.max(1, added.size + updated.size + this.#patches.length)
+    const written = this.#stepsDone / Math.max(1, added.size + updated.size + this.#patches.length)
     // Writing the versions counts as three quarters of the work, and listing their keys as the rest.
     return (3 * written + listed) / 4
   }
@@ -69,11 +70,11 @@ export class KeyFlush {
     const { segments } = this.directory
     const { added, updated } = this.#changes
     const updates = new Cursor(updated.values(), ({ key }) => key)
-    for (let sectionIndex = 0; sectionIndex < this.#patches.length; sectionIndex++, this.#done++) {
+    for (let sectionIndex = 0; sectionIndex < this.#patches.length; sectionIndex++, this.#stepsDone++) {
       const end = this.#old.options.directory.sections[sectionIndex + 1]?.firstKey
       while (updates.isBefore(end)) yield this.#update(sectionIndex, updates.take())
       if (this.#victims !== undefined) yield* this.#moveOutOf(this.#victims, sectionIndex)
-      yield this.#patch(sectionIndex)
+      yield this.#addPatches(sectionIndex)
     }
     const additions: (readonly [ByteString, Address])[] = []
     for (const kv of added.values()) yield void additions.push([kv.key, this.#append(kv)])
@@ -90,7 +91,7 @@ export class KeyFlush {
   }
 
   #append(kv: KeyValue): Address {
-    this.#done++
+    this.#stepsDone++
     return this.directory.segments.append(encodeVersion(kv), fingerprintOf(kv.key))
   }
 
@@ -116,7 +117,7 @@ export class KeyFlush {
     }
   }
 
-  #patch(sectionIndex: number): void {
+  #addPatches(sectionIndex: number): void {
     if (this.#newRows.size === 0) return
     const before = this.#patches[sectionIndex] as Buffer
     const patches = Buffer.allocUnsafeSlow(before.length + this.#newRows.size * pairBytes)

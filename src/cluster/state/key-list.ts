@@ -57,7 +57,10 @@ export class KeyList {
     return Math.max(0, this.#firstFrom(key, 1) - 1)
   }
 
-  /** A binary search that skips the prefix which `key` shares with both bounds, since neighbours share long ones. */
+  /**
+   * Finds the first key that is at least `key` (0) or above it (1). It skips the prefix that both bounds share with
+   * it.
+   */
   #firstFrom(key: ByteString, minDifference: 0 | 1): number {
     const { record } = this
     let low = 0

@@ -18,7 +18,7 @@ import type { KeyValue } from '../../core/contracts/store.ts'
 import { writeKeyValue } from '../../core/model/reply-codec.ts'
 
 export const checksumBytes = 4
-/** The CRC-32 of any bytes that end with their own CRC-32. */
+/** The CRC-32 of any bytes that end with their own CRC-32 is this constant, so one pass verifies a record. */
 const residue = 0x2144df1c
 
 /** Finishes a record, with room for the checksum that {@link seal} adds. */

@@ -14,7 +14,7 @@ export interface Page {
 /** The size of a row number (2 bytes) and an address: a page and its end row, or a patched row and its version. */
 export const pairBytes = 2 + addressBytes
 
-/** The offset of the segment's slot within an address. */
+/** The offset, within an address, of the slot that identifies the record's segment. */
 const slotAt = 4
 export const noRow = -1
 export const severalRows = -2
@@ -24,10 +24,11 @@ export function fingerprintOf(key: ByteString): number {
 }
 
 /**
- * One part of the index of a store's keys on disk. It locates the versions of about two thousand neighbouring keys,
- * in about seven bytes each. Row `i` holds the address of its `i`-th key's version.
+ * One part of the index of a store's keys on disk. It locates the versions (keys with their values) of about two
+ * thousand neighbouring keys, in about seven bytes each. Row `i` holds the address of its `i`-th key's version. An
+ * address includes 11 bits of the key's hash, its fingerprint, so a lookup rarely needs the keys themselves.
  *
- *     first key of each page | end row and address of each page | rows
+ * Its layout is: first key of each page | end row and address of each page | rows.
  */
 export class Section {
   readonly firstKeys: KeyList
@@ -74,11 +75,11 @@ export class Section {
   find(page: number, fingerprint: number): number {
     let found = noRow
     const { record } = this
-    const low = fingerprint & 0xff
+    const lowByte = fingerprint & 0xff
     const end = this.firstRow(page + 1)
     for (let row = this.firstRow(page); row < end; row++) {
       const at = this.#rowsAt + row * addressBytes
-      if (record[at] !== low || (wordAt(record, at) & fingerprintMask) !== fingerprint) continue
+      if (record[at] !== lowByte || (wordAt(record, at) & fingerprintMask) !== fingerprint) continue
       if (found !== noRow) return severalRows
       found = row
     }

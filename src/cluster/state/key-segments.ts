@@ -14,7 +14,7 @@ export const fingerprintMask = 2 ** fingerprintBits - 1
 
 const maxSlots = 2 ** 16
 const maxRecords = 2 ** 16
-/** The size of each class, with two per doubling. An address thus tells a record's size without a read. */
+/** The bytes of each size class: 32, 45, 64, 90, and so on. So an address tells a record's size without a read. */
 const classBytes = Array.from({ length: 32 }, (_, sizeClass) => (sizeClass % 2 ? 45 : 32) << (sizeClass >> 1))
 
 /** Segments may take this many times their live bytes. A lower factor would move more records per put. */
@@ -146,18 +146,20 @@ export class Segments {
     this.#segmentAt(address).liveBytes -= bytesOf(address)
   }
 
-  /** Marks the emptiest segments' slots for garbage collection. Returns `undefined` if there is little garbage. */
+  /**
+   * Picks the emptiest segments for garbage collection, as a 1 at each one's slot. `undefined` if little is garbage.
+   */
   chooseVictims(): Uint8Array | undefined {
     let live = 0
     for (const { liveBytes } of this.#bySlot.values()) live += liveBytes
-    const all = [...this.#bySlot].map(([slot, { records, bytes, liveBytes }]) => {
-      const counted = records === maxRecords ? bytes : Math.max(bytes, smallestShare * live)
-      return { slot, garbage: counted - liveBytes, liveShare: liveBytes / counted }
+    const scored = [...this.#bySlot].map(([slot, { records, bytes, liveBytes }]) => {
+      const countedBytes = records === maxRecords ? bytes : Math.max(bytes, smallestShare * live)
+      return { slot, garbage: countedBytes - liveBytes, liveShare: liveBytes / countedBytes }
     })
-    let excess = all.reduce((sum, { garbage }) => sum + garbage, 0) - (spaceFactor - 1) * live
+    let excess = scored.reduce((sum, { garbage }) => sum + garbage, 0) - (spaceFactor - 1) * live
     if (excess <= 0) return undefined
     const victims = new Uint8Array(maxSlots)
-    for (const { slot, garbage } of all.sort((a, b) => a.liveShare - b.liveShare)) {
+    for (const { slot, garbage } of scored.sort((a, b) => a.liveShare - b.liveShare)) {
       if (excess < -collectedShare * live) break
       victims[slot] = 1
       excess -= garbage

@@ -80,9 +80,9 @@ class SnapshotLoader {
     const { files } = this
     if (files === undefined || !(hasFlushed || (history?.recordBytes ?? 0) > cacheBytes)) return
     const { clock, logger, onProgress } = world
-    const due = history === undefined ? 0 : files.history.dueRevision(history)
-    if (history !== undefined && due > 0)
-      for await (const _ of files.history.move(history, due)) onProgress?.()
+    const dueRevision = history === undefined ? 0 : files.history.dueRevision(history)
+    if (history !== undefined && dueRevision > 0)
+      for await (const _ of files.history.move(history, dueRevision)) onProgress?.()
     onProgress?.()
     if (clock.monotonicMs() - this.#loggedAtMs < progressEveryMs) return
     this.#loggedAtMs = clock.monotonicMs()
@@ -101,6 +101,7 @@ class SnapshotLoader {
   }
 }
 
+/** Loads a checkpoint: it opens the key files that the checkpoint refers to, and lays its recent changes over them. */
 class CheckpointLoader {
   files: KeyFiles | undefined
   readonly #options: LoadOptions
@@ -124,11 +125,14 @@ class CheckpointLoader {
     const { sums } = this.#reader.finish()
     const { files } = this
     assert(files !== undefined, 'a checkpoint begins with its header')
-    const { needsChanges, changes, leased, history: listed } = this.#reader
+    const { needsChanges, changes, leased, history: pagesOnDisk } = this.#reader
     const current = new LayeredVersions({ versions: files.stored }, needsChanges ? changes : noChanges())
     const history =
-      listed &&
-      options.reader.history?.after(listed.compactRevision, await files.history.open(listed, listed.pages))
+      pagesOnDisk &&
+      options.reader.history?.after(
+        pagesOnDisk.compactRevision,
+        await files.history.open(pagesOnDisk, pagesOnDisk.pages),
+      )
     const storedBytes = history === undefined ? 0 : history.bytes - history.recordBytes
     const finish = (versions: ModelKeys['versions'], itsHistory: History | undefined) =>
       runToCompletion(options, options.reader.finish({ versions, sums, leased }, itsHistory))

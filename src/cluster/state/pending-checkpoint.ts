@@ -13,14 +13,18 @@ import type { StateForm } from './state-form.ts'
 /** An empty chunk, which lets the file's writer abort during long work. */
 const emptyChunk = new Uint8Array(0)
 
-/** Writes a frozen state as a checkpoint, after moving old history to disk and accounting for large deletes. */
+/**
+ * Writes a frozen state as a checkpoint: the snapshot file of a store on disk, with only its recent changes. Before
+ * that, it moves old history to pages on disk, and reads the keys of large deletes to correct the size and hash.
+ */
 export class PendingCheckpoint {
   readonly neededPageId: number
   readonly #files: KeyFiles
   readonly #changes: Changes
   readonly #sums: KeySums
   readonly #leased: LeasedKeys
-  readonly #rest: Iterable<Uint8Array>
+  readonly #stateWithoutKeys: Iterable<Uint8Array>
+  /** The store's history, a frozen clone of it, and the revision up to which it moves to disk (0 for none). */
   readonly #history: { readonly live: History; readonly frozen: History; readonly due: number } | undefined
   readonly #estimatedBytes: number
   #doneBytes = 0
@@ -32,7 +36,7 @@ export class PendingCheckpoint {
     this.#sums = form.keys().sums.clone()
     this.#leased = form.keys().leased.clone()
     this.#history = live && { live, frozen: live.clone(), due: files.history.dueRevision(live) }
-    this.#rest = form.rest(this.#history?.due || live?.movedRevision)
+    this.#stateWithoutKeys = form.rest(this.#history?.due || live?.movedRevision)
     this.#estimatedBytes = 1 + changes.bytes + (live?.recordBytes ?? 0)
     this.neededPageId = live?.stored.pages[0]?.id ?? files.history.ids.nextId
   }
@@ -75,7 +79,13 @@ export class PendingCheckpoint {
     const listed = hasPages
       ? { ...ids, compactRevision: frozen.compactRevision, pages: frozen.stored.pages }
       : undefined
-    for (const chunk of writeCheckpoint(header, this.#changes, this.#leased, listed, this.#rest)) {
+    for (const chunk of writeCheckpoint(
+      header,
+      this.#changes,
+      this.#leased,
+      listed,
+      this.#stateWithoutKeys,
+    )) {
       this.#doneBytes += chunk.byteLength
       yield chunk
     }

@@ -7,7 +7,7 @@ import type { CommittedCommand } from '../replication/group-model.ts'
 
 export interface ReadAheadOptions {
   readonly timers: Pick<Timers, 'immediate'>
-  /** See `FixedVersions.prefetch`. */
+  /** Loads these keys into the cache. Returns `undefined` if there is nothing to wait for. */
   prefetch(keys: readonly ByteString[]): Promise<void> | undefined
   /** Throws if the entry is not a valid command. */
   decode(entry: CommittedCommand): StoreCommand
@@ -36,7 +36,7 @@ export class ReadAhead {
     if (this.#proposed.length === 1) this.#options.timers.immediate(() => this.#readProposed())
   }
 
-  /** Prefetches for committed entries. See `GroupModel.prefetch`. */
+  /** Prefetches for committed entries. `hints` has the commands proposed here, and gets the others once decoded. */
   committed(entries: readonly CommittedCommand[], hints: unknown[]): Promise<unknown> | undefined {
     const reads: Promise<void>[] = []
     for (const [read, commands] of this.#reading.entries())

@@ -37,18 +37,19 @@ export class SectionRewrite {
     this.#options = options
   }
 
+  /** Rewrites each section whose keys change, and keeps the others. The caller may pause at each `yield`. */
   *steps(): Generator<void> {
     const { old, patches, directory } = this.#options
     const { sections } = old.options.directory
-    for (const [at, handle] of sections.entries()) {
-      const end = sections[at + 1]?.firstKey
-      if (this.#pages.length > 0 || this.#isChangedBefore(end) || this.#needsRewrite(at, handle))
-        yield* this.#rewrite(at, handle, end)
-      else yield directory.add(handle, patches[at] as Buffer)
+    for (const [sectionIndex, handle] of sections.entries()) {
+      const end = sections[sectionIndex + 1]?.firstKey
+      if (this.#pages.length > 0 || this.#isChangedBefore(end) || this.#needsRewrite(sectionIndex, handle))
+        yield* this.#rewrite(sectionIndex, handle, end)
+      else yield directory.add(handle, patches[sectionIndex] as Buffer)
     }
     yield* this.#addBefore(undefined)
-    this.#endPages()
-    this.#endSections()
+    this.#writeRemainingPages()
+    this.#writeRemainingSections()
   }
 
   #isChangedBefore(end: ByteString | undefined): boolean {
@@ -57,12 +58,13 @@ export class SectionRewrite {
   }
 
   /** Whether a section must be rewritten because it has many patches, or is in a segment that is being emptied. */
-  #needsRewrite(at: number, { keyCount, address }: SectionHandle): boolean {
+  #needsRewrite(sectionIndex: number, { keyCount, address }: SectionHandle): boolean {
     const { old, patches, victims } = this.#options
-    // The limit varies by section, or an even load would rewrite all of them in the same flush.
-    if ((patches[at] as Buffer).length / pairBytes > keyCount / (10 + (at % 16))) return true
+    // The limit is 1/10 to 1/25 of the keys. It varies, or an even load would rewrite all sections in one flush.
+    if ((patches[sectionIndex] as Buffer).length / pairBytes > keyCount / (10 + (sectionIndex % 16)))
+      return true
     if (victims === undefined) return false
-    const section = old.section(at)
+    const section = old.section(sectionIndex)
     for (let page = 0; page < section.firstKeys.count; page++)
       if (this.#mustMove(section.pageAddress(page))) return true
     return this.#mustMove(address)
@@ -72,9 +74,13 @@ export class SectionRewrite {
     return this.#options.victims?.[slotOf(address)] === 1
   }
 
-  *#rewrite(at: number, handle: SectionHandle, sectionEnd: ByteString | undefined): Generator<void> {
+  *#rewrite(
+    sectionIndex: number,
+    handle: SectionHandle,
+    sectionEnd: ByteString | undefined,
+  ): Generator<void> {
     const { old, patches, directory } = this.#options
-    const pages = old.section(at).pages(patches[at] as Buffer)
+    const pages = old.section(sectionIndex).pages(patches[sectionIndex] as Buffer)
     directory.segments.release(handle.address)
     old.options.sections.remove(handle)
     for (const [i, page] of pages.entries()) {
@@ -82,10 +88,11 @@ export class SectionRewrite {
       if (this.#isChangedBefore(end) || this.#mustMove(page.address)) yield* this.#merge(page, end)
       else this.#pages.push(page)
     }
-    if (this.#pages.length >= sectionPages.min) this.#endSections()
+    if (this.#pages.length >= sectionPages.min) this.#writeRemainingSections()
     yield
   }
 
+  /** Merges a page's keys with the additions and removals before `end`. */
   *#merge({ address, rows }: Page, end: ByteString | undefined): Generator<void> {
     const { old, additions, removals, directory } = this.#options
     const list = new KeyList(old.record(address))
@@ -105,7 +112,7 @@ export class SectionRewrite {
       } else this.#keep(key, row)
     }
     yield* this.#addBefore(end)
-    if (this.#keys.length >= pageKeys.min) this.#endPages()
+    if (this.#keys.length >= pageKeys.min) this.#writeRemainingPages()
     yield
   }
 
@@ -126,19 +133,20 @@ export class SectionRewrite {
     this.#rows.push(row)
   }
 
-  #endPages(): void {
+  #writeRemainingPages(): void {
     while (this.#keys.length > 0) this.#writePage(evenPart(this.#keys.length, pageKeys.max))
   }
 
-  #endSections(): void {
+  #writeRemainingSections(): void {
     while (this.#pages.length > 0) this.#writeSection(evenPart(this.#pages.length, sectionPages.max))
   }
 
   #writePage(count: number): void {
     const keys = this.#keys.splice(0, count)
     const rows = Buffer.allocUnsafe(count * addressBytes)
-    let at = 0
-    for (const row of this.#rows.splice(0, count)) at = rows.writeUIntLE(row, at, addressBytes)
+    let sectionIndex = 0
+    for (const row of this.#rows.splice(0, count))
+      sectionIndex = rows.writeUIntLE(row, sectionIndex, addressBytes)
     const address = this.#options.directory.segments.append(KeyList.of(keys).record)
     this.#pages.push({ firstKey: keys[0] as ByteString, address, rows })
   }

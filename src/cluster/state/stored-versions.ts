@@ -40,15 +40,19 @@ const firstReadBytes = 256 * 1024
 const maxFirstReads = 32_768
 
 /**
- * Reads a store's keys from disk, as of one flush. If its section is cached, a key nearly always takes one read, and
- * an absent key none.
+ * Reads a store's keys from disk, as of one flush. The directory names the key's section, whose row for the key has
+ * the address of its version (the key with its value). If the section is cached, a key nearly always takes one read,
+ * and an absent key none. `key-records.ts` has the layout.
  */
 export class StoredVersions implements FixedVersions {
   readonly options: StoredVersionsOptions
   readonly size: number
-  /** Keyed by the key's hash, since newer versions of V8 intern each string that a map is asked for, which is slow. */
+  /** The main cache. It is keyed by hash, since newer versions of V8 intern each string that a map is asked for. */
   readonly #versions: RecentCache<number, KeyValue>
-  /** Most keys are read only once. In the main cache, they would live just long enough to burden a full collection. */
+  /**
+   * The cache for a key's first read. Most are read only once, and would burden the garbage collector in the main
+   * one.
+   */
   readonly #firstReads: RecentCache<number, KeyValue>
   #readBefore = new ChangedKeys()
   #firstReadCount = 0
@@ -71,7 +75,7 @@ export class StoredVersions implements FixedVersions {
     if (this.#absent[hash & (absentSlots - 1)] === key) return undefined
     const cached = this.#cached(key, hash)
     if (cached !== undefined) return cached
-    const kv = this.#reportingErrors(() => this.#version(key, hash))
+    const kv = this.#reportingErrors(() => this.#readVersion(key, hash))
     if (kv === undefined) this.#noteAbsent(key, hash)
     else if (!isOnce) this.#cache(kv, hash)
     return kv
@@ -87,9 +91,12 @@ export class StoredVersions implements FixedVersions {
 
   rank(key: ByteString): number {
     const { directory } = this.options
-    const at = directory.sectionOf(key)
-    if (at < 0) return 0
-    return (directory.ranks[at] as number) + this.#reportingErrors(() => this.#rankIn(this.section(at), key))
+    const sectionIndex = directory.sectionOf(key)
+    if (sectionIndex < 0) return 0
+    return (
+      (directory.ranks[sectionIndex] as number) +
+      this.#reportingErrors(() => this.#rankIn(this.section(sectionIndex), key))
+    )
   }
 
   keys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[] {
@@ -97,18 +104,18 @@ export class StoredVersions implements FixedVersions {
     const high = end === null ? this.size : this.rank(end)
     return this.#reportingErrors(() =>
       isDescending
-        ? this.#between(Math.max(low, high - limit), high).reverse()
-        : this.#between(low, Math.min(high, low + limit)),
+        ? this.#keysByRank(Math.max(low, high - limit), high).reverse()
+        : this.#keysByRank(low, Math.min(high, low + limit)),
     )
   }
 
-  /** Used by flushes, like the next two methods. They throw `corrupt` without reporting it. */
+  /** Reads a record. This and the next two methods serve flushes, and throw `corrupt` without reporting it. */
   record(address: Address): Buffer {
     return this.options.directory.segments.get(this.options.values, address)
   }
 
-  section(at: number): Section {
-    const handle = this.options.directory.sections[at] as SectionHandle
+  section(sectionIndex: number): Section {
+    const handle = this.options.directory.sections[sectionIndex] as SectionHandle
     return handle.cached ?? this.options.sections.add(handle, new Section(this.record(handle.address)))
   }
 
@@ -130,14 +137,14 @@ export class StoredVersions implements FixedVersions {
     this.#firstReads.add(hash, kv)
   }
 
-  #version(key: ByteString, hash: number): KeyValue | undefined {
+  #readVersion(key: ByteString, hash: number): KeyValue | undefined {
     const { directory } = this.options
-    const at = directory.sectionOf(key)
-    if (at < 0) return undefined
-    const section = this.section(at)
+    const sectionIndex = directory.sectionOf(key)
+    if (sectionIndex < 0) return undefined
+    const section = this.section(sectionIndex)
     const row = this.rowOf(section, key, hash)
     if (row === noRow) return undefined
-    return decodeVersion(key, this.record(section.address(row, directory.patches[at] as Buffer)))
+    return decodeVersion(key, this.record(section.address(row, directory.patches[sectionIndex] as Buffer)))
   }
 
   /** Reads the next uncached record for each key, and repeats for the keys that have not reached their version. */
@@ -149,12 +156,12 @@ export class StoredVersions implements FixedVersions {
     const { values, directory, cacheBytes } = this.options
     const reads = new Map<Address, MissingRecord>()
     const unfinished: ByteString[] = []
-    let room = cacheBytes / 8
+    let bytesLeft = cacheBytes / 8
     for (const key of keys) {
-      const missing = room > 0 ? this.#missing(key, valuesAre) : undefined
+      const missing = bytesLeft > 0 ? this.#nextRecordToRead(key, valuesAre) : undefined
       if (missing === undefined) continue
       reads.set(missing.address, missing)
-      if (missing.isVersion) room -= bytesOf(missing.address)
+      if (missing.isVersion) bytesLeft -= bytesOf(missing.address)
       else unfinished.push(key)
     }
     if (reads.size === 0) return undefined
@@ -169,15 +176,15 @@ export class StoredVersions implements FixedVersions {
     return 'then' in records ? records.then(cacheAndContinue) : cacheAndContinue(records)
   }
 
-  #missing(key: ByteString, valuesAre: ValuesAre | undefined): MissingRecord | undefined {
+  #nextRecordToRead(key: ByteString, valuesAre: ValuesAre | undefined): MissingRecord | undefined {
     const { directory, sections } = this.options
     const hash = hashOf(key)
     const cached = this.#cached(key, hash)
     // Promote it, since the cache of first reads might drop it before the key is used.
     if (cached !== undefined && this.#versions.get(hash) !== cached) this.#versions.add(hash, cached)
-    const at = cached === undefined ? directory.sectionOf(key) : -1
-    if (at < 0) return undefined
-    const handle = directory.sections[at] as SectionHandle
+    const sectionIndex = cached === undefined ? directory.sectionOf(key) : -1
+    if (sectionIndex < 0) return undefined
+    const handle = directory.sections[sectionIndex] as SectionHandle
     const section = handle.cached
     if (section === undefined) {
       const keep = (record: Buffer): unknown => handle.cached ?? sections.add(handle, new Section(record))
@@ -196,7 +203,7 @@ export class StoredVersions implements FixedVersions {
       const kv = decodeVersion(key, record, valuesAre)
       if (kv !== undefined) this.#versions.add(hash, kv)
     }
-    return { address: section.address(row, directory.patches[at] as Buffer), isVersion: true, keep }
+    return { address: section.address(row, directory.patches[sectionIndex] as Buffer), isVersion: true, keep }
   }
 
   #noteAbsent(key: ByteString, hash: number): undefined {
@@ -209,13 +216,13 @@ export class StoredVersions implements FixedVersions {
   }
 
   /** The keys with ranks from `low` up to, but excluding, `high`. */
-  #between(low: number, high: number): ByteString[] {
+  #keysByRank(low: number, high: number): ByteString[] {
     const { ranks } = this.options.directory
     const keys: ByteString[] = []
     for (let rank = low; rank < high; rank = low + keys.length) {
-      const at = firstWhere(ranks.length, (each) => (ranks[each] as number) > rank) - 1
-      const section = this.section(at)
-      const row = rank - (ranks[at] as number)
+      const sectionIndex = firstWhere(ranks.length, (each) => (ranks[each] as number) > rank) - 1
+      const section = this.section(sectionIndex)
+      const row = rank - (ranks[sectionIndex] as number)
       const page = firstWhere(section.firstKeys.count, (each) => section.firstRow(each + 1) > row)
       const list = this.#page(section.pageAddress(page))
       for (let i = row - section.firstRow(page); i < list.count && low + keys.length < high; i++)

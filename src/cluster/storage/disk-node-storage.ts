@@ -291,15 +291,15 @@ function isFresh({ image, segments }: RecoveredLog): boolean {
   return segments.length === 1 && groups.size === 0 && removed.runs.length === 0 && retired.size === 0
 }
 
-/** The entries before the snapshot to restore, for lagging followers. A segment can hold twenty times as many. */
+/** The most entries before the snapshot to load, for lagging followers. A segment can hold twenty times as many. */
 const maxKeptEntries = 10_000
 
 function restoredState(
   { log, initialConfiguration }: GroupImage,
   snapshot: SnapshotMeta | undefined,
-  kept: RetiredGroup | undefined,
+  retired: RetiredGroup | undefined,
 ): RestoredCopy {
   const isRaft = (initialConfiguration.protocol ?? 'raft') === 'raft'
   const entries = log.entriesFrom(isRaft ? (snapshot?.index ?? 0) - maxKeptEntries : 0)
-  return { hardState: log.hardState, entries, initialConfiguration, snapshot, votingFloor: kept?.last }
+  return { hardState: log.hardState, entries, initialConfiguration, snapshot, votingFloor: retired?.last }
 }

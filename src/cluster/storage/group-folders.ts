@@ -17,6 +17,7 @@ interface FolderOptions {
 export class GroupFolders {
   readonly #disk: Disk
   readonly #directory: string
+  /** Runs disk writes. After one has failed, it refuses all further ones, and the node stops. */
   readonly #latch: FailureLatch
   readonly #options: FolderOptions
 
@@ -33,7 +34,7 @@ export class GroupFolders {
     for (const id of await this.#list()) {
       const path = this.#path(id)
       await removeTemporaries(this.#disk, path)
-      const snapshot = await this.#store(path).load()
+      const snapshot = await this.#snapshotStore(path).load()
       if (snapshot !== undefined) snapshots.set(id, snapshot)
     }
     return snapshots
@@ -70,7 +71,7 @@ export class GroupFolders {
   /** Opens an existing group's snapshots. `saved` is called for each one that becomes durable. */
   async open(id: GroupId, saved: (meta: SnapshotMeta) => void): Promise<SnapshotStore> {
     const path = this.#path(id)
-    const store = this.#store(path, saved)
+    const store = this.#snapshotStore(path, saved)
     const { snapshotSuffix } = this.#options
     if (snapshotSuffix !== undefined) await this.#latch.guard(() => store.useSuffix(snapshotSuffix))
     // The last process may have died before syncing a snapshot's rename. Sync it before the log relies on that file.
@@ -87,7 +88,7 @@ export class GroupFolders {
     return (await this.#disk.list(this.#root)).map(Number).filter(isGroupId)
   }
 
-  #store(path: string, saved?: (meta: SnapshotMeta) => void): SnapshotStore {
+  #snapshotStore(path: string, saved?: (meta: SnapshotMeta) => void): SnapshotStore {
     return new SnapshotStore(this.#disk, path, this.#latch, this.#options.snapshotBlockBytes, saved)
   }
 

@@ -27,7 +27,7 @@ export function checkNewGroup(
     throw refusal('overloaded', `this node has reached its limit of ${maxGroups} groups`)
 }
 
-/** A new replica's initial state: empty, except for the vote and the voting floor of a retired predecessor. */
+/** A new replica's initial state: empty, except for the vote and last log position of an earlier replica here. */
 export function newCopy(
   initialConfiguration: GroupBeginning,
   retired: RetiredGroup | undefined,

@@ -32,7 +32,7 @@ export interface Bound {
   readonly timeoutMs: number
   /** Tracks the client's other calls. This call's deadline moves while those ahead of it are answered. */
   readonly bursts?: Pick<BurstTracker, 'begin'> | undefined
-  /** Is told of the call and its answer, and refuses the call during a known outage. */
+  /** The store's circuit breaker. It learns of the call and its answer, and refuses calls during a known outage. */
   readonly health?: StoreHealth | undefined
   readonly isWrite?: boolean
   /** Called when the caller gives up, to learn whether the call may have taken effect. */
@@ -47,13 +47,13 @@ export interface Bound {
 export function withDeadline<T>(
   world: Pick<World, 'timers'>,
   options: CallOptions,
-  bound: Bound,
+  limits: Bound,
   start: (settle: Settle<T>, pending: PendingCall | undefined) => void,
 ): Promise<T> {
   const { signal } = options
-  const { health, isWrite = false } = bound
-  if (Number.isNaN(bound.timeoutMs)) {
-    return Promise.reject(invalidArgument('timeoutMs', bound.timeoutMs, 'a number of milliseconds'))
+  const { health, isWrite = false } = limits
+  if (Number.isNaN(limits.timeoutMs)) {
+    return Promise.reject(invalidArgument('timeoutMs', limits.timeoutMs, 'a number of milliseconds'))
   }
   if (signal?.aborted === true) return Promise.reject(abortedAtStart(signal.reason))
   const outage = health?.refusal(isWrite, options)
@@ -64,17 +64,17 @@ export function withDeadline<T>(
       isAbandoned = true
       finish()
       reject(error)
-      bound.abandoned?.()
+      limits.abandoned?.()
     }
-    const onAbort = (): void => giveUp(endError(bound, 'aborted', 'the call was aborted', signal?.reason))
-    const onTimeout = (): void => giveUp(timeoutError(bound))
-    const pending = bound.bursts?.begin(options)
-    const timer = (pending ?? world.timers).after(bound.timeoutMs, onTimeout, true)
+    const onAbort = (): void => giveUp(endError(limits, 'aborted', 'the call was aborted', signal?.reason))
+    const onTimeout = (): void => giveUp(timeoutError(limits))
+    const pending = limits.bursts?.begin(options)
+    const timer = (pending ?? world.timers).after(limits.timeoutMs, onTimeout, true)
     let unlisten = signal && listenForAbort(signal, onAbort)
     // Give up when an outage becomes known. Otherwise new calls would wait behind this one in their blocks' batches.
     const unfollow = health?.follow(() => {
       const knownOutage = health.refusal(isWrite, options)
-      if (knownOutage !== undefined) giveUp(withOutcome(knownOutage, bound.outcome() ?? 'none'))
+      if (knownOutage !== undefined) giveUp(withOutcome(knownOutage, limits.outcome() ?? 'none'))
     })
     const finish = (): void => {
       unfollow?.()
@@ -91,14 +91,15 @@ export function withDeadline<T>(
         resolve(value)
       },
       reject: (error) => {
-        // Abandoned work ends with an abort, or with the error of an earlier attempt. Neither is an answer.
+        // A refusal by the store is an answer too. An abort, a timeout or a closed client says nothing about its
+        // health.
         if (!isAbandoned && !isUnanswered(error) && !isAlthingError(error, 'closed'))
           health?.answered(isWrite)
         finish()
         reject(error as Error)
       },
     }
-    health?.asked(isWrite, bound.lastError)
+    health?.asked(isWrite, limits.lastError)
     start(settle, pending)
   })
 }
@@ -107,15 +108,15 @@ function abortedAtStart(cause: unknown): AlthingError {
   return new AlthingError('aborted', 'the call was aborted before it began', { cause, outcome: 'none' })
 }
 
-function endError(bound: Bound, code: ErrorCode, message: string, cause?: unknown): AlthingError {
-  const outcome = bound.outcome()
+function endError(limits: Bound, code: ErrorCode, message: string, cause?: unknown): AlthingError {
+  const outcome = limits.outcome()
   return new AlthingError(code, message, outcome === undefined ? { cause } : { cause, outcome })
 }
 
-function timeoutError(bound: Bound): AlthingError {
-  const last = bound.lastError?.()
+function timeoutError(limits: Bound): AlthingError {
+  const last = limits.lastError?.()
   const code = last?.code === 'unavailable' || last?.code === 'permission-denied' ? last.code : 'timeout'
-  return endError(bound, code, timeoutText(last, bound), last)
+  return endError(limits, code, timeoutText(last, limits), last)
 }
 
 function timeoutText(last: AlthingError | undefined, { timeoutMs, health }: Bound): string {

@@ -42,12 +42,16 @@ function spansOf({ sink, group }: WatcherState): KeySpan[] {
   return (sink.needs ?? [group.range]).map(spanOf)
 }
 
+/**
+ * Yields after each `stepBytes` of items. A sink that takes parts gets each step; any other gets one batch at the
+ * end.
+ */
 function* inSteps<Item>(
   { sink }: WatcherState,
   items: Iterable<Item>,
   bytesOf: (item: Item) => number,
   batchOf: (items: readonly Item[]) => WatchBatch,
-  project = (partItems: readonly Item[]): readonly Item[] => partItems,
+  transform = (partItems: readonly Item[]): readonly Item[] => partItems,
 ): DiskBatch {
   const gathered: Item[] = []
   let part: Item[] = []
@@ -55,14 +59,14 @@ function* inSteps<Item>(
   for (const item of items) {
     // Emit a part only when more items follow, so that the last part is never empty.
     if (bytes >= stepBytes) {
-      if (sink.parts === undefined) gathered.push(...project(part))
-      yield sink.parts && batchOf(project(part))
+      if (sink.parts === undefined) gathered.push(...transform(part))
+      yield sink.parts && batchOf(transform(part))
       part = []
       bytes = 0
     }
     part.push(item)
     bytes += bytesOf(item)
   }
-  gathered.push(...project(part))
+  gathered.push(...transform(part))
   return batchOf(gathered)
 }

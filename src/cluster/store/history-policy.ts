@@ -45,7 +45,10 @@ const samplesKept = 32
 const historyShareWhenNearlyFull = 0.1
 /** A store that cannot use the disk keeps this much history, or as much as its keys take if that is more. */
 const maxMemoryBytes = 192 * 1024 * 1024
-/** This many writes of bulk transactions count as one revision, or a busy queue would fill the quota with history. */
+/**
+ * A bulk transaction is one revision with many writes. This many count as a revision, or a queue would fill the
+ * quota.
+ */
 const bulkWritesPerRevision = 8
 
 /**
@@ -59,7 +62,7 @@ export class HistoryPolicy {
   readonly #bounds: HistoryBounds
   readonly #hasExplicitLimit: boolean
   #samples: Sample[] = []
-  /** The bulk writes since revision `from`. The history up to `due` has enough of them after it to be compacted. */
+  /** Counts the writes of bulk transactions since revision `from`. At the limit, history up to `from` becomes `due`. */
   #bulk = { writes: 0, from: 0, due: 0 }
 
   constructor(bounds: Partial<HistoryBounds> = {}) {

@@ -24,6 +24,7 @@ export interface LeaseClockOptions {
 export class LeaseClock {
   readonly #world: World
   readonly #options: LeaseClockOptions
+  /** Holds each lease's deadline. It is empty unless this member leads. */
   readonly #lessor = new Lessor()
   #timer: Timer | undefined
   #dueMs = Number.POSITIVE_INFINITY
@@ -38,7 +39,7 @@ export class LeaseClock {
   start(): void {
     this.#lessor.promote(this.#options.model.leaseTtls(), this.#world.clock.monotonicMs())
     this.#isExpiring = false
-    this.#arm()
+    this.#wakeAtNextDeadline()
   }
 
   stop(): void {
@@ -52,7 +53,7 @@ export class LeaseClock {
     const nowMs = this.#world.clock.monotonicMs()
     for (const { lease, ttlMs } of change.leasesGranted) this.#lessor.granted(lease, ttlMs, nowMs)
     for (const lease of change.leasesEnded) this.#lessor.ended(lease)
-    if (change.leasesGranted.length > 0) this.#arm()
+    if (change.leasesGranted.length > 0) this.#wakeAtNextDeadline()
   }
 
   /** Restarts a lease's TTL, or returns the reason why it cannot. */
@@ -65,7 +66,7 @@ export class LeaseClock {
       : refusal('unavailable', `lease ${lease} cannot be renewed while it is expiring`)
   }
 
-  /** Implements `Store.extendLease`. A renewal cannot shorten a lease, so this registers it again. */
+  /** Gives a lease its TTL plus `extraMs`. It registers the lease again, since a renewal can never shorten one. */
   extend(lease: LeaseId, extraMs: number): boolean {
     const nowMs = this.#world.clock.monotonicMs()
     const ttlMs = this.#lessor.renewed(lease, nowMs)
@@ -74,7 +75,7 @@ export class LeaseClock {
     this.#lessor.granted(lease, ttlMs, nowMs + extraMs)
     this.#timer?.cancel()
     this.#dueMs = Number.POSITIVE_INFINITY
-    this.#arm()
+    this.#wakeAtNextDeadline()
     return true
   }
 
@@ -84,7 +85,7 @@ export class LeaseClock {
     return { ...status, remainingMs: remainingMs === Infinity ? status.ttlMs : remainingMs }
   }
 
-  #arm(): void {
+  #wakeAtNextDeadline(): void {
     const dueMs = this.#lessor.nextDeadlineMs()
     if (dueMs !== undefined && dueMs < this.#dueMs) this.#wakeAt(dueMs)
   }
@@ -109,7 +110,7 @@ export class LeaseClock {
       return true
     })
     if (leases.length === 0) {
-      this.#arm()
+      this.#wakeAtNextDeadline()
       return
     }
     this.#isExpiring = true

@@ -13,9 +13,12 @@ const lowDiskBytes = 32 * 1024 * 1024
 
 type Lookup = (key: string) => KeyValue | undefined
 
-/** Decides which transactions may use the space that a full store or shard reserves. See `store-reserve.ts`. */
+/**
+ * Decides which transactions may write to a full store. A reserve beyond the quota lets work in flight finish. Each
+ * transaction may use a share of it, by what it does: see `reserveShares` in `store-reserve.ts`.
+ */
 export class Reserve {
-  readonly #get: Lookup
+  readonly #currentValueOf: Lookup
   readonly #shareOf: ReserveShare
   #quotaBytes = 0
   /** Where the reserve begins: at the quota, unless the store was far above it, as after the quota was lowered. */
@@ -24,10 +27,10 @@ export class Reserve {
 
   constructor(get: Lookup, shareOf: ReserveShare) {
     this.#shareOf = shareOf
-    this.#get = get
+    this.#currentValueOf = get
   }
 
-  /** `addedBytes` counts this transaction and the others in flight. */
+  /** Whether a transaction may go beyond the quota. `addedBytes` counts it and the others in flight. */
   admits(txn: TxnMutation, usedBytes: number, addedBytes: number, quotaBytes: number): boolean {
     const reserveBytes = Math.max(reserveSize.minBytes, reserveSize.share * quotaBytes)
     if (quotaBytes !== this.#quotaBytes) {
@@ -60,7 +63,7 @@ export class Reserve {
     let growth = puts.reduce((sum, put) => sum + versionBytes(put), 0)
     const deletes = txn.then.filter((operation) => operation.op === 'delete' && operation.end === undefined)
     for (const key of new Set([...puts, ...deletes].map((operation) => operation.key))) {
-      const kv = this.#get(key)
+      const kv = this.#currentValueOf(key)
       if (kv !== undefined) growth -= versionBytes(kv)
     }
     return growth < 0

@@ -142,7 +142,10 @@ export class StoreAdmission {
     return bytes - Math.min(historyBytes, freeHistoryShare * this.quotaBytes)
   }
 
-  /** Rejects writes to a sealed store. A cluster lists its blobs in keys, whose upkeep continues under either seal. */
+  /**
+   * Rejects writes to a store that a migration has sealed. Keys that list blobs are exempt, so that their upkeep goes
+   * on, but a seal on the blobs rejects new ones.
+   */
   #sealProblem(command: GrowingCommand): AlthingError | undefined {
     const kv = this.#model.get(sealKey)
     if (kv === undefined || command.type !== 'txn') return undefined
@@ -155,6 +158,7 @@ export class StoreAdmission {
     return undefined
   }
 
+  /** Rejects growth on a low disk or beyond the quota, unless the reserve admits it. The cheap checks come first. */
   #spaceProblem(command: GrowingCommand, dataBytes: number): AlthingError | undefined {
     if (command.type === 'grantLease') return undefined
     const { bytes, leaseCount } = this.#model

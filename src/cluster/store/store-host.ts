@@ -84,7 +84,8 @@ export class StoreHost implements GroupCopy {
   readonly #replayedIndex: number
   /** Absent if the store can only be in memory. */
   readonly #disk: DiskState | undefined
-  readonly #held = new HeldWrites()
+  /** The writes that wait while a store on disk is behind with its flush. */
+  readonly #heldWrites = new HeldWrites()
   readonly #admission: StoreAdmission
   readonly #readAhead: ReadAhead
   readonly #leases: LeaseClock
@@ -145,7 +146,7 @@ export class StoreHost implements GroupCopy {
       world,
       model,
       isLeading,
-      expire: (leases, done) => this.#run({ type: 'expireLeases', leases }, done),
+      expire: (leases, done) => this.#proposeOwn({ type: 'expireLeases', leases }, done),
     })
     this.#history = new HistoryKeeper({
       hasDisk: () => disk?.hasEngine === true,
@@ -154,11 +155,11 @@ export class StoreHost implements GroupCopy {
       isLeading,
       bounds: options,
       quotaBytes: () => this.#admission.quotaBytes,
-      compact: (revision, done) => this.#run({ ...noSession, type: 'compact', revision }, done),
+      compact: (revision, done) => this.#proposeOwn({ ...noSession, type: 'compact', revision }, done),
     })
     disk?.start({
       failed: (cause) => this.group.fail(cause),
-      caughtUp: () => this.#held.release(),
+      caughtUp: () => this.#heldWrites.release(),
       emptied: () => this.group.takeSnapshotIfDue?.(),
     })
   }
@@ -249,9 +250,10 @@ export class StoreHost implements GroupCopy {
    */
   mutate(data: Uint8Array, command: StoreCommand, done: MutationCallback): void {
     if (command.type === 'txn' && isReadOnly(command)) return this.readInstead(command, done)
-    const mustWaitForDisk = !this.#held.isEmpty || (this.#disk?.isBehind === true && this.group.isLeaderReady)
+    const mustWaitForDisk =
+      !this.#heldWrites.isEmpty || (this.#disk?.isBehind === true && this.group.isLeaderReady)
     if (!mustWaitForDisk) return this.#propose(data, command, done)
-    const refusal = this.#held.hold(data.byteLength, () => this.#propose(data, command, done))
+    const refusal = this.#heldWrites.hold(data.byteLength, () => this.#propose(data, command, done))
     if (refusal !== undefined) done(refusal, undefined)
   }
 
@@ -366,7 +368,7 @@ export class StoreHost implements GroupCopy {
         this.watches.size === 0 && this.#world.clock.monotonicMs() - this.#lastReadMs > readerStaysMs,
       snapshot: () => model.snapshot(),
       ...disk?.snapshots,
-      // A checkpoint holds only the recent changes.
+      // The snapshot of a store on disk holds only the recent changes, so it never counts as large.
       stateBytes: () => (disk?.isOnDisk === true ? 0 : model.bytes),
       restore: (chunks) => model.restoring(chunks),
     }
@@ -385,11 +387,11 @@ export class StoreHost implements GroupCopy {
   #stopLeading(): void {
     this.#leases.stop()
     this.#history.stop()
-    this.#held.release()
+    this.#heldWrites.release()
   }
 
   /** Proposes a command that this member issues itself. */
-  #run(command: StoreCommand, done: (failed: boolean) => void): void {
+  #proposeOwn(command: StoreCommand, done: (failed: boolean) => void): void {
     this.mutate(encodeCommand(command), command, (error) => done(error !== undefined))
   }
 
@@ -472,10 +474,14 @@ export class StoreHost implements GroupCopy {
     }
   }
 
+  /**
+   * Applies an entry, and notifies leases, watchers and listeners. `hint` is its command, if that is already decoded.
+   */
   #apply(entry: CommittedCommand, hint: StoreCommand | undefined): StoreReply {
     const command = hint ?? this.#decode(entry)
     if (isAlthingError(command)) return { ok: false, error: command.toJSON() }
-    // The hash would have to wait for a large delete's keys, so this replica skips the comparison.
+    // A checkpoint compares the replicas' hashes. This one's is not known until a large delete's keys are read, so
+    // skip it.
     if (command.type === 'checkpoint' && !this.model.sums.isSettled)
       return { ok: true, type: 'checkpoint', revision: this.model.revision, hash: '', sessionsHash: '' }
     const { reply, change } = this.model.applyWithChange(command)

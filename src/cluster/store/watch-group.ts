@@ -71,7 +71,7 @@ export class WatchGroup {
   }
 }
 
-/** One pass over a group's synced watchers, which delivers the same events to each. */
+/** One pass over a group's synced watchers, which delivers the same events to each. `next` is the next to serve. */
 export interface WatchRound {
   readonly events: SharedEvents
   readonly watchers: readonly WatcherState[]

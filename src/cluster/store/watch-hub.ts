@@ -57,9 +57,9 @@ const progressTickMs = 500
 const warnEveryMs = 10_000
 
 /**
- * Delivers a replica's changes to its watchers: whole revisions, in order, each once. A slow watcher is
- * paused, and later catches up from history, or through a `resync` after compaction. Watchers of the same
- * range share batches. Delivery is spread over event loop turns, so batches grow with the write rate.
+ * Delivers a replica's changes to its watchers: whole revisions, in order, each once. Watchers of the same range form
+ * a group. Those that are up to date ("synced") share its batches, which a large group delivers in rounds over
+ * several event loop turns. A slow watcher is paused. It later catches up from history, or through a `resync`.
  */
 export class WatchHub {
   readonly #world: World
@@ -146,7 +146,7 @@ export class WatchHub {
     for (const group of change.removals === undefined ? [] : [...this.#groups]) {
       if (this.#nextOnDisk(group, change.revision) === undefined) continue
       concerned.delete(group)
-      this.#unsync(group, group.undeliveredFrom(change.revision))
+      this.#catchUpSeparately(group, group.undeliveredFrom(change.revision))
     }
     for (const [group, events] of concerned) {
       if (group.isIdle && group.watchers.size <= maxServedAtOnce) {
@@ -212,7 +212,7 @@ export class WatchHub {
     this.#world.timers.immediate(() => {
       if (this.#closed || group.round?.events !== placeholder) return
       if (from <= this.#reader.compactRevision || this.#nextOnDisk(group, from) !== undefined) {
-        this.#unsync(group, from)
+        this.#catchUpSeparately(group, from)
         return
       }
       const events = readHistory(this.#reader, group.range, from, this.#publishedRevision)
@@ -237,16 +237,17 @@ export class WatchHub {
     if (group.pendingFrom > 0) this.#nextRound(group)
   }
 
+  /** Returns the next revisions, from `from` on, whose events for this group must be read from disk. */
   #nextOnDisk({ range }: WatchGroup, from: number): ReturnType<StoreReader['history']['nextOnDisk']> {
     const { history, versions } = this.#reader
     const span = history.nextOnDisk(spanOf(range), from)
     if (span === undefined || range.end !== undefined) return span
-    // Most single watched keys belong to locks, and have not changed.
+    // A single key that has not changed since `from` needs no read from disk. Most are locks, and have not.
     return (versions.get(range.key)?.modRevision ?? from) < from ? undefined : span
   }
 
   /** Makes each watcher catch up separately, because the pending events are compacted or on disk. */
-  #unsync(group: WatchGroup, from: number): void {
+  #catchUpSeparately(group: WatchGroup, from: number): void {
     group.pendingFrom = 0
     group.round = undefined
     for (const watcher of group.watchers) {
@@ -265,6 +266,7 @@ export class WatchHub {
     if (batch !== undefined) this.#push(watcher, batch)
   }
 
+  /** Passes a batch to the watcher's sink. If the sink is full, the watcher is paused and leaves its group's rounds. */
   #push(watcher: WatcherState, batch: WatchBatch, sink: Pick<WatchSink, 'push'> = watcher.sink): void {
     watcher.lastPushMs = this.#world.clock.monotonicMs()
     if (sink.push(batch) || watcher.closed || watcher.isPaused) return
@@ -289,7 +291,7 @@ export class WatchHub {
   /** Sends a lagging watcher one batch per event loop turn, until it is synced: served with its group again. */
   #catchUp(watcher: WatcherState): void {
     if (watcher.isCatchingUp || watcher.isPaused || watcher.closed || this.#closed) return
-    if (watcher.reading !== undefined) return this.#queue(watcher)
+    if (watcher.reading !== undefined) return this.#queueDiskRead(watcher)
     if (watcher.nextRevision > this.#publishedRevision) {
       watcher.isSynced = true
       watcher.wasSynced = true
@@ -333,24 +335,26 @@ export class WatchHub {
     return events
   }
 
-  #queue(watcher: WatcherState): void {
+  #queueDiskRead(watcher: WatcherState): void {
     this.#reading.add(watcher)
     if (this.#isReading) return
     this.#isReading = true
-    this.#world.timers.immediate(() => void runInSlices(this.#world, this.#turns(), () => !this.#closed))
+    this.#world.timers.immediate(
+      () => void runInSlices(this.#world, this.#diskReadTurns(), () => !this.#closed),
+    )
   }
 
-  *#turns(): Generator<void> {
+  *#diskReadTurns(): Generator<void> {
     for (const watcher of this.#reading) {
       this.#reading.delete(watcher)
       if (watcher.reading !== undefined && !watcher.closed && !watcher.isPaused)
-        this.#read(watcher, watcher.reading)
+        this.#readStepFromDisk(watcher, watcher.reading)
       yield
     }
     this.#isReading = false
   }
 
-  #read(watcher: WatcherState, reading: DiskBatch): void {
+  #readStepFromDisk(watcher: WatcherState, reading: DiskBatch): void {
     const { parts, needs } = watcher.sink
     try {
       const { done, value } = reading.next()

@@ -1,5 +1,6 @@
 import { Packr } from 'msgpackr'
 
+/** A larger buffer is given up once the frames are small again. */
 const usualBytes = 64 * 1024
 /** The buffer shrinks after this many consecutive frames of at most a quarter of `usualBytes`. */
 const maxSmallFrames = 256

@@ -11,7 +11,7 @@ import type { NodeId } from '../../protocols/raft/types.ts'
 const gossipFrameVersion = 3
 
 /** The first bytes of a gossip frame: MessagePack's marker for an array of four, then the version. */
-const head = [0x94, gossipFrameVersion]
+const framePrefix = [0x94, gossipFrameVersion]
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number' })
 
@@ -27,7 +27,7 @@ export function encodeGossipFrame({ from, to, message }: GossipFrame): Uint8Arra
 
 /** Checks only the first bytes. {@link decodeGossipFrame} checks the rest. */
 export function isGossipFrame(bytes: Uint8Array): boolean {
-  return bytes[0] === head[0] && bytes[1] === head[1]
+  return bytes[0] === framePrefix[0] && bytes[1] === framePrefix[1]
 }
 
 /** Throws `corrupt` for a malformed frame. */

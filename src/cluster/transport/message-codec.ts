@@ -1,3 +1,4 @@
+import { isWholeNumber } from '../../core/contracts/whole-number.ts'
 import { FramePacker } from './frame-packer.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { decodeConfiguration, encodeConfiguration } from '../../protocols/raft/configuration.ts'
@@ -84,7 +85,7 @@ export interface PeerFrame {
 
 /** Encodes messages that all have the same sender and recipient. */
 export function encodeFrame({ from, to, messages }: PeerFrame): Uint8Array {
-  const items = messages.map(itemOf)
+  const items = messages.map(encodeMessage)
   return packr.pack([frameVersion, from, to, items])
 }
 
@@ -96,7 +97,7 @@ export function decodeFrame(bytes: Uint8Array): PeerFrame {
     if (version !== frameVersion) throw new Error(`unknown version ${version} of a peer message`)
     const from = fields.integer()
     const to = fields.integer()
-    const messages = fields.array().map((item) => groupMessageFrom(new FieldReader(item), from, to))
+    const messages = fields.array().map((item) => decodeMessage(new FieldReader(item), from, to))
     fields.end()
     return { from, to, messages }
   } catch (cause) {
@@ -128,7 +129,8 @@ export function messageBytes(message: Message): number {
 /** Enough for a dozen nine-byte numbers, and the headers of arrays and byte strings. */
 const maxMessageHeadBytes = 128
 
-function itemOf({ group, message }: GroupMessage): unknown[] {
+/** Returns `[group, type, term, ...body]`. */
+function encodeMessage({ group, message }: GroupMessage): unknown[] {
   const type = types.indexOf(message.type)
   const item: unknown[] = [group, type + 1, message.term]
   for (const [name, kind] of fieldsByType[type] as [string, FieldKind][]) {
@@ -142,7 +144,7 @@ function itemOf({ group, message }: GroupMessage): unknown[] {
   return item
 }
 
-function groupMessageFrom(fields: FieldReader, from: NodeId, to: NodeId): GroupMessage {
+function decodeMessage(fields: FieldReader, from: NodeId, to: NodeId): GroupMessage {
   const group = fields.integer()
   if (!isGroupId(group)) throw new Error('a peer message has an invalid group id')
   const code = fields.integer()
@@ -168,8 +170,8 @@ class FieldReader {
 
   integer(): number {
     const value = this.#items[this.#next++]
-    if (!Number.isSafeInteger(value) || (value as number) < 0) throw expected('a whole number')
-    return value as number
+    if (!isWholeNumber(value)) throw expected('a whole number')
+    return value
   }
 
   boolean(): boolean {

@@ -19,7 +19,7 @@ export interface PeerLinkOptions {
 }
 
 /** The callbacks through which a link reports the state of its connection. */
-export interface PeerLinkState {
+export interface PeerLinkHandler {
   /** Called when messages in flight may have been lost. */
   broken(): void
   connected(): void
@@ -36,7 +36,7 @@ const minReplaceAgeMs = 3_000
 /** Incoming connections that are further apart than this are treated as unrelated. */
 const unrelatedDialsMs = 30_000
 /** A frame of about this size is sent without waiting for more messages. */
-const frameBytesFull = 128 * 1024
+const fullFrameBytes = 128 * 1024
 
 /**
  * This node's outgoing connection to one peer, which reconnects whenever it breaks.
@@ -49,7 +49,7 @@ export class PeerLink {
   readonly #peer: NodeId
   readonly #options: PeerLinkOptions
   readonly #world: World
-  readonly #state: PeerLinkState
+  readonly #handler: PeerLinkHandler
   readonly #abort = new AbortController()
   #connection: Connection | undefined
   #retry: Timer | undefined
@@ -57,21 +57,22 @@ export class PeerLink {
   /** The last logged reason for failing to connect. */
   #loggedReason: unknown
   #connectedMs = 0
+  /** When the peer last connected to this node. */
   #peerDialedMs: number | undefined
   #replaceAgeMs = minReplaceAgeMs
   /** When the oldest message was sent that the peer has not followed with one of its own. */
   #unansweredSinceMs: number | undefined
-  #waiting: GroupMessage[] = []
-  #waitingBytes = 0
+  #batch: GroupMessage[] = []
+  #batchBytes = 0
   #hasMicrotaskFlush = false
   #hasEndOfTurnFlush = false
 
-  constructor(options: PeerLinkOptions, peer: NodeId, address: string, state: PeerLinkState) {
+  constructor(options: PeerLinkOptions, peer: NodeId, address: string, handler: PeerLinkHandler) {
     this.#options = options
     this.#world = options.world
     this.#peer = peer
     this.address = address
-    this.#state = state
+    this.#handler = handler
   }
 
   get isConnected(): boolean {
@@ -82,14 +83,15 @@ export class PeerLink {
     void this.#dial()
   }
 
+  /** Adds a message to the batch, or drops it. With `canWait`, it may wait until the end of the event loop turn. */
   send(item: GroupMessage, canWait: boolean): void {
     const connection = this.#connection
     if (connection === undefined || !this.#canSend(connection)) return
     const bytes = messageBytes(item.message)
-    if (this.#waitingBytes > 0 && this.#waitingBytes + bytes > frameBytesFull) this.#flush()
-    this.#waiting.push(item)
-    this.#waitingBytes += bytes
-    this.#armFlush(canWait)
+    if (this.#batchBytes > 0 && this.#batchBytes + bytes > fullFrameBytes) this.#flush()
+    this.#batch.push(item)
+    this.#batchBytes += bytes
+    this.#scheduleFlush(canWait)
   }
 
   /** Sends a frame without batching. */
@@ -99,7 +101,7 @@ export class PeerLink {
   }
 
   /** Called when the peer has dialed this node, so it is up. Dials at once, since an earlier attempt may hang. */
-  called(): void {
+  peerDialed(): void {
     const previousMs = this.#peerDialedMs
     const nowMs = this.#world.clock.monotonicMs()
     this.#peerDialedMs = nowMs
@@ -116,7 +118,7 @@ export class PeerLink {
   }
 
   /** Called when a frame has arrived from the peer. */
-  heard(): void {
+  frameReceived(): void {
     this.#unansweredSinceMs = undefined
   }
 
@@ -137,11 +139,12 @@ export class PeerLink {
     void this.#dial(this.#connection)
   }
 
+  /** Whether the connection has room and the peer still responds. Closes the connection to a silent peer. */
   #canSend(connection: Connection): boolean {
     const { maxQueuedBytes = 32 * 1024 * 1024 } = this.#options
-    if (connection.queuedBytes + this.#waitingBytes > maxQueuedBytes) return false
+    if (connection.queuedBytes + this.#batchBytes > maxQueuedBytes) return false
     if (!this.#isSilent()) return true
-    this.#lost(connection, new Error('the peer has stopped responding'))
+    this.#onConnectionLost(connection, new Error('the peer has stopped responding'))
     connection.close()
     return false
   }
@@ -152,7 +155,7 @@ export class PeerLink {
     return nowMs - this.#unansweredSinceMs > (this.#options.maxSilenceMs ?? 3_000)
   }
 
-  #armFlush(canWait: boolean): void {
+  #scheduleFlush(canWait: boolean): void {
     if (this.#hasMicrotaskFlush || (canWait && this.#hasEndOfTurnFlush)) return
     if (canWait) {
       this.#hasEndOfTurnFlush = true
@@ -170,10 +173,10 @@ export class PeerLink {
   }
 
   #flush(): void {
-    const messages = this.#waiting
+    const messages = this.#batch
     if (messages.length === 0) return
-    this.#waiting = []
-    this.#waitingBytes = 0
+    this.#batch = []
+    this.#batchBytes = 0
     if (this.#connection === undefined) return
     const frame = encodeFrame({ from: this.#options.self, to: this.#peer, messages })
     if (frame.byteLength <= maxFrameBytes) this.#connection.send(frame)
@@ -188,7 +191,7 @@ export class PeerLink {
     )
   }
 
-  /** `replaced` stays in use until the new connection is open. */
+  /** Opens a connection, and retries later if that fails. `replaced` stays in use until the new one is open. */
   async #dial(replaced?: Connection): Promise<void> {
     try {
       const connection = await this.#world.network.connect(this.address, {
@@ -202,8 +205,8 @@ export class PeerLink {
         return
       }
       connection.handle({
-        frame: (frame) => this.#state.answered(frame),
-        closed: (error) => this.#lost(connection, error),
+        frame: (frame) => this.#handler.answered(frame),
+        closed: (error) => this.#onConnectionLost(connection, error),
       })
       connection.send(this.#options.hello)
       this.#connection = connection
@@ -211,25 +214,26 @@ export class PeerLink {
       this.#connectedMs = this.#world.clock.monotonicMs()
       this.#log('connected to peer', { address: this.address })
       // Messages that were in flight on the previous connection may never have been sent.
-      this.#state.broken()
-      this.#state.connected()
+      this.#handler.broken()
+      this.#handler.connected()
     } catch (error) {
       if (this.#connection !== undefined) return
       const { isRefused, reason } = (isAlthingError(error) && error.details) || {}
-      if (isRefused === true) this.#state.gone()
+      if (isRefused === true) this.#handler.gone()
       else this.#warnOnce(reason)
       this.#retryLater()
     }
   }
 
-  #lost(connection: Connection, error: Error | undefined): void {
+  /** Drops the batch, tells the handler, and reconnects. */
+  #onConnectionLost(connection: Connection, error: Error | undefined): void {
     if (this.#connection !== connection) return
     this.#connection = undefined
     this.#unansweredSinceMs = undefined
-    this.#waiting = []
-    this.#waitingBytes = 0
+    this.#batch = []
+    this.#batchBytes = 0
     this.#log('connection to peer lost', { reason: error?.message })
-    this.#state.broken()
+    this.#handler.broken()
     if (this.#abort.signal.aborted) return
     const livedMs = this.#world.clock.monotonicMs() - this.#connectedMs
     if (livedMs < reconnect.maxMs) {

@@ -35,7 +35,9 @@ export interface PeerTransportOptions extends PeerLinkOptions {
 export class PeerTransport {
   readonly #options: PeerTransportOptions
   readonly #world: World
+  /** The outgoing connections. */
   readonly #links = new Map<NodeId, PeerLink>()
+  /** The incoming connections. */
   readonly #accepted = new Map<NodeId, Connection>()
   /** The protocol version from each peer's last handshake. */
   readonly #protocols = new Map<NodeId, number>()
@@ -54,14 +56,25 @@ export class PeerTransport {
   group(id: GroupId): GroupTransport {
     checkGroupId(id)
     assert(!this.#groups.has(id), 'the transport of the group is in use', { group: id })
-    const group = new HostedGroup(id, {
-      started: () => this.start(),
-      send: (item, canWait) => this.#send(item, canWait),
-      isConnected: (peer) => this.isConnected(peer),
-      closed: () => this.#groups.delete(id),
-    })
+    const group: HostedGroup = { handler: undefined, isClosed: false }
     this.#groups.set(id, group)
-    return group
+    return {
+      start: (handler) => {
+        if (group.isClosed) return
+        group.handler = handler
+        this.start()
+      },
+      send: (message, canWait = false) => {
+        if (!group.isClosed) this.#send({ group: id, message }, canWait)
+      },
+      isConnected: (peer) => this.isConnected(peer),
+      close: () => {
+        if (group.isClosed) return
+        group.isClosed = true
+        group.handler = undefined
+        this.#groups.delete(id)
+      },
+    }
   }
 
   /** Sends a gossip message, or drops it if the peer is not connected. */
@@ -88,7 +101,7 @@ export class PeerTransport {
       this.#links.delete(peer)
       if (!addresses.has(peer)) this.#forget(peer)
     }
-    for (const [peer, address] of addresses) if (!this.#links.has(peer)) this.#link(peer, address)
+    for (const [peer, address] of addresses) if (!this.#links.has(peer)) this.#addLink(peer, address)
   }
 
   /** Returns the protocol version from the peer's last handshake, or `undefined` if it has not connected. */
@@ -113,8 +126,8 @@ export class PeerTransport {
         if (this.#accepted.get(peer) === connection) this.#accepted.delete(peer)
       },
     })
-    if (this.#isStarted) this.#links.get(peer)?.called()
-    this.#connected(peer)
+    if (this.#isStarted) this.#links.get(peer)?.peerDialed()
+    this.#notifyIfReachable(peer)
   }
 
   /** Closes the incoming connection from `peer`, if any. The peer may reconnect. */
@@ -141,13 +154,13 @@ export class PeerTransport {
     for (const connection of [...this.#accepted.values()]) connection.close()
   }
 
-  #link(peer: NodeId, address: string): void {
+  #addLink(peer: NodeId, address: string): void {
     const link = new PeerLink(this.#options, peer, address, {
       answered: (frame) => this.#options.answered?.(peer, frame),
       broken: () => {
         for (const group of [...this.#groups.values()]) group.handler?.unreachable(peer)
       },
-      connected: () => this.#connected(peer),
+      connected: () => this.#notifyIfReachable(peer),
       gone: () => {
         for (const group of [...this.#groups.values()]) group.handler?.unreachable(peer, true)
       },
@@ -157,7 +170,7 @@ export class PeerTransport {
   }
 
   /** Called when either connection with `peer` opens. Notifies the groups once both are open. */
-  #connected(peer: NodeId): void {
+  #notifyIfReachable(peer: NodeId): void {
     if (!this.isConnected(peer) || !this.#accepted.has(peer)) return
     for (const group of [...this.#groups.values()]) group.handler?.reachable(peer)
   }
@@ -192,7 +205,7 @@ export class PeerTransport {
       this.#refuse(peer, connection, cause)
       return
     }
-    this.#links.get(peer)?.heard()
+    this.#links.get(peer)?.frameReceived()
     if ('message' in frame) this.#options.gossiped?.(peer, frame.message)
     else for (const { group, message } of frame.messages) this.#deliver(group, message)
   }
@@ -215,43 +228,8 @@ export class PeerTransport {
   }
 }
 
-interface HostedGroupCalls {
-  started(): void
-  send(item: GroupMessage, canWait: boolean): void
-  isConnected(peer: NodeId): boolean
-  closed(): void
-}
-
-/** One group's view of the node's transport. */
-class HostedGroup implements GroupTransport {
+interface HostedGroup {
+  /** Set once the group's protocol has started. */
   handler: GroupTransportHandler | undefined
-  readonly #id: GroupId
-  readonly #calls: HostedGroupCalls
-  #isClosed = false
-
-  constructor(id: GroupId, calls: HostedGroupCalls) {
-    this.#id = id
-    this.#calls = calls
-  }
-
-  start(handler: GroupTransportHandler): void {
-    if (this.#isClosed) return
-    this.handler = handler
-    this.#calls.started()
-  }
-
-  send(message: Message, canWait = false): void {
-    if (!this.#isClosed) this.#calls.send({ group: this.#id, message }, canWait)
-  }
-
-  isConnected(peer: NodeId): boolean {
-    return this.#calls.isConnected(peer)
-  }
-
-  close(): void {
-    if (this.#isClosed) return
-    this.#isClosed = true
-    this.handler = undefined
-    this.#calls.closed()
-  }
+  isClosed: boolean
 }

@@ -17,10 +17,10 @@ export interface GroupState {
   compactedIndex: number
   /** The index of the newest durable snapshot, or 0 if there is none. */
   snapshotIndex: number
-  /** The segment that was current when `pinned` was last called. */
-  toldAtSequence: number
+  /** The segment that was current when `onPinned` was last called. */
+  askedAtSequence: number
   /** Tells the group that it keeps old segments from being removed. */
-  pinned: () => void
+  onPinned: () => void
 }
 
 export function newGroupState(
@@ -35,8 +35,8 @@ export function newGroupState(
     nextIndex: 1,
     compactedIndex: 0,
     snapshotIndex: 0,
-    toldAtSequence: 0,
-    pinned: () => {},
+    askedAtSequence: 0,
+    onPinned: () => {},
   }
 }
 

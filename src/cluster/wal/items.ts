@@ -61,8 +61,10 @@ const tags = {
 } as const
 /** The size of an item's type and group. */
 const headBytes = 5
+/** The size of two u53 numbers, such as a term and a vote. */
 const pairBytes = 16
 
+/** Returns the item's encoded size. */
 export function itemBytes(item: Item): number {
   switch (item.type) {
     case 'entry':
@@ -77,7 +79,7 @@ export function itemBytes(item: Item): number {
     case 'retired':
       return headBytes + 2 * pairBytes
     case 'group':
-      return headBytes + 28 + encodeBeginning(item.start.initialConfiguration).byteLength
+      return headBytes + 8 + pairBytes + 4 + encodeBeginning(item.start.initialConfiguration).byteLength
     case 'gone':
       return headBytes + 4
   }
@@ -107,8 +109,8 @@ export function writeItem(target: Buffer, offset: number, item: Item): number {
     case 'group': {
       const { nextIndex, hardState } = item.start
       writeUint53(target, at, nextIndex)
-      writePair(target, at + 8, hardState.term, hardState.vote)
-      return writeBytes(target, at + 24, encodeBeginning(item.start.initialConfiguration))
+      const afterHardState = writePair(target, at + 8, hardState.term, hardState.vote)
+      return writeBytes(target, afterHardState, encodeBeginning(item.start.initialConfiguration))
     }
     case 'gone':
       target.writeUInt32LE(item.last, at)
@@ -130,7 +132,7 @@ function readItem(reader: ItemReader): Item {
   if (!isGroupId(group)) throw malformed(`an item has the invalid group id ${group}`)
   switch (tag) {
     case tags.hardState:
-      return { type: 'hardState', group, hardState: { term: reader.u53(), vote: reader.u53() } }
+      return { type: 'hardState', group, hardState: readHardState(reader) }
     case tags.entry:
       return { type: 'entry', group, entry: decodeEntry(reader.bytes()) }
     case tags.reset:
@@ -151,15 +153,18 @@ function readItem(reader: ItemReader): Item {
   }
 }
 
+function readHardState(reader: ItemReader): HardState {
+  return { term: reader.u53(), vote: reader.u53() }
+}
+
 function readStart(reader: ItemReader): GroupStart {
   const nextIndex = reader.u53()
-  const hardState = { term: reader.u53(), vote: reader.u53() }
+  const hardState = readHardState(reader)
   return { nextIndex, hardState, initialConfiguration: decodeBeginning(reader.bytes()) }
 }
 
 function readRetired(reader: ItemReader): RetiredGroup {
-  const hardState = { term: reader.u53(), vote: reader.u53() }
-  return { hardState, last: { index: reader.u53(), term: reader.u53() } }
+  return { hardState: readHardState(reader), last: { index: reader.u53(), term: reader.u53() } }
 }
 
 function writePair(target: Buffer, offset: number, first: number, second: number): number {

@@ -8,8 +8,10 @@ export class LogImage {
   #hardState: HardState
   #entries: Entry[] = []
   #nextIndex: number
+  /** The snapshot index of the last `reset` item. */
   #resetIndex = 0
   #maxNextIndex: number
+  /** Whether the protocol decides each index separately, so that an entry's term says nothing about earlier entries. */
   readonly #hasIndependentSlots: boolean
 
   /** `nextIndex` and `hardState` come from the first record of the oldest segment. */

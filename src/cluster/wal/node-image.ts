@@ -7,6 +7,7 @@ import { LogImage } from './log-image.ts'
 import { RemovedGroups } from './removed-groups.ts'
 import { isSameRetired, type RetiredGroup } from './retired-groups.ts'
 
+/** One group's state, as rebuilt from the log. */
 export interface GroupImage {
   readonly log: LogImage
   readonly initialConfiguration: GroupBeginning
@@ -80,10 +81,10 @@ export class NodeImage {
   }
 
   #remove(group: GroupId): string | undefined {
-    const isAlive = this.groups.delete(group)
-    const isRetired = this.retired.delete(group)
+    const wasLive = this.groups.delete(group)
+    const wasRetired = this.retired.delete(group)
     this.removed.add(group)
-    return isAlive || isRetired ? undefined : `group ${group}, which is removed, does not exist`
+    return wasLive || wasRetired ? undefined : `group ${group}, which is removed, does not exist`
   }
 
   #retire(group: GroupId, kept: RetiredGroup): string | undefined {

@@ -38,7 +38,9 @@ export class OpenSegment {
   #offset: number
   #filledTo: number
   #mark: number
+  /** The background write of zeros, while one is in flight. */
   #fill: Promise<void> | undefined
+  /** After a failed fill, the offset at which the next is tried. */
   #retryAt = 0
 
   constructor(options: OpenSegmentOptions) {
@@ -99,7 +101,7 @@ export class OpenSegment {
     this.#mark = mark
   }
 
-  /** Writes zeros in the background, to stay ahead of the records. The lead grows with the segment's use. */
+  /** Writes zeros in the background, to stay ahead of the records. The distance grows as the segment fills. */
   #fillAhead(): void {
     if (this.#fill !== undefined || this.#offset < this.#retryAt) return
     const { sizeBytes, space, latch } = this.#options

@@ -105,26 +105,29 @@ export function hasZeroSector(bytes: Buffer, from: number, to: number): boolean 
 
 /** Returns the smallest mask that leaves no inner sector nearly zero, or -1 if there is none. */
 function chooseMask(record: Buffer, end: number, fileOffset: number): number {
-  let used: Set<number> | undefined
+  // A mask that equals a sector's uniform value would turn that sector into zeros.
+  let uniformValues: Set<number> | undefined
   const first = alignUp(fileOffset + 1, sectorBytes) - fileOffset
   for (let at = first; at + sectorBytes <= end; at += sectorBytes) {
     const value = nearUniformValue(record, at)
-    if (value >= 0) used = (used ?? new Set()).add(value)
+    if (value >= 0) uniformValues = (uniformValues ?? new Set()).add(value)
   }
-  if (used === undefined) return 0
-  for (let mask = 0; mask < 256; mask++) if (!used.has(mask)) return mask
+  if (uniformValues === undefined) return 0
+  for (let mask = 0; mask < 256; mask++) if (!uniformValues.has(mask)) return mask
   return -1
 }
 
 /** Returns the byte value that fills the sector, apart from at most one bit, or -1 if there is none. */
 function nearUniformValue(record: Buffer, at: number): number {
   const first = record[at] as number
+  // At most one byte may differ, so two of the first three bytes hold the value.
   const value = first === record[at + 1] ? first : (record[at + 2] as number)
-  let bits = 0
+  let differingBits = 0
   for (let i = at; i < at + sectorBytes; i++) {
     const difference = (record[i] as number) ^ value
     if (difference === 0) continue
-    if ((difference & (difference - 1)) !== 0 || ++bits > 1) return -1
+    const isSingleBit = (difference & (difference - 1)) === 0
+    if (!isSingleBit || ++differingBits > 1) return -1
   }
   return value
 }

@@ -16,9 +16,10 @@ import {
   decodeSeal,
   decodeSegmentHeader,
   encodeSeal,
+  previousCrcOffset,
   recordsOffset,
-  type SegmentHeader,
   sealOffset,
+  type SegmentHeader,
 } from './segment-header.ts'
 import { type ScanEnd, scanRecords } from './segment-scan.ts'
 
@@ -34,16 +35,18 @@ export interface RecoveredLog {
   readonly image: NodeImage
   /** The segments, oldest first. The last one is being written. */
   readonly segments: readonly SegmentSummary[]
+  /** The size of the last segment's file. */
   readonly sizeBytes: number
   readonly endOffset: number
+  /** The checksum of the last record, which the next one continues. */
   readonly crc: number
 }
 
-type WholeEnd = Exclude<ScanEnd, { kind: 'corrupt' }>
+type UsableEnd = Exclude<ScanEnd, { kind: 'corrupt' }>
 
-interface ReadSegment {
+interface ScannedSegment {
   readonly header: SegmentHeader
-  readonly end: WholeEnd
+  readonly end: UsableEnd
   readonly summary: SegmentSummary
 }
 
@@ -59,7 +62,7 @@ export async function recoverLog(
 ): Promise<RecoveredLog | undefined> {
   const sequences = await listSegments(disk, directory)
   if (sequences.length === 0) return undefined
-  const segments: ReadSegment[] = []
+  const segments: ScannedSegment[] = []
   const image = new NodeImage()
   let lastBytes: Buffer = Buffer.alloc(0)
   for (const [position, sequence] of sequences.entries()) {
@@ -69,12 +72,12 @@ export async function recoverLog(
     checkFollows(path, header, segments.at(-1))
     const isLast = position === sequences.length - 1
     const summaries = segments.map(({ summary }) => summary)
-    const segment = readSegment(path, bytes, header, image, summaries)
+    const segment = replaySegment(path, bytes, header, image, summaries)
     checkEnd(path, segment, isLast)
     checkSeal(path, bytes, segment.end, isLast)
     segments.push(segment)
   }
-  const last = segments.at(-1) as ReadSegment
+  const last = segments.at(-1) as ScannedSegment
   // Rewrite the seal even if one was read, since it may be only in the page cache. See `renewSegment`.
   const finished = segments.at(-2)
   if (finished !== undefined) await sealSegment(disk, directory, finished)
@@ -147,30 +150,35 @@ function checkHeader(
   return header
 }
 
-function checkFollows(path: string, header: SegmentHeader, previous: ReadSegment | undefined): void {
+function checkFollows(path: string, header: SegmentHeader, previous: ScannedSegment | undefined): void {
   if (previous === undefined) return
   if (header.sequence !== previous.header.sequence + 1) {
     throw corruptFile(path, 0, `segment ${previous.header.sequence + 1}, which comes before it, is missing`)
   }
   if (header.previousCrc !== previous.end.crc) {
-    throw corruptFile(path, 36, 'the segment before it does not end with the record that this one continues')
+    throw corruptFile(
+      path,
+      previousCrcOffset,
+      'the segment before it does not end with the record that this one continues',
+    )
   }
 }
 
-function readSegment(
+/** Applies a segment's records to `image`. */
+function replaySegment(
   path: string,
   bytes: Buffer,
   header: SegmentHeader,
   image: NodeImage,
   earlier: readonly SegmentSummary[],
-): ReadSegment {
+): ScannedSegment {
   const summary: SegmentSummary = { sequence: header.sequence, indexMax: new Map() }
   const summaries = [...earlier, summary]
   const isFirst = earlier.length === 0
   const end = scanRecords(bytes, recordsOffset, header.previousCrc, ({ offset, payload }) => {
     const items = inFile(path, offset, () => readItems(payload))
     const problem =
-      offset === recordsOffset ? readStart(items, image, isFirst) : readRecord(items, image, summaries)
+      offset === recordsOffset ? readStart(items, image, isFirst) : replayRecord(items, image, summaries)
     if (problem !== undefined) throw corruptFile(path, offset, problem)
   })
   if (end.kind === 'corrupt') throw corruptFile(path, end.offset, end.reason)
@@ -182,7 +190,8 @@ function readStart(items: readonly Item[], image: NodeImage, isFirst: boolean): 
   return isFirst ? image.begin(items) : image.compare(items)
 }
 
-function readRecord(
+/** Applies a record's items. Returns a description of any problem. */
+function replayRecord(
   items: readonly Item[],
   image: NodeImage,
   summaries: readonly SegmentSummary[],
@@ -196,6 +205,7 @@ function readRecord(
   return undefined
 }
 
+/** Records that the segment holds the group's entry `index`. */
 export function noteEntry({ indexMax }: SegmentSummary, group: GroupId, index: number): void {
   if (index > (indexMax.get(group) ?? 0)) indexMax.set(group, index)
 }
@@ -205,7 +215,7 @@ export function forgetEntries(summaries: readonly SegmentSummary[], group: Group
   for (const { indexMax } of summaries) indexMax.delete(group)
 }
 
-function checkEnd(path: string, { end }: ReadSegment, isLast: boolean): void {
+function checkEnd(path: string, { end }: ScannedSegment, isLast: boolean): void {
   if (end.offset === recordsOffset) {
     throw corruptFile(path, end.offset, 'the first record, which every segment has, is missing')
   }
@@ -214,7 +224,8 @@ function checkEnd(path: string, { end }: ReadSegment, isLast: boolean): void {
   }
 }
 
-function checkSeal(path: string, bytes: Buffer, end: WholeEnd, isLast: boolean): void {
+/** Checks the seal: the marker that says where a finished segment's records end. */
+function checkSeal(path: string, bytes: Buffer, end: UsableEnd, isLast: boolean): void {
   const seal = decodeSeal(bytes)
   if (seal === 'none') return
   if (seal === 'damaged')
@@ -230,7 +241,7 @@ function checkSeal(path: string, bytes: Buffer, end: WholeEnd, isLast: boolean):
   }
 }
 
-async function sealSegment(disk: Disk, directory: string, segment: ReadSegment): Promise<void> {
+async function sealSegment(disk: Disk, directory: string, segment: ScannedSegment): Promise<void> {
   const file = await disk.open(segmentPath(directory, segment.header.sequence))
   try {
     const seal = encodeSeal({ endOffset: segment.end.offset, crc: segment.end.crc })
@@ -240,10 +251,11 @@ async function sealSegment(disk: Disk, directory: string, segment: ReadSegment):
   }
 }
 
+/** Saves a copy of a torn segment, then zeroes its incomplete last record. */
 async function cutTail(
   disk: Disk,
   directory: string,
-  segment: ReadSegment,
+  segment: ScannedSegment,
   bytes: Buffer,
   logger: Logger,
 ): Promise<void> {
@@ -284,6 +296,7 @@ async function overwriteWithZeros(file: DiskFile, from: number, to: number): Pro
   await file.writeDurably(from, [Buffer.alloc(headerEnd - from)])
 }
 
+/** Returns an offset from which `bytes` holds only zeros. */
 function endOfContent(bytes: Buffer, from: number): number {
   let end = bytes.length
   const step = 4096

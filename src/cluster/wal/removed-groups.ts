@@ -1,11 +1,16 @@
 import type { GroupId } from '../replication/group-id.ts'
 
+interface IdRange {
+  readonly first: GroupId
+  readonly last: GroupId
+}
+
 /** The ids of all groups that were ever removed. Ids are assigned in order, so they are stored as ranges. */
 export class RemovedGroups {
   /** The ranges in ascending order. They neither overlap nor touch. */
-  #runs: { readonly first: GroupId; readonly last: GroupId }[] = []
+  #runs: IdRange[] = []
 
-  get runs(): readonly { readonly first: GroupId; readonly last: GroupId }[] {
+  get runs(): readonly IdRange[] {
     return this.#runs
   }
 

@@ -79,15 +79,16 @@ export class Retention {
   #askHolders(): void {
     const currentSequence = this.last.sequence
     const holders = this.#holders(this.segments[0] as SegmentSummary)
-    const waiting = holders.filter((state) => state.toldAtSequence < currentSequence)
-    const room = maxAsked - (holders.length - waiting.length)
-    waiting.sort((a, b) => a.toldAtSequence - b.toldAtSequence)
-    for (const state of waiting.slice(0, Math.max(room, 0))) {
-      state.toldAtSequence = currentSequence
-      state.pinned()
+    const notYetAsked = holders.filter((state) => state.askedAtSequence < currentSequence)
+    const room = maxAsked - (holders.length - notYetAsked.length)
+    notYetAsked.sort((a, b) => a.askedAtSequence - b.askedAtSequence)
+    for (const state of notYetAsked.slice(0, Math.max(room, 0))) {
+      state.askedAtSequence = currentSequence
+      state.onPinned()
     }
   }
 
+  /** Returns the groups that still need entries in the segment. */
   #holders(segment: SegmentSummary): GroupState[] {
     const holders: GroupState[] = []
     for (const group of segment.indexMax.keys()) {

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import { readUint53, writeUint53 } from '../replication/entry-codec.ts'
-import { recordTerminator, sectorBytes } from './record.ts'
+import { isZero, recordTerminator, sectorBytes } from './record.ts'
 import { refuseNewerFormat } from '../../core/contracts/newer-format.ts'
 
 /**
@@ -39,6 +39,7 @@ export interface SegmentSeal {
 const walFormatVersion = 2
 /** The offset of the first record. */
 export const recordsOffset = 3 * sectorBytes
+export const previousCrcOffset = 36
 export const sealOffset = sectorBytes
 export const markOffset = 2 * sectorBytes
 export const maxClusterIdBytes = 255
@@ -55,7 +56,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Buffer {
   bytes.writeUInt32LE(walFormatVersion, 8)
   writeUint53(bytes, 12, header.sizeBytes)
   writeUint53(bytes, 20, header.sequence)
-  bytes.writeUInt32LE(header.previousCrc, 36)
+  bytes.writeUInt32LE(header.previousCrc, previousCrcOffset)
   writeUint53(bytes, 60, header.nodeId)
   bytes[68] = bytes.write(header.clusterId, 69, 'utf8')
   bytes.writeUInt32LE(crc32(bytes.subarray(0, 508)), 508)
@@ -74,7 +75,7 @@ export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | string {
   return {
     sizeBytes: readUint53(bytes, 12),
     sequence: readUint53(bytes, 20),
-    previousCrc: bytes.readUInt32LE(36),
+    previousCrc: bytes.readUInt32LE(previousCrcOffset),
     nodeId: readUint53(bytes, 60),
     clusterId: bytes.toString('utf8', 69, 69 + (bytes[68] as number)),
   }
@@ -93,13 +94,13 @@ export function encodeSeal(seal: SegmentSeal): Buffer {
 /** Decodes the seal. `'torn'` means that a crash interrupted its write, so the next segment exists. */
 export function decodeSeal(segment: Buffer): SegmentSeal | 'none' | 'torn' | 'damaged' {
   const bytes = segment.subarray(sealOffset, sealOffset + sectorBytes)
-  if (bytes.every((byte) => byte === 0)) return 'none'
+  if (isZero(bytes, 0, bytes.length)) return 'none'
   if (bytes[20] === 0) return 'torn'
   const isWhole =
     bytes.compare(sealMagic, 0, 4, 0, 4) === 0 &&
     crc32(bytes.subarray(0, 16)) === bytes.readUInt32LE(16) &&
     bytes[20] === recordTerminator &&
-    bytes.subarray(sealBytes).every((byte) => byte === 0)
+    isZero(bytes, sealBytes, bytes.length)
   return isWhole ? { crc: bytes.readUInt32LE(4), endOffset: readUint53(bytes, 8) } : 'damaged'
 }
 

@@ -59,6 +59,7 @@ export function scanRecords(
   }
 }
 
+/** Decides what is at `offset`: a whole record, the end of the log, a torn write, or damage. */
 function classify(bytes: Buffer, offset: number, previousCrc: number): Verdict {
   const headerEnd = Math.min(offset + recordHeaderBytes, bytes.length)
   if (isZero(bytes, offset, headerEnd)) return classifyZeroHeader(bytes, offset)
@@ -93,6 +94,7 @@ function classifyZeroHeader(bytes: Buffer, offset: number): Verdict {
   return { kind: 'torn' }
 }
 
+/** A payload with a wrong checksum is torn only if nothing follows it, and part of it was never written. */
 function classifyBadPayload(bytes: Buffer, offset: number, end: number, header: RecordHeader): Verdict {
   if (!isZero(bytes, end, bytes.length))
     return corrupt('the record has a checksum mismatch, and is not the last')

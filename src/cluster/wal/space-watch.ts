@@ -2,14 +2,15 @@ import type { Disk } from '../../core/contracts/world.ts'
 import type { DiskSpace } from '../storage/node-storage.ts'
 
 /** Where the log allocates space in advance: ahead of the current segment's records, or for the next segment. */
-export type RoomAhead = 'segment' | 'spare'
+export type Allocation = 'segment' | 'spare'
 
 /** Tracks whether the disk has room, so that the node can reject growth before the log itself runs out of space. */
 export class SpaceWatch {
   readonly #disk: Disk
   readonly #directory: string
+  /** The disk is low when it has less free space than this. */
   readonly #lowBytes: number
-  readonly #failedAllocations = new Set<RoomAhead>()
+  readonly #failedAllocations = new Set<Allocation>()
   #freeBytes: number | undefined
   #isLow = false
   #handler: (space: DiskSpace) => void = () => {}
@@ -31,9 +32,9 @@ export class SpaceWatch {
   }
 
   /** Records whether an advance allocation found the disk full. */
-  recordAllocation(ahead: RoomAhead, isFull: boolean): void {
-    if (isFull) this.#failedAllocations.add(ahead)
-    else this.#failedAllocations.delete(ahead)
+  recordAllocation(allocation: Allocation, isFull: boolean): void {
+    if (isFull) this.#failedAllocations.add(allocation)
+    else this.#failedAllocations.delete(allocation)
     this.#updateIsLow()
   }
 

@@ -16,7 +16,13 @@ import type { RemovedGroups } from './removed-groups.ts'
 import { type RetiredGroup, retiredGroup } from './retired-groups.ts'
 import { Retention } from './retention.ts'
 import { createZeros, nameSegment, renewSegment, segmentPath, sparePath } from './segment-files.ts'
-import { encodeMark, encodeSegmentHeader, markOffset, recordsOffset } from './segment-header.ts'
+import {
+  encodeMark,
+  encodeSegmentHeader,
+  markOffset,
+  recordsOffset,
+  type SegmentHeader,
+} from './segment-header.ts'
 import type { SpaceWatch } from './space-watch.ts'
 import { SpareSegment } from './spare-segment.ts'
 
@@ -39,6 +45,7 @@ export interface WalDependencies {
   readonly latch: FailureLatch
 }
 
+/** An item that ends a group's replica on this node. */
 type EndItem = Extract<Item, { type: 'removed' | 'retired' }>
 
 /**
@@ -55,6 +62,7 @@ export class WriteAheadLog {
   readonly #retired: Map<GroupId, RetiredGroup>
   readonly #retention: Retention
   #segment: OpenSegment
+  /** The checksum of the last record, which the next one continues. */
   #crc: number
   #queue: Job[] = []
   #writing: Promise<void> | undefined
@@ -123,6 +131,7 @@ export class WriteAheadLog {
     return this.#submit(group, items)
   }
 
+  /** Records that the group's log starts after the snapshot at `index` and `term`. */
   reset(group: GroupId, index: number, term: number, hardState: HardState): Promise<void> {
     return this.#submit(group, [
       { type: 'hardState', group, hardState },
@@ -173,7 +182,7 @@ export class WriteAheadLog {
   /** Calls `handler` when the group keeps old segments from being removed: see `RaftStorage.onPinned`. */
   onPinned(group: GroupId, handler: () => void): void {
     const state = this.#groups.get(group)
-    if (state !== undefined) state.pinned = handler
+    if (state !== undefined) state.onPinned = handler
   }
 
   /** Waits for the pending appends. */
@@ -196,6 +205,7 @@ export class WriteAheadLog {
     await this.#retention.release()
   }
 
+  /** Queues the items, and resolves once they are durable. */
   async #submit(group: GroupId, items: readonly Item[]): Promise<void> {
     this.#dependencies.latch.check()
     if (this.#closed) throw closedError()
@@ -228,6 +238,7 @@ export class WriteAheadLog {
     this.#writing = undefined
   }
 
+  /** Takes the jobs for the next record: at least one, and as many as fit in `groupBytesMax`. */
   #takeJobs(): Job[] {
     let bytes = 0
     let count = 0
@@ -254,6 +265,7 @@ export class WriteAheadLog {
     if (this.#segment.isHalfFull) this.#spare.prepare()
   }
 
+  /** Encodes a job into the record, updates its group's state, and returns the offset after it. */
   #putJob(record: Buffer, offset: number, { group, items }: Job): number {
     const state = this.#stateFor(group, items[0])
     let maxIndex = 0
@@ -329,11 +341,8 @@ function sealedRecord(
   return { record, crc: sealRecord(record, payloadLength, fileOffset, previousCrc) }
 }
 
-function beginningOf(
-  header: Parameters<typeof encodeSegmentHeader>[0],
-  record: Buffer,
-  mark: number,
-): Buffer[] {
+/** Returns a segment's first bytes: its header sectors and its first record. */
+function beginningOf(header: SegmentHeader, record: Buffer, mark: number): Buffer[] {
   const head = Buffer.alloc(recordsOffset)
   encodeSegmentHeader(header).copy(head)
   encodeMark(mark).copy(head, markOffset)
