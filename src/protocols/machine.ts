@@ -8,6 +8,7 @@
 //   command of its term; otherwise it never will be. An empty entry of that term may replace it, but only after
 //   `stateChanged` has ended the leadership.
 // - A leader that applies an entry of its own term has applied all that earlier terms will ever commit.
+import { isAlthingError } from '../core/contracts/errors.ts'
 import type { Random } from '../core/contracts/world.ts'
 import type { ConsensusProtocol } from './consensus.ts'
 import type { Keyring } from './keyring.ts'
@@ -150,3 +151,18 @@ export type MakeMachine = (
   random: Random,
   nowMs: number,
 ) => GroupMachine
+
+/** The next multiple of `intervalMs`. All groups of a node beat at such times, so that they share one socket write. */
+export function nextBeatMs(nowMs: number, intervalMs: number): number {
+  return (Math.floor(nowMs / intervalMs) + 1) * intervalMs
+}
+
+/** Decodes a peer's message. Returns `undefined` if it is malformed, so that it is treated as lost. */
+export function unlessMalformed<T>(decode: () => T): T | undefined {
+  try {
+    return decode()
+  } catch (error) {
+    if (isAlthingError(error, 'corrupt')) return undefined
+    throw error
+  }
+}

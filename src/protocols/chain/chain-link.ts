@@ -4,7 +4,7 @@ import type { SyncCore } from '../in-sync/sync-core.ts'
 import type { Message, NodeId } from '../raft/types.ts'
 import { decodeRoute, encodeRoute } from './route-codec.ts'
 
-/** The replicas that `id` forwards to. The tail feeds each lagging replica, so one that is down blocks no other. */
+/** The replicas that `id` forwards to: the next in `line`, the chain. The tail feeds all replicas that are `behind`. */
 export function successorsOf(id: NodeId, { line, behind }: Route): readonly NodeId[] {
   const position = line.indexOf(id)
   if (position < 0) return []
@@ -21,6 +21,7 @@ export class ChainLink implements Relay {
   #route: Route | undefined
   #epoch = 0
   #feed: Feed | undefined
+  /** The commit index that was last announced to the successors. */
   #commitIndex = 0
 
   constructor(core: SyncCore) {

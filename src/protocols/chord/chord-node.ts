@@ -147,14 +147,14 @@ export class ChordNode {
         if (!this.#ring.isOut) this.#items.takeHandOver(message)
         return
       default:
-        if (this.isIn) this.#answer(message)
+        if (this.isIn) this.#handleRequest(message)
     }
   }
 
-  #answer(message: ChordMessage): void {
+  #handleRequest(message: ChordMessage): void {
     switch (message.type) {
       case 'findSuccessor':
-        return this.#messenger.reply(message, this.#searcher.here(message.id))
+        return this.#messenger.reply(message, this.#searcher.findSuccessorReply(message.id))
       case 'getNeighbours': {
         const { predecessor, successors } = this.#table
         return this.#messenger.reply(message, { type: 'neighbours', predecessor, successors })

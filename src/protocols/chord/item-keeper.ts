@@ -4,7 +4,7 @@ import type { LookupResult } from './lookup.ts'
 import type { Messenger } from './messenger.ts'
 import type { RoutingTable } from './routing-table.ts'
 import type { Searcher } from './searcher.ts'
-import type { ChordEffect, ChordId, ChordItem, ChordMessage, ChordOptions, ChordPeer } from './types.ts'
+import type { ChordId, ChordItem, ChordMessage, ChordOptions, ChordPeer } from './types.ts'
 
 type PutMessage = Extract<ChordMessage, { readonly type: 'put' }>
 type HandOverMessage = Extract<ChordMessage, { readonly type: 'handOver' }>
@@ -37,7 +37,7 @@ export class ItemKeeper {
   /** The greatest counter used or seen by this node. */
   #counter = 0
   /** The IDs of the predecessor and the replica holders at the last refresh, joined for comparison. */
-  #copyHolders = ''
+  #lastHolderIds = ''
   /** True once this node has received its key range from its successor, or has started the ring. */
   hasRange = false
   /** True while the node is in the ring and is not leaving. */
@@ -66,8 +66,7 @@ export class ItemKeeper {
     return this.#items.within(this.#table.predecessor?.id, this.#messenger.self.id)
   }
 
-  // ---- Calls from this node's user ----
-
+  /** Writes a value at its owner, with a version above every counter that the replicas report. */
   put(request: number, key: string, value: Uint8Array, tries = maxPutTries): void {
     const id = this.#hash(key)
     const done: Settled = (isDone) => this.#messenger.emit({ type: 'putDone', request, isDone })
@@ -91,35 +90,28 @@ export class ItemKeeper {
 
   /** Reads from the owner, and falls back to the replicas on its successors. */
   get(request: number, key: string): void {
-    const done = (value: Uint8Array | undefined, isDone: boolean): void => {
-      const effect: ChordEffect = { type: 'getDone', request, value, isDone }
-      this.#messenger.emit(effect)
-    }
-    const ask = (left: readonly ChordPeer[], hasAnswer: boolean): void => {
-      const [peer, ...others] = left
+    const done = (value: Uint8Array | undefined, isDone: boolean): void =>
+      this.#messenger.emit({ type: 'getDone', request, value, isDone })
+    const ask = (remainingPeers: readonly ChordPeer[], hasAnswer: boolean): void => {
+      const [peer, ...others] = remainingPeers
       if (peer === undefined) return done(undefined, hasAnswer)
-      const localValue = peer.id === this.#messenger.self.id ? this.#items.get(key)?.value : undefined
-      if (localValue !== undefined) return done(localValue, true)
-      if (peer.id === this.#messenger.self.id) return ask(others, true)
-      const answered = (reply: ChordMessage): void => {
-        const value = reply.type === 'getReply' ? reply.value : undefined
-        if (value === undefined) ask(others, true)
-        else done(value, true)
-      }
+      const onValue = (value: Uint8Array | undefined) =>
+        value === undefined ? ask(others, true) : done(value, true)
+      if (peer.id === this.#messenger.self.id) return onValue(this.#items.get(key)?.value)
+      const answered = (message: ChordMessage) =>
+        onValue(message.type === 'getReply' ? message.value : undefined)
       this.#messenger.ask(peer, { type: 'get', key }, () => ask(others, hasAnswer), answered)
     }
     const onFound = ({ owners }: LookupResult): void => ask(owners.slice(0, this.#options.copies + 1), false)
     this.#searcher.lookup(this.#hash(key), onFound, () => done(undefined, false))
   }
 
-  // ---- Requests from other nodes ----
-
   takePut(message: PutMessage): void {
     // Ignore a resent put while the original waits for its replicas. The original will reply.
     const name = `${message.from.id}/${message.request}`
     if (this.#putsInFlight.has(name)) return
     this.#putsInFlight.add(name)
-    this.#putHere(message.item, (isStored, counter) => {
+    this.#putAsOwner(message.item, (isStored, counter) => {
       this.#putsInFlight.delete(name)
       this.#messenger.reply(message, { type: 'putReply', isStored, counter })
     })
@@ -141,8 +133,6 @@ export class ItemKeeper {
     if (isTaken) this.#messenger.reply(message, { type: 'handedOver' })
   }
 
-  // ---- Changes of the ring ----
-
   /** Sends even an empty range, because the new owner refuses puts until it has received one. */
   handOverRange(to: ChordPeer, from: ChordId, done: Settled): void {
     this.#handOver(to, this.#items.within(from, to.id), done, true)
@@ -155,12 +145,13 @@ export class ItemKeeper {
   /** Replicates all owned items at once if the predecessor or the replica holders have changed. */
   refreshIfNew(): void {
     const holders = [this.#table.predecessor, ...this.#holders()].map((peer) => peer?.id ?? 'nobody').join()
-    if (holders === this.#copyHolders) return
-    this.#copyHolders = holders
+    if (holders === this.#lastHolderIds) return
+    this.#lastHolderIds = holders
     const items = this.ownItems()
     for (const holder of this.#holders()) this.#handOver(holder, items)
   }
 
+  /** Resends the owned items to the replica holders, and returns stale replicas to their owners. */
   refresh(): void {
     const items = this.ownItems()
     for (const holder of this.#holders()) this.#handOver(holder, items)
@@ -170,8 +161,6 @@ export class ItemKeeper {
     const stale = this.#items.untouched(predecessor.id, this.#messenger.self.id, sinceMs, maxReturned)
     for (const item of stale) this.#returnToOwner(item)
   }
-
-  // ---- Puts ----
 
   // Raises `#counter` to the peers' counters. Silent peers are skipped: the owner refuses a counter that is too low.
   #readCounters(key: string, peers: readonly ChordPeer[], done: () => void): void {
@@ -192,14 +181,14 @@ export class ItemKeeper {
   }
 
   #putAt(owner: ChordPeer, item: ChordItem, replied: (isStored: boolean, counter: number) => void): void {
-    if (owner.id === this.#messenger.self.id) return this.#putHere(item, replied)
+    if (owner.id === this.#messenger.self.id) return this.#putAsOwner(item, replied)
     const answered = (reply: ChordMessage): void =>
       reply.type === 'putReply' ? replied(reply.isStored, reply.counter) : replied(false, 0)
     this.#messenger.ask(owner, { type: 'put', item }, () => replied(false, 0), answered, 'nothing')
   }
 
   /** Stores an item as its owner. A node without a predecessor cannot know its range, unless it is alone. */
-  #putHere(item: ChordItem, done: (isStored: boolean, counter: number) => void): void {
+  #putAsOwner(item: ChordItem, done: (isStored: boolean, counter: number) => void): void {
     const { predecessor, successors, hasLost } = this.#table
     const isAlone = successors.length === 0 && !hasLost
     const isOwn =
@@ -226,8 +215,7 @@ export class ItemKeeper {
       })
   }
 
-  // ---- Replicas ----
-
+  /** The successors that keep replicas of this node's items. */
   #holders(): readonly ChordPeer[] {
     return this.#table.successors.slice(0, this.#options.copies - 1)
   }

@@ -1,4 +1,3 @@
-import { Requests } from './requests.ts'
 import type { ChordEffect, ChordMessage, ChordOptions, ChordPeer } from './types.ts'
 
 type Body<T> = T extends unknown ? Omit<T, 'from' | 'to' | 'request'> : never
@@ -13,11 +12,22 @@ export type Silence = 'dead' | 'slow' | 'nothing'
 /** A peer that must ask others before it answers gets this many times the usual tries. */
 const waitingRounds = 4
 
+interface PendingRequest {
+  readonly message: ChordMessage
+  readonly triesLeft: number
+  readonly deadlineMs: number
+  answered(reply: ChordMessage): void
+  gaveUp(): void
+}
+
 /** Sends a Chord node's messages and matches replies to requests. It also holds the current step's time and effects. */
 export class Messenger {
   readonly self: ChordPeer
   nowMs: number
-  readonly #requests: Requests
+  /** The requests in flight, by number. All timeouts have the same length, so the map is ordered by deadline. */
+  readonly #pending = new Map<number, PendingRequest>()
+  readonly #timeoutMs: number
+  #lastRequest: number
   readonly #tries: number
   readonly #onSilence: (peer: ChordPeer, silence: Silence) => void
   #effects: ChordEffect[] = []
@@ -31,11 +41,14 @@ export class Messenger {
     this.nowMs = nowMs
     this.#tries = tries
     this.#onSilence = onSilence
-    this.#requests = new Requests(timeoutMs, nowMs)
+    this.#timeoutMs = timeoutMs
+    // Request numbers start from the time, so that replies sent before a restart match no new request.
+    this.#lastRequest = Math.floor(nowMs) * 1_024
   }
 
   get nextDeadlineMs(): number {
-    return this.#requests.nextDeadlineMs
+    const [oldest] = this.#pending.values()
+    return oldest?.deadlineMs ?? Number.POSITIVE_INFINITY
   }
 
   takeEffects(): ChordEffect[] {
@@ -49,11 +62,20 @@ export class Messenger {
   }
 
   tick(): void {
-    this.#requests.tick(this.nowMs)
+    for (const [request, pending] of this.#pending) {
+      if (pending.deadlineMs > this.nowMs) return
+      this.#pending.delete(request)
+      if (pending.triesLeft > 1) this.#sendRequest({ ...pending, triesLeft: pending.triesLeft - 1 })
+      else pending.gaveUp()
+    }
   }
 
-  answered(message: ChordMessage): void {
-    this.#requests.answered(message)
+  /** Delivers a reply, unless it is late, a duplicate, or misdirected. */
+  answered(reply: ChordMessage): void {
+    const pending = this.#pending.get(reply.request)
+    if (pending?.message.to.id !== reply.from.id) return
+    this.#pending.delete(reply.request)
+    pending.answered(reply)
   }
 
   /** Sends a request, and resends it after each timeout unless `silence` is `slow`. Requests must be idempotent. */
@@ -64,16 +86,15 @@ export class Messenger {
     answered: (reply: ChordMessage) => void,
     silence: Silence = 'dead',
   ): void {
-    const request = this.#requests.nextNumber()
-    const message = { ...body, from: this.self, to, request }
-    const tries = { dead: this.#tries, slow: 1, nothing: this.#tries * waitingRounds }[silence]
-    const send = (): void => this.emit({ type: 'send', message })
+    this.#lastRequest += 1
+    const message = { ...body, from: this.self, to, request: this.#lastRequest }
+    const triesLeft = { dead: this.#tries, slow: 1, nothing: this.#tries * waitingRounds }[silence]
     const gaveUp = (): void => {
       // With only one try allowed, a single timeout is already all the evidence of a crash that there can be.
       this.#onSilence(to, silence === 'slow' && this.#tries === 1 ? 'dead' : silence)
       failed()
     }
-    this.#requests.begin(request, { to, tries, send, answered, failed: gaveUp }, this.nowMs)
+    this.#sendRequest({ message, triesLeft, answered, gaveUp })
   }
 
   reply({ from, request }: ChordMessage, body: MessageBody): void {
@@ -82,5 +103,11 @@ export class Messenger {
 
   send(to: ChordPeer, body: MessageBody): void {
     this.emit({ type: 'send', message: { ...body, from: this.self, to, request: 0 } })
+  }
+
+  #sendRequest(request: Omit<PendingRequest, 'deadlineMs'>): void {
+    const { message } = request
+    this.#pending.set(message.request, { ...request, deadlineMs: this.nowMs + this.#timeoutMs })
+    this.emit({ type: 'send', message })
   }
 }

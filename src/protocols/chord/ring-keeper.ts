@@ -157,7 +157,7 @@ export class RingKeeper {
     const [successor] = this.#table.successors
     if (this.#isStabilising) return
     // A timeout of any other request can also empty the list.
-    if (successor === undefined) return this.#isolated()
+    if (successor === undefined) return this.#recoverFromIsolation()
     this.#isStabilising = true
     const failed = (): void => {
       this.#isStabilising = false
@@ -252,7 +252,10 @@ export class RingKeeper {
     this.#searcher.lookup(next.start, onFound, () => {})
   }
 
-  #isolated(): void {
+  /**
+   * With no successor left, retries those that timed out. If that keeps failing, reports that this node is isolated.
+   */
+  #recoverFromIsolation(): void {
     if (!this.#table.hasLost || this.#table.recall()) return
     this.#table.predecessor = undefined
     this.#table.successorAnswered()

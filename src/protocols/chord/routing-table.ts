@@ -2,7 +2,7 @@ import { belongsTo, chordIdBits, distance, fingerStart, isBetween } from './iden
 import type { ChordId, ChordPeer, ChordPlace } from './types.ts'
 
 /** Room for a whole successor list, plus the nodes that joined while it was failing. */
-const maxGivenUp = 512
+const maxTimedOut = 512
 const maxRecalls = 30
 /** The most former neighbours to remember. */
 const maxRemembered = 64
@@ -27,9 +27,7 @@ export class RoutingTable {
     if (place === undefined) return
     this.predecessor = place.predecessor
     this.setSuccessors(place.successors)
-    place.fingers.forEach((finger, i) => {
-      this.#fingers[i] = finger
-    })
+    for (const [i, finger] of place.fingers.entries()) this.#fingers[i] = finger
   }
 
   get successors(): readonly ChordPeer[] {
@@ -57,15 +55,14 @@ export class RoutingTable {
   failed(peer: ChordPeer): void {
     if (this.#successors[0]?.id === peer.id) {
       this.#successors = this.#successors.slice(1)
-      if (this.#timedOut.size < maxGivenUp) this.#timedOut.set(peer.id, peer)
+      if (this.#timedOut.size < maxTimedOut) this.#timedOut.set(peer.id, peer)
     }
     this.forgetFinger(peer)
   }
 
   forgetFinger(peer: ChordPeer): void {
-    this.#fingers.forEach((finger, i) => {
+    for (const [i, finger] of this.#fingers.entries())
       if (finger?.id === peer.id) this.#fingers[i] = undefined
-    })
   }
 
   /** Records a neighbour, and evicts the least recently seen one when full. */

@@ -1,6 +1,6 @@
 import { belongsTo } from './identifiers.ts'
 import { Lookup, type LookupResult } from './lookup.ts'
-import type { Messenger } from './messenger.ts'
+import type { MessageBody, Messenger } from './messenger.ts'
 import type { RoutingTable } from './routing-table.ts'
 import type { ChordId, ChordMessage, ChordPeer } from './types.ts'
 
@@ -21,11 +21,7 @@ export class Searcher {
   }
 
   /** Builds the reply to another node's `findSuccessor` request. */
-  here(id: ChordId): {
-    readonly type: 'successorFound'
-    readonly owners: readonly ChordPeer[]
-    readonly closer: readonly ChordPeer[]
-  } {
+  findSuccessorReply(id: ChordId): MessageBody {
     const closer = this.#table.closerTo(id, candidatesSent)
     return { type: 'successorFound', owners: this.#ownersHere(id), closer }
   }
@@ -51,6 +47,7 @@ export class Searcher {
     return isOwn ? [self, ...successors] : this.#table.ownersOf(id)
   }
 
+  /** Asks the next closer node, until the list of owners is at least half full, or no node is left. */
   #continue(search: Lookup, found: Found, failed: () => void): void {
     const hasFewOwners = search.owners.length * 2 < this.#maxSuccessors
     const peer = hasFewOwners ? search.next() : undefined

@@ -106,11 +106,11 @@ export class VectorClock {
   prune(departures: Departures): VectorClock {
     if (departures.epoch < this.#epoch)
       throw invalidArgument('departures', departures.epoch, `a list of ${this.#epoch} departures or more`)
-    const left = departures.since(this.#epoch)
-    if (left.length === 0) return this
+    const newDepartures = departures.since(this.#epoch)
+    if (newDepartures.length === 0) return this
     const counts = new Map(this.#counts)
     const behind = new Map(this.#behind)
-    for (const { node, finalCount } of left) {
+    for (const { node, finalCount } of newDepartures) {
       const count = this.get(node)
       if (count > finalCount)
         throw invalidArgument(

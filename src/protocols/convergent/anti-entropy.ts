@@ -17,6 +17,7 @@ interface Pull {
   id: number
   askedMs: number
   source: Source | undefined
+  /** The key from which the next batch of entries is requested. */
   key: ByteString
 }
 
@@ -79,7 +80,7 @@ export class AntiEntropy {
     for (const [top, hash] of this.#core.state.tree.tops().entries())
       if (hash !== hashes[top]) tops |= 1n << BigInt(top)
     pull.source = { known, isSealed, tops }
-    if (tops === 0n) this.#end(from, pull.source)
+    if (tops === 0n) this.#finishPull(from, pull.source)
     else this.#ask(from, pull)
   }
 
@@ -97,7 +98,7 @@ export class AntiEntropy {
     const pull = this.#pulls.get(from)
     if (pull?.id !== id || pull.source === undefined) return
     for (const item of items) this.#core.state.merge(item)
-    if (next === null) return this.#end(from, pull.source)
+    if (next === null) return this.#finishPull(from, pull.source)
     pull.key = next
     this.#ask(from, pull)
   }
@@ -113,7 +114,7 @@ export class AntiEntropy {
     core.send(from, { type: 'askLeaves', id, tops: [source.tops], hashes, key })
   }
 
-  #end(from: NodeId, { known, isSealed }: Source): void {
+  #finishPull(from: NodeId, { known, isSealed }: Source): void {
     this.#pulls.delete(from)
     this.#pulled.set(from, isSealed)
     this.#learn(known)

@@ -35,7 +35,7 @@ export class Calls {
 
   add(id: number, request: Request): void {
     const core = this.#core
-    const error = this.#overload() ?? this.#refusal(request) ?? this.#style.refusal(request)
+    const error = this.#overloadError() ?? this.#availabilityError(request) ?? this.#style.refusal(request)
     if (error !== undefined) return core.journal.answer(id, { error })
     const { nowMs, silenceMs } = core
     const deadlineMs = nowMs + 2 * silenceMs
@@ -45,6 +45,7 @@ export class Calls {
     this.advance(call)
   }
 
+  /** Takes a call as far as it can go: runs it once its data is here, and answers it once its writes have spread. */
   advance(call: Call): void {
     if (!this.#calls.has(call)) return
     if (call.outcome === undefined) {
@@ -70,13 +71,14 @@ export class Calls {
     }
   }
 
-  #overload(): AlthingError | undefined {
+  #overloadError(): AlthingError | undefined {
     const { heldAnswers, unwrittenBytes } = this.#core.journal
     if (this.#calls.size + heldAnswers < maxCalls && unwrittenBytes < maxUnwrittenBytes) return undefined
     return refusal('overloaded', 'too many calls are waiting at this replica of the shard')
   }
 
-  #refusal({ op, r, onPartition }: Request): AlthingError | undefined {
+  /** Returns an error if this replica does not serve now, or if the call's partition policy forbids serving it. */
+  #availabilityError({ op, r, onPartition }: Request): AlthingError | undefined {
     const core = this.#core
     if (!core.isHolder) {
       const details = core.view.revision === 0 ? undefined : { holders: copiesOf(core.view) }
@@ -95,7 +97,7 @@ export class Calls {
     )
   }
 
-  /** Describes the data that the call must see but this replica may lack, or returns `undefined`. */
+  /** Describes data that the call must see but this replica may lack. `floor` lists the writes its session has seen. */
   #missingData(call: Call): string | undefined {
     const { request, startedMs } = call
     const { view, state } = this.#core
@@ -146,7 +148,8 @@ export class Calls {
     const { request } = call
     // Check again, since the call may have waited.
     const error =
-      this.#refusal(request) ?? (request.op === 'write' ? siblingsRefusal(core.state, request) : undefined)
+      this.#availabilityError(request) ??
+      (request.op === 'write' ? siblingsRefusal(core.state, request) : undefined)
     if (error !== undefined) return error
     if (request.op === 'read') {
       const page = readPage(core.state, request)

@@ -1,7 +1,14 @@
-import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Staleness } from '../../core/contracts/shards.ts'
 import type { Random } from '../../core/contracts/world.ts'
-import type { GroupMachine, MachineEffect, MachineEvent, MachineOptions, Standing } from '../machine.ts'
+import {
+  type GroupMachine,
+  type MachineEffect,
+  type MachineEvent,
+  type MachineOptions,
+  nextBeatMs,
+  type Standing,
+  unlessMalformed,
+} from '../machine.ts'
 import type { Configuration, NodeId, RaftStatus, RestoredState, Role } from '../raft/types.ts'
 import { AntiEntropy } from './anti-entropy.ts'
 import { Calls } from './calls.ts'
@@ -9,7 +16,7 @@ import type { CopyState } from './copy-state.ts'
 import { Core, type Peer } from './core.ts'
 import { isNews } from './entry.ts'
 import { Journal, journalTerm } from './journal.ts'
-import { type Body, decodeLetter, type Letter } from './messages.ts'
+import { type Body, decodeEnvelope } from './messages.ts'
 import { Moves } from './moves.ts'
 import type { Request } from './requests.ts'
 import { StalenessMeter } from './staleness.ts'
@@ -51,7 +58,8 @@ export class ConvergentMachine implements GroupMachine {
   /** True if this replica was created with the group, and does not replace a lost replica. */
   readonly #isFounder: boolean
   readonly #beatSentMs = new Map<number, number>()
-  #token: number
+  /** Numbers this replica's heartbeats. Peers echo the last number that they got. */
+  #beatToken: number
   #nextBeatMs: number
   #leader: NodeId = 0
   #isEligible = true
@@ -82,7 +90,7 @@ export class ConvergentMachine implements GroupMachine {
     })
     this.#calls = new Calls(core, this.#style)
     this.#isFounder = restored.initialConfiguration.voters.length > 0 && restored.votingFloor === undefined
-    this.#token = core.life
+    this.#beatToken = core.firstId
     this.#nextBeatMs = nowMs
   }
 
@@ -171,7 +179,7 @@ export class ConvergentMachine implements GroupMachine {
           : undefined
       case 'view': {
         const { revision, holders, members, evicted = [] } = event.view
-        return this.#adopt({ revision, holders: byId(holders), members, evicted })
+        return this.#adoptView({ revision, holders: byId(holders), members, evicted })
       }
       case 'persisted':
         return journal.persisted(event.sequence)
@@ -198,7 +206,7 @@ export class ConvergentMachine implements GroupMachine {
     }
   }
 
-  #adopt(view: View): void {
+  #adoptView(view: View): void {
     const core = this.#core
     if (view.revision <= core.view.revision) return
     // A view that names a new, empty replica as a holder refers to an earlier replica on this node.
@@ -215,16 +223,15 @@ export class ConvergentMachine implements GroupMachine {
 
   #tick(): void {
     const core = this.#core
-    // All groups of a node beat at the same moments, so that their heartbeats share one socket write.
-    this.#nextBeatMs = (Math.floor(core.nowMs / core.heartbeatMs) + 1) * core.heartbeatMs
+    this.#nextBeatMs = nextBeatMs(core.nowMs, core.heartbeatMs)
     if (this.#nextBeatMs <= core.nowMs) this.#nextBeatMs += core.heartbeatMs
     this.#antiEntropy.tick()
     this.#moves.tick()
     this.#tombstones.tick()
     this.#style.tick()
     this.#calls.tick()
-    this.#beatSentMs.set(++this.#token, core.nowMs)
-    this.#beatSentMs.delete(this.#token - beatsKept)
+    this.#beatSentMs.set(++this.#beatToken, core.nowMs)
+    this.#beatSentMs.delete(this.#beatToken - beatsKept)
     for (const peer of core.peers.values()) {
       this.#style.beat(peer)
       this.#sendBeat(peer.id, peer.beat?.token ?? 0)
@@ -240,15 +247,15 @@ export class ConvergentMachine implements GroupMachine {
   #sendBeat(to: NodeId, echo: number): void {
     const { top } = this.#core.state
     const { stage } = this.#moves
-    this.#core.send(to, { type: 'beat', top, token: this.#token, echo, stage, mayLead: this.#isEligible })
+    this.#core.send(to, { type: 'beat', top, token: this.#beatToken, echo, stage, mayLead: this.#isEligible })
   }
 
   #receive(from: NodeId, data: Uint8Array): void {
     const core = this.#core
-    const letter = tryDecode(data)
-    if (letter === undefined) return
-    const { view, known, body } = letter
-    this.#adopt(view)
+    const envelope = unlessMalformed(() => decodeEnvelope(data))
+    if (envelope === undefined) return
+    const { view, known, body } = envelope
+    this.#adoptView(view)
     const peer = core.peers.get(from)
     if (view.revision !== core.view.revision || peer === undefined) {
       // Send the new view to a removed replica. It gets no heartbeats, and may be cut off from group 1.
@@ -296,15 +303,5 @@ export class ConvergentMachine implements GroupMachine {
       ? { items: [], next: null }
       : state.batch(key, end, ({ entry }) => isNews(entry, known))
     this.#core.send(to, { type: 'fetched', id, ...batch })
-  }
-}
-
-/** Decodes a message. A malformed one is treated as lost. */
-function tryDecode(data: Uint8Array): Letter | undefined {
-  try {
-    return decodeLetter(data)
-  } catch (error) {
-    if (isAlthingError(error, 'corrupt')) return undefined
-    throw error
   }
 }

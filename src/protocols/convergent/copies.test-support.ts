@@ -8,7 +8,7 @@ import type { Entry, Message, NodeId } from '../raft/types.ts'
 import { ConvergentMachine } from './convergent-machine.ts'
 import { CopyState } from './copy-state.ts'
 import { newest } from './entry.ts'
-import { type Body, decodeLetter } from './messages.ts'
+import { type Body, decodeEnvelope } from './messages.ts'
 import type { Answer, ClearRequest, Outcome, ReadRequest, Request, WriteRequest } from './requests.ts'
 import { noStamps } from './stamps.ts'
 import type { MakeStyle } from './style.ts'
@@ -245,7 +245,7 @@ export class Copies extends VirtualTime {
   #send(message: Message): void {
     assert(message.type === 'protocol', 'a convergent machine sends no entries')
     const { from, to, data } = message
-    if (this.drops(from, to, decodeLetter(data).body)) return
+    if (this.drops(from, to, decodeEnvelope(data).body)) return
     this.after(this.delayMs(), () => {
       if (this.running.has(to)) this.step(to, { type: 'receive', message })
     })

@@ -8,6 +8,7 @@ import { hash64, HashTree, leafOf } from './hash-tree.ts'
 import { merged, noStamps, raised, type Stamps } from './stamps.ts'
 import { noView, type View } from './view.ts'
 
+/** A key's entry, with its place in the hash tree. */
 export interface Slot {
   readonly entry: Entry
   /** The key's leaf in the hash tree. */
@@ -41,6 +42,11 @@ const batchKeys = 20_000
 export const itemOverheadBytes = 128
 
 const format = 1
+
+/** The bytes that an item counts towards the size of a batch. */
+export function batchedBytes(item: Item): number {
+  return bytesOf(item) + itemOverheadBytes
+}
 
 /**
  * The durable state of one replica of a leaderless group. The machine changes it in memory, and journals each step's
@@ -119,10 +125,11 @@ export class CopyState {
     let bytes = 0
     let keys = 0
     this.#slots.scan(key, end, (slot, at) => {
-      if (bytes >= batchBytes || keys++ === batchKeys) next = at
+      keys += 1
+      if (bytes >= batchBytes || keys > batchKeys) next = at
       else if (isWanted(slot)) {
         items.push([at, slot.entry])
-        bytes += bytesOf([at, slot.entry]) + itemOverheadBytes
+        bytes += batchedBytes([at, slot.entry])
       }
       return next === null
     })
@@ -134,12 +141,14 @@ export class CopyState {
     this.#isChanged = true
   }
 
+  /** Raises {@link known}. */
   know(stamps: Stamps): void {
     const before = this.#known
     this.#known = merged(before, stamps)
     this.#isChanged ||= this.#known !== before
   }
 
+  /** Raises {@link top}. */
   hearOf(writer: number, stamp: number): void {
     const before = this.#top
     this.#top = raised(before, writer, stamp)
@@ -250,7 +259,7 @@ function* chunksOf(
   let bytes = 0
   for (const [key, { entry }] of slots.entries()) {
     items.push([key, entry])
-    bytes += bytesOf([key, entry]) + itemOverheadBytes
+    bytes += batchedBytes([key, entry])
     if (bytes < batchBytes) continue
     yield encodeChange({ ...head, items, removed: [] })
     items = []

@@ -3,7 +3,7 @@ import type { MachineOptions } from '../machine.ts'
 import { type NodeId, raftDefaults } from '../raft/types.ts'
 import type { CopyState } from './copy-state.ts'
 import type { Journal } from './journal.ts'
-import { type Body, encodeLetter } from './messages.ts'
+import { type Body, encodeEnvelope } from './messages.ts'
 import { latest, noStamps, raised, type Stamps } from './stamps.ts'
 import { copiesOf, type View } from './view.ts'
 
@@ -37,7 +37,7 @@ export class Core {
   /** True once this replica is leaving the group, and takes no more calls. */
   isSealed = false
   /** A random base for this run's request IDs, so that late replies to an earlier run match none. */
-  readonly life: number
+  readonly firstId: number
   readonly #startedMs: number
   #lastId: number
 
@@ -49,8 +49,8 @@ export class Core {
     this.silenceMs = options.electionTimeoutMs ?? raftDefaults.electionTimeoutMs
     this.nowMs = nowMs
     this.#startedMs = nowMs
-    this.life = random.integer(1, 2 ** 30) * 2 ** 22
-    this.#lastId = this.life
+    this.firstId = random.integer(1, 2 ** 30) * 2 ** 22
+    this.#lastId = this.firstId
   }
 
   get view(): View {
@@ -101,7 +101,7 @@ export class Core {
   send(to: NodeId | readonly NodeId[], body: Body): void {
     const recipients = typeof to === 'number' ? [to] : to
     if (recipients.length === 0) return
-    const data = encodeLetter({ view: this.view, known: this.state.known, body })
+    const data = encodeEnvelope({ view: this.view, known: this.state.known, body })
     for (const id of recipients) this.journal.send(id, data)
   }
 }

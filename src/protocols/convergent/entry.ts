@@ -14,11 +14,13 @@ export interface WriteId {
 export interface Version extends WriteId {
   /** `undefined` marks a tombstone. */
   readonly value: Uint8Array | undefined
+  /** The writes that the client had seen when it made this one. */
   readonly after: Causes
 }
 
 /** A replica's state for one key. */
 export interface Entry {
+  /** For each writer, its last write that these versions reflect. */
   readonly seen: Stamps
   /** Newest first, never empty. */
   readonly versions: readonly Version[]
@@ -48,7 +50,7 @@ export function isNews(entry: Entry, known: Stamps): boolean {
   return entry.versions.some((version) => !isAmong(version, known))
 }
 
-/** A version that `known` covers but `own` lacks was replaced or deleted here, so it must not come back. */
+/** Merges two replicas' entries. A version that `known` covers but `own` lacks was replaced here, and stays out. */
 export function mergeEntries(own: Entry | undefined, other: Entry, known: Stamps): Merge {
   const alive = other.versions.filter(
     (version) => !isAmong(version, known) || (own !== undefined && holds(own, version)),

@@ -18,7 +18,8 @@ export class Journal {
   /** The entries that are being written to disk, oldest first. */
   readonly #unwritten: Entry[] = []
   #unwrittenBytes = 0
-  readonly #answers: { readonly after: number; readonly id: number; readonly answer: unknown }[] = []
+  /** The answers that wait until the write with sequence number `after` is durable. */
+  readonly #heldAnswers: { readonly after: number; readonly id: number; readonly answer: unknown }[] = []
   #needsTerm: boolean
   #effects: MachineEffect[] = []
   #messages: (readonly [to: NodeId, data: Uint8Array])[] = []
@@ -52,7 +53,7 @@ export class Journal {
   }
 
   get heldAnswers(): number {
-    return this.#answers.length
+    return this.#heldAnswers.length
   }
 
   emit(effect: MachineEffect): void {
@@ -91,9 +92,12 @@ export class Journal {
       const message = { type: 'protocol', from: this.#self, to, term: journalTerm, data } as const
       this.emit({ type: 'send', message, after })
     }
-    for (const [id, answer] of this.#newAnswers) this.#answers.push({ after, id, answer })
-    const firstHeld = this.#answers.findIndex((each) => each.after > this.#durableSequence)
-    for (const { id, answer } of this.#answers.splice(0, firstHeld < 0 ? this.#answers.length : firstHeld))
+    for (const [id, answer] of this.#newAnswers) this.#heldAnswers.push({ after, id, answer })
+    const firstHeld = this.#heldAnswers.findIndex((each) => each.after > this.#durableSequence)
+    for (const { id, answer } of this.#heldAnswers.splice(
+      0,
+      firstHeld < 0 ? this.#heldAnswers.length : firstHeld,
+    ))
       this.emit({ type: 'answer', id, answer })
     const effects = this.#effects
     this.#effects = []

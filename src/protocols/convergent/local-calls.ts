@@ -98,6 +98,7 @@ export function writeOwn(
   })
 }
 
+/** The concurrent versions of a key that survive a write. */
 function siblingsLeft(own: Entry | undefined, { keepsSiblings, replaces, value }: WriteRequest): Version[] {
   if (own === undefined || !keepsSiblings) return []
   if (replaces !== undefined) return own.versions.filter((version) => !holds({ versions: replaces }, version))

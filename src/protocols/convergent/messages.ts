@@ -50,7 +50,7 @@ export type Body<Type extends keyof Bodies = keyof Bodies> = Type extends unknow
   ? { readonly type: Type } & form.ValueOf<Bodies[Type]>
   : never
 
-export interface Letter {
+export interface Envelope {
   readonly view: View
   /** The sender has all writes up to these stamps on disk. */
   readonly known: Stamps
@@ -63,7 +63,7 @@ const head = record({
   known: stamps,
 })
 
-export function encodeLetter({ view, known, body }: Letter): Uint8Array {
+export function encodeEnvelope({ view, known, body }: Envelope): Uint8Array {
   const writer = new BinaryWriter()
   const format: form.Format<unknown> = bodies[body.type]
   head.write(writer, { type: body.type, view, known })
@@ -72,7 +72,7 @@ export function encodeLetter({ view, known, body }: Letter): Uint8Array {
 }
 
 /** Decodes a message with its envelope. Throws `corrupt`. */
-export function decodeLetter(bytes: Uint8Array): Letter {
+export function decodeEnvelope(bytes: Uint8Array): Envelope {
   const reader = new BinaryReader(bytes, 'a message between replicas')
   const { type, view, known } = head.read(reader)
   const body = Object.assign(bodies[type].read(reader), { type })

@@ -22,12 +22,12 @@ const lostAfterSilences = 5
 export class Moves {
   readonly #core: Core
   readonly #antiEntropy: AntiEntropy
-  #sinceMs: number
+  #viewSinceMs: number
 
   constructor(core: Core, antiEntropy: AntiEntropy) {
     this.#core = core
     this.#antiEntropy = antiEntropy
-    this.#sinceMs = core.nowMs
+    this.#viewSinceMs = core.nowMs
     // The replica may have been sealed before it restarted.
     core.isSealed = this.#isLeaving(core.self)
   }
@@ -50,7 +50,7 @@ export class Moves {
   }
 
   viewChanged(): void {
-    this.#sinceMs = this.#core.nowMs
+    this.#viewSinceMs = this.#core.nowMs
     this.#core.isSealed = false
     this.tick()
   }
@@ -86,7 +86,7 @@ export class Moves {
     const isLost = (id: NodeId): boolean =>
       id !== self &&
       view.evicted.includes(id) &&
-      nowMs - Math.max(this.#sinceMs, peers.get(id)?.heardMs ?? 0) > lostAfterSilences * silenceMs
+      nowMs - Math.max(this.#viewSinceMs, peers.get(id)?.heardMs ?? 0) > lostAfterSilences * silenceMs
     const surviving = view.holders.filter((id) => !isLost(id))
     const areMostLost = 2 * surviving.length < view.holders.length
     return (areMostLost ? view.holders : surviving).filter((id) => id !== self)

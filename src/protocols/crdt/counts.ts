@@ -1,5 +1,7 @@
 // The state that the counter CRDTs share: one count for each replica, merged by maximum.
 import * as form from '../../core/contracts/binary-format.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { isWholeNumber } from '../../core/contracts/whole-number.ts'
 
 /** The positive total that each replica has added, by replica name. */
 export type Counts = ReadonlyMap<string, bigint>
@@ -34,3 +36,9 @@ export const countsFormat: form.Format<Counts> = form.checked(
   (counts) => [...counts.keys()].every((replica) => replica.length <= maxReplicaChars),
   'has a name of a replica that is too long',
 )
+
+/** Validates an amount to add to a counter, and returns it as a bigint. */
+export function counterAmount(amount: bigint | number): bigint {
+  if (typeof amount === 'bigint' ? amount >= 0n : isWholeNumber(amount)) return BigInt(amount)
+  throw invalidArgument('amount', amount, 'a bigint, or a safe integer, of 0 or more')
+}

@@ -2,8 +2,7 @@ import { errorText } from '../../core/base/error-text.ts'
 import { BinaryWriter } from '../../core/contracts/binary.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { checkNodeName } from '../clocks/node-name.ts'
-import { counterAmount } from './counter-amount.ts'
-import { maxCountBits, type Counts, countsFormat, mergeCounts, sumOf } from './counts.ts'
+import { counterAmount, type Counts, countsFormat, maxCountBits, mergeCounts, sumOf } from './counts.ts'
 import { decode } from '../../core/contracts/binary-format.ts'
 
 /**
@@ -45,7 +44,7 @@ export class GrowOnlyCounter {
 
   /** Adds `amount` (default 1). Throws `invalid-argument` unless it is a non-negative integer. */
   increment(amount: bigint | number = 1): void {
-    const added = counterAmount('amount', amount)
+    const added = counterAmount(amount)
     if (added === 0n) return
     const count = (this.#counts.get(this.replica) ?? 0n) + added
     if (count >> BigInt(maxCountBits) !== 0n)

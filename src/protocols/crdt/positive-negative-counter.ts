@@ -1,8 +1,8 @@
 import { errorText } from '../../core/base/error-text.ts'
 import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
+import { counterAmount } from './counts.ts'
 import { GrowOnlyCounter } from './grow-only-counter.ts'
-import { counterAmount } from './counter-amount.ts'
 
 /**
  * A counter CRDT that can increase and decrease without coordination (PN-Counter; Shapiro et al., 2011). It
@@ -46,7 +46,7 @@ export class PositiveNegativeCounter {
 
   /** Adds a positive or negative integer. */
   add(amount: bigint | number): void {
-    if (amount < 0) this.decrement(counterAmount('amount', -amount))
+    if (amount < 0) this.decrement(counterAmount(-amount))
     else this.increment(amount)
   }
 

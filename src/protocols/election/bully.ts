@@ -49,8 +49,8 @@ type Phase = 'normal' | keyof typeof phaseDelays
 export class Bully implements ElectionMachine<BullyMessage> {
   readonly #options: ElectionOptions
   readonly #standing = new Standing<BullyMessage>()
-  readonly #greater: readonly NodeId[]
-  readonly #smaller: readonly NodeId[]
+  readonly #higherIds: readonly NodeId[]
+  readonly #lowerIds: readonly NodeId[]
   readonly #notHalted = new Set<NodeId>()
   #isEligible: boolean
   #phase: Phase = 'normal'
@@ -64,8 +64,8 @@ export class Bully implements ElectionMachine<BullyMessage> {
     this.#options = withDefaults(electionMachineDefaults, options)
     checkElectionOptions(this.#options)
     const { id, members, eligible, electsAtStart, term } = this.#options
-    this.#greater = members.filter((member) => member > id)
-    this.#smaller = members.filter((member) => member < id)
+    this.#higherIds = members.filter((member) => member > id)
+    this.#lowerIds = members.filter((member) => member < id)
     this.#standing.heardTerm(term)
     this.#isEligible = eligible
     this.#nowMs = nowMs
@@ -111,7 +111,7 @@ export class Bully implements ElectionMachine<BullyMessage> {
     if (this.#nowMs < this.#phaseEndsMs) return
     switch (this.#phase) {
       case 'asking':
-        return this.#haltSmaller()
+        return this.#haltLowerNodes()
       case 'halting':
         return this.#lead()
       // The leader, or the node that was about to lead, is silent.
@@ -133,7 +133,7 @@ export class Bully implements ElectionMachine<BullyMessage> {
         if (this.#phase === 'asking') this.#enter('waiting')
         return
       case 'halt':
-        return this.#halt(from, term)
+        return this.#obeyHalt(from, term)
       case 'halted':
         this.#standing.heardTerm(term)
         if (this.#phase !== 'halting') return
@@ -162,7 +162,7 @@ export class Bully implements ElectionMachine<BullyMessage> {
     else if (this.#phase === 'normal') this.#elect()
   }
 
-  #halt(from: NodeId, term: number): void {
+  #obeyHalt(from: NodeId, term: number): void {
     this.#standing.heardTerm(term)
     this.#standing.set('follower', 0)
     this.#nextHeartbeatMs = Number.POSITIVE_INFINITY
@@ -173,16 +173,14 @@ export class Bully implements ElectionMachine<BullyMessage> {
 
   #heardLeader(from: NodeId, term: number): void {
     const standing = this.#standing
-    const isOld = term < standing.term || (term === standing.term && from < standing.leader)
     standing.heardTerm(term)
     if (this.#isEligible && from < this.#options.id) {
       // A partition has healed, or this node has just started. The higher node takes over.
       if (this.#phase === 'normal') this.#elect()
       return
     }
-    // An ineligible node starts no election, so it must accept a leader that never saw its term.
-    const acceptsAnyLeader = !this.#isEligible && standing.leader === 0
-    if ((isOld && !acceptsAnyLeader) || (this.#phase === 'halted' && from < this.#haltedBy)) return
+    if (standing.isOutdated(from, term, this.#isEligible)) return
+    if (this.#phase === 'halted' && from < this.#haltedBy) return
     this.#nextHeartbeatMs = Number.POSITIVE_INFINITY
     standing.set('follower', from, term)
     this.#expectLeader()
@@ -197,16 +195,16 @@ export class Bully implements ElectionMachine<BullyMessage> {
       return
     }
     this.#standing.set('candidate', 0)
-    if (this.#greater.length === 0) return this.#haltSmaller()
+    if (this.#higherIds.length === 0) return this.#haltLowerNodes()
     this.#enter('asking')
-    for (const greater of this.#greater) this.#send('areYouUp', greater)
+    for (const higher of this.#higherIds) this.#send('areYouUp', higher)
   }
 
-  #haltSmaller(): void {
+  #haltLowerNodes(): void {
     this.#notHalted.clear()
-    for (const smaller of this.#smaller) {
-      this.#notHalted.add(smaller)
-      this.#send('halt', smaller)
+    for (const lower of this.#lowerIds) {
+      this.#notHalted.add(lower)
+      this.#send('halt', lower)
     }
     this.#enter('halting')
     if (this.#notHalted.size === 0) this.#lead()
@@ -217,7 +215,7 @@ export class Bully implements ElectionMachine<BullyMessage> {
     this.#standing.set('leader', this.#options.id, term)
     this.#phase = 'normal'
     this.#phaseEndsMs = Number.POSITIVE_INFINITY
-    for (const smaller of this.#smaller) this.#send('elected', smaller, term)
+    for (const lower of this.#lowerIds) this.#send('elected', lower, term)
     this.#sendHeartbeats()
   }
 
@@ -227,7 +225,7 @@ export class Bully implements ElectionMachine<BullyMessage> {
     const isFirst = this.#nextHeartbeatMs === Number.POSITIVE_INFINITY
     this.#nextHeartbeatMs = this.#nowMs + heartbeatMs
     // The lower nodes have just received `elected`.
-    const receivers = isFirst ? this.#greater : [...this.#smaller, ...this.#greater]
+    const receivers = isFirst ? this.#higherIds : [...this.#lowerIds, ...this.#higherIds]
     for (const member of receivers) this.#send('alive', member, this.#standing.term)
   }
 

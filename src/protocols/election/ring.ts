@@ -55,9 +55,10 @@ export class RingElection implements ElectionMachine<RingMessage> {
   #isEligible: boolean
   /** The highest candidate seen in the current election, including this node, or 0 outside an election. */
   #bestCandidate: NodeId = 0
+  /** When this node starts an election, unless it hears from a leader or a higher candidate first. */
   #silenceEndsMs = Number.POSITIVE_INFINITY
   #nextHeartbeatMs = Number.POSITIVE_INFINITY
-  readonly #passed = new Set<string>()
+  readonly #seenTokens = new Set<string>()
   #serial: number
   #announceAtMs: number
   #nowMs: number
@@ -76,7 +77,7 @@ export class RingElection implements ElectionMachine<RingMessage> {
       replyMsMax: 2 * delayMsMax,
       probeMs: heartbeatMs,
       send: (message) => this.#standing.send(message),
-      round: (token) => this.#handle(token),
+      tokenReturned: (token) => this.#handle(token),
     })
     this.#standing.heardTerm(term)
     this.#isEligible = eligible
@@ -155,13 +156,14 @@ export class RingElection implements ElectionMachine<RingMessage> {
   #isNew({ type, about, serial }: RingToken): boolean {
     if (about === this.#options.id) return true
     const name = `${type} ${about} ${serial}`
-    if (this.#passed.has(name)) return false
-    this.#passed.add(name)
-    const [oldest] = this.#passed
-    if (this.#passed.size > tokensKept && oldest !== undefined) this.#passed.delete(oldest)
+    if (this.#seenTokens.has(name)) return false
+    this.#seenTokens.add(name)
+    const [oldest] = this.#seenTokens
+    if (this.#seenTokens.size > tokensKept && oldest !== undefined) this.#seenTokens.delete(oldest)
     return true
   }
 
+  /** This node's own token makes it leader. It replaces a lower candidate's token, and forwards a higher one's. */
   #heardCandidate(token: RingToken): void {
     const { id } = this.#options
     if (token.about === id) {
@@ -196,11 +198,8 @@ export class RingElection implements ElectionMachine<RingMessage> {
       return
     }
     this.#pass(token)
-    const isOld =
-      token.term < standing.term || (token.term === standing.term && token.about < standing.leader)
-    // An ineligible node starts no election, so it must accept a leader that never saw its term.
-    const acceptsAnyLeader = !this.#isEligible && standing.leader === 0
-    if ((isOld && !acceptsAnyLeader) || token.about < this.#bestCandidate) return
+    if (standing.isOutdated(token.about, token.term, this.#isEligible) || token.about < this.#bestCandidate)
+      return
     this.#bestCandidate = 0
     this.#nextHeartbeatMs = Number.POSITIVE_INFINITY
     standing.set('follower', token.about, token.term)

@@ -1,6 +1,6 @@
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
-import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { isWholeNumber, wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { ElectionEffect, ElectionOptions, ElectionRole, ElectionState, NodeId } from './types.ts'
 
 /** The state that the bully and ring elections share: a node's role, term and leader, and the step's effects. */
@@ -33,6 +33,13 @@ export class Standing<Message> {
     const rank = [...members].sort((a, b) => a - b).indexOf(id)
     const base = Math.floor(this.termSeen / members.length) * members.length + rank + 1
     return base > this.termSeen ? base : base + members.length
+  }
+
+  /** Whether a leader's announcement is older than what this node knows, and must be ignored. */
+  isOutdated(leader: NodeId, term: number, isEligible: boolean): boolean {
+    // An ineligible node starts no election, so it must accept a leader that never saw its term.
+    if (!isEligible && this.leader === 0) return false
+    return term < this.term || (term === this.term && leader < this.leader)
   }
 
   heardTerm(term: number): void {
@@ -78,7 +85,7 @@ const maxMembers = 1_000
 
 export function checkElectionOptions(options: ElectionOptions): void {
   const { id, members, delayMsMax, heartbeatMs, term } = options
-  const areNumbers = members.every((member) => Number.isSafeInteger(member) && member > 0)
+  const areNumbers = members.every((member) => isWholeNumber(member, 1))
   if (!areNumbers || new Set(members).size !== members.length || members.length > maxMembers)
     throw invalidArgument('members', members, `up to ${maxMembers} different whole numbers > 0`)
   if (!members.includes(id)) throw invalidArgument('id', id, "the id of one of the election's members")

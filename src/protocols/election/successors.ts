@@ -11,7 +11,7 @@ export interface SuccessorsOptions {
   readonly probeMs: number
   send(message: RingMessage): void
   /** Called when a token returns to this node at once, because no other node is up. */
-  round(token: RingToken): void
+  tokenReturned(token: RingToken): void
 }
 
 interface TokenInFlight {
@@ -24,7 +24,7 @@ interface TokenInFlight {
 
 const maxTries = 2
 /** The most unacknowledged tokens. Beyond it, the oldest is dropped; its election times out and restarts. */
-const maxPassings = 256
+const maxTokensInFlight = 256
 
 /** Forwards a ring election's tokens to the next node that acknowledges them, and skips nodes that do not. */
 export class Successors {
@@ -58,7 +58,7 @@ export class Successors {
 
   pass(token: RingToken, nowMs: number): void {
     const next = this.#others.find((member) => !this.#down.has(member))
-    if (next === undefined) return this.#options.round(token)
+    if (next === undefined) return this.#options.tokenReturned(token)
     this.#send(token, next, 1, nowMs)
   }
 
@@ -77,9 +77,9 @@ export class Successors {
   }
 
   tick(nowMs: number): void {
-    for (const [sequence, passing] of [...this.#inFlight]) {
-      if (nowMs < passing.endsMs || !this.#inFlight.delete(sequence)) continue
-      const { token, to, tries, sinceMs } = passing
+    for (const [sequence, inFlight] of [...this.#inFlight]) {
+      if (nowMs < inFlight.endsMs || !this.#inFlight.delete(sequence)) continue
+      const { token, to, tries, sinceMs } = inFlight
       // A node that restarted after losing the token must not be skipped.
       const heardMs = this.#heardMs.get(to)
       const isUp = heardMs !== undefined && heardMs >= sinceMs
@@ -109,7 +109,7 @@ export class Successors {
     const endsMs = nowMs + this.#options.replyMsMax
     this.#inFlight.set(sequence, { token, to, tries, sinceMs: nowMs, endsMs })
     const [oldest] = this.#inFlight.keys()
-    if (this.#inFlight.size > maxPassings && oldest !== undefined) this.#inFlight.delete(oldest)
+    if (this.#inFlight.size > maxTokensInFlight && oldest !== undefined) this.#inFlight.delete(oldest)
     this.#options.send({ type: 'pass', from: this.#options.id, to, sequence, token })
   }
 }

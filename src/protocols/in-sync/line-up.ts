@@ -5,10 +5,11 @@ import type { SyncCore } from './sync-core.ts'
 import { filledUp, haveArrived, minimumOf } from './view-rules.ts'
 
 /** How well a follower keeps up. All times but `lastReplyMs` exclude the leader's own stalls. */
+/**  */
 interface Pace {
   lastReplyMs: number
   heardMs: number
-  /** The leader's last index at `owedMs`. Once the follower reaches it, the mark moves to the new end. */
+  /** The follower's mark: the leader's last index at `owedMs`. Once it is reached, the mark moves to the new end. */
   owedIndex: number
   owedMs: number
 }
@@ -28,7 +29,7 @@ const lagTimeouts = 2
 export class LineUp {
   readonly #core: SyncCore
   readonly #firstIndex: number
-  readonly #gone: ReadonlySet<NodeId>
+  readonly #suspected: ReadonlySet<NodeId>
   readonly #paces = new Map<NodeId, Pace>()
   #view: GroupView
   #line: readonly NodeId[]
@@ -46,7 +47,7 @@ export class LineUp {
     this.#core = core
     this.#view = view
     this.#firstIndex = firstIndex
-    this.#gone = gone
+    this.#suspected = gone
     this.#evaluatedMs = core.nowMs
     this.#line = view.sync.inSync.filter((id) => !gone.has(id))
     this.#updateCounted()
@@ -140,7 +141,7 @@ export class LineUp {
 
   #isSilent(id: NodeId): boolean {
     const heardMs = this.#paces.get(id)?.heardMs ?? this.#awakeMs
-    return this.#gone.has(id) || this.#awakeMs - heardMs >= this.#core.options.electionTimeoutMs
+    return this.#suspected.has(id) || this.#awakeMs - heardMs >= this.#core.options.electionTimeoutMs
   }
 
   #lags(id: NodeId): boolean {

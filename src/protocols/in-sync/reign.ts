@@ -1,4 +1,4 @@
-import type { GroupView } from '../machine.ts'
+import { type GroupView, nextBeatMs } from '../machine.ts'
 import { hasRoomFor } from '../raft/log.ts'
 import type { Progress } from '../raft/progress.ts'
 import { LeaderReads } from '../raft/read-index.ts'
@@ -162,6 +162,7 @@ export class Reign {
     return hasRoomFor(this.#core.options, this.#uncommitted.bytes, data) ? undefined : 'overloaded'
   }
 
+  /** Commits up to the lowest index that all counted replicas have on disk, if there are enough of them. */
   #commit(): void {
     const { log, commitIndex, durability, nowMs, options } = this.#core
     const index = this.#leastOf(matchIndexOf, durability.persistedIndex)
@@ -186,6 +187,7 @@ export class Reign {
     this.#confirmReads()
   }
 
+  /** The lowest value among all replicas that must acknowledge. `ownValue` stands for this one. */
   #leastOf(valueOf: (peer: Progress) => number, ownValue: number): number {
     let least = ownValue
     for (const id of this.#lineUp.counted) {
@@ -204,8 +206,7 @@ export class Reign {
 
   #heartbeat(): void {
     const { nowMs, options } = this.#core
-    // Align to multiples of the interval, so that all groups of a node beat in one turn of the event loop.
-    this.#heartbeatDueMs = (Math.floor(nowMs / options.heartbeatMs) + 1) * options.heartbeatMs
+    this.#heartbeatDueMs = nextBeatMs(nowMs, options.heartbeatMs)
     this.#options.relay?.announce(this.#route, this.feed.round + 1)
     this.#beginRound()
   }
@@ -227,7 +228,8 @@ export class Reign {
     if (isEligible && !this.#lineUp.isDismissed(id)) return
     const { heirs } = this.#lineUp
     if (heirs.length === 0 || nowMs < this.#nextOfferMs || this.#transfer !== undefined) return
-    const heir = heirs[this.#offers++ % heirs.length] as NodeId
+    const heir = heirs[this.#offers % heirs.length] as NodeId
+    this.#offers += 1
     if (this.#offers % heirs.length === 0)
       this.#nextOfferMs = nowMs + offerTimeouts * options.electionTimeoutMs
     this.transferTo(heir)

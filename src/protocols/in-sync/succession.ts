@@ -47,6 +47,7 @@ export class Succession {
     return Math.max(this.#askAgainMs, heardMs + (turn + reluctance) * options.electionTimeoutMs)
   }
 
+  /** Claims the next epoch, if that is due, with this replica at the head of the in-sync set. */
   tick(view: GroupView): void {
     const { id, nowMs, options } = this.#core
     if (nowMs < this.dueMs(view)) return

@@ -21,7 +21,8 @@ export function isLive({ state }: { readonly state: ClaimState }): boolean {
 
 /** An upper bound on the claim's encoded size. See `message-codec.ts`. */
 export function claimBytes({ id, by, details }: Claim): number {
-  return 1 + textBytes(id) + 9 + 1 + textBytes(by) + (details === undefined ? 1 : detailsBytes(details))
+  // The array's header, the incarnation and the state take at most 1, 9 and 1 bytes.
+  return 1 + 9 + 1 + textBytes(id) + textBytes(by) + (details === undefined ? 1 : detailsBytes(details))
 }
 
 export function tagBytes(tags: Readonly<Record<string, string>>): number {
@@ -59,7 +60,7 @@ export function equalDetails(a: MemberDetails, b: MemberDetails): boolean {
   )
 }
 
-/** A 32-bit hash of a claim. The digest of a set of claims is the XOR of their hashes. */
+/** A 32-bit hash of a claim (FNV-1a, then mixed). The digest of a set of claims is the XOR of their hashes. */
 export function claimDigest({ id, incarnation, state }: Claim): number {
   let hash = 0x811c9dc5 ^ rankOf[state]
   for (let i = 0; i < id.length; i++) hash = Math.imul(hash ^ id.charCodeAt(i), 0x01000193)

@@ -7,19 +7,14 @@ import { type Claim, type MemberDetails, type MemberId, membershipLimits } from 
 /** Applies SWIM claims (a member is alive, suspect, failed or has left) to the member list, and gossips new ones. */
 export class Claims {
   readonly #core: Core
-  readonly #rivalAt: (address: string) => void
+  readonly #onNamesake: (address: string) => void
   /** True while the members being added are new only to this member, so that they need not be gossiped. */
   isNewHere = false
 
-  /** `rivalAt` is called with the address of another process that is reported to use this member's name. */
-  constructor(core: Core, rivalAt: (address: string) => void) {
+  /** `onNamesake` is called with the address of another process that is reported to use this member's name. */
+  constructor(core: Core, onNamesake: (address: string) => void) {
     this.#core = core
-    this.#rivalAt = rivalAt
-  }
-
-  /** Applies gossiped claims one by one. A stale claim, or one about a member that does not fit, changes nothing. */
-  takeRumours(claims: readonly Claim[]): void {
-    for (const claim of claims) this.take(claim)
+    this.#onNamesake = onNamesake
   }
 
   /** Applies a peer's full state. As in memberlist, a failure becomes a suspicion, which can still be refuted. */
@@ -33,6 +28,7 @@ export class Claims {
     }
   }
 
+  /** Applies a gossiped claim. A stale claim, or one about a member that does not fit, changes nothing. */
   take(claim: Claim): void {
     if (claim.incarnation >= membershipLimits.maxIncarnation) return
     if (claim.id === this.#core.options.id) {
@@ -65,18 +61,18 @@ export class Claims {
   /** Overrides a claim about this member by announcing a higher incarnation. */
   refute(incarnation: number): void {
     this.#core.stats.refutations++
-    this.#core.restate({ incarnation: incarnation + 1 })
+    this.#core.updateSelf({ incarnation: incarnation + 1 })
   }
 
   setDetails(details: MemberDetails): void {
     const { self } = this.#core
     if (!equalDetails(self.details, details))
-      this.#core.restate({ incarnation: self.incarnation + 1, details })
+      this.#core.updateSelf({ incarnation: self.incarnation + 1, details })
   }
 
   forget(record: MemberRecord): void {
     const core = this.#core
-    if (record.isLive) core.digested(record.claim)
+    if (record.isLive) core.toggleInDigest(record.claim)
     core.records.delete(record.id)
     core.order.remove(record.id)
     core.suspects.delete(record)
@@ -99,7 +95,7 @@ export class Claims {
     const { self } = this.#core
     if (details === undefined) return true
     if (incarnation === self.incarnation && equalDetails(details, self.details)) return true
-    if (details.address !== self.details.address) this.#rivalAt(details.address)
+    if (details.address !== self.details.address) this.#onNamesake(details.address)
     return false
   }
 
@@ -112,12 +108,13 @@ export class Claims {
     const record = new MemberRecord(alive, details, core.nowMs)
     core.records.set(claim.id, record)
     core.order.add(claim.id)
-    core.digested(alive)
+    core.toggleInDigest(alive)
     if (!this.isNewHere) core.news.add({ ...alive, details })
     core.changed(record)
     if (claim.state === 'suspect') this.#applyToKnown(record, claim)
   }
 
+  /** Adopts a claim that overrides the recorded one, and gossips it. An equal claim may confirm a suspicion. */
   #applyToKnown(record: MemberRecord, claim: Claim): void {
     const order = compareClaims(claim, record.claim)
     if (order === 0) this.#confirm(record, claim)
@@ -126,14 +123,14 @@ export class Claims {
     const { id, incarnation, state, by } = claim
     const wasLive = record.isLive
     if (state === 'alive' && claim.details === undefined) return
-    if (wasLive) core.digested(record.claim)
+    if (wasLive) core.toggleInDigest(record.claim)
     const hasNewDetails = this.#learnDetails(record, claim)
     record.claim = { id, incarnation, state, by }
-    if (record.isLive) core.digested(record.claim)
+    if (record.isLive) core.toggleInDigest(record.claim)
     if (state === 'suspect') this.#beginSuspicion(record, by)
     else this.#endSuspicion(record)
     if (wasLive !== record.isLive) this.#livenessChanged(record)
-    core.news.add(state === 'alive' ? record.whole : record.claim)
+    core.news.add(state === 'alive' ? record.fullClaim : record.claim)
     if (hasNewDetails) core.detailsChanged(record)
     else core.changed(record)
   }
@@ -188,6 +185,7 @@ export class Claims {
     return { minMs, maxMs: suspicionBeta * minMs, confirmations: isDynamic ? suspicionConfirmations : 0 }
   }
 
+  /** Whether another member fits. If the list is full, forgets the member that failed or left longest ago. */
   #hasRoom(): boolean {
     const core = this.#core
     if (core.records.size + 1 < core.options.maxMembers) return true

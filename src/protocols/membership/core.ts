@@ -7,7 +7,7 @@ import { ProbeOrder } from './probe-order.ts'
 import type { Claim, MemberDetails, MemberId, SwimEffect, SwimMessage, SwimOptions } from './types.ts'
 
 /** A message without its sender, and without the claims that will be piggybacked on it. */
-export type Bare = SwimMessage extends infer Each
+export type MessageBody = SwimMessage extends infer Each
   ? Each extends SwimMessage
     ? Omit<Each, 'from' | 'claims'>
     : never
@@ -54,11 +54,7 @@ export class Core {
     this.#digest = claimDigest(this.self)
   }
 
-  begin(nowMs: number): void {
-    this.nowMs = nowMs
-  }
-
-  end(): SwimEffect[] {
+  takeEffects(): SwimEffect[] {
     const effects = this.#effects
     this.#effects = []
     return effects
@@ -79,7 +75,7 @@ export class Core {
   }
 
   /** Adds a claim to the digest, or removes it if it was added before. */
-  digested(claim: Claim): void {
+  toggleInDigest(claim: Claim): void {
     this.#digest = (this.#digest ^ claimDigest(claim)) >>> 0
   }
 
@@ -89,19 +85,19 @@ export class Core {
   }
 
   /** Changes this member's claim about itself, and gossips it. */
-  restate(
+  updateSelf(
     change: Partial<Pick<Claim, 'incarnation' | 'state'>> & { readonly details?: MemberDetails },
   ): void {
-    this.digested(this.self)
+    this.toggleInDigest(this.self)
     const { degraded } = change.details ?? this.self.details
     if (degraded !== this.self.details.degraded || change.state === 'left') this.selfSinceMs = this.nowMs
     this.self = { ...this.self, ...change }
-    if (this.self.state === 'alive') this.digested(this.self)
+    if (this.self.state === 'alive') this.toggleInDigest(this.self)
     this.news.add(this.self)
   }
 
   /** Sends a message with as many claims as fit. `first` is always included, and does not count as a transmission. */
-  send(to: string, message: Bare, first?: Claim): void {
+  send(to: string, message: MessageBody, first?: Claim): void {
     const { id, messageBytesMax } = this.options
     const room = messageBytesMax - headBytes(id, message)
     const claims =
@@ -111,7 +107,7 @@ export class Core {
     this.sendWith(to, message, claims)
   }
 
-  sendWith(to: string, message: Bare, claims: readonly Claim[]): void {
+  sendWith(to: string, message: MessageBody, claims: readonly Claim[]): void {
     this.stats.messagesSent++
     const whole = { ...message, from: this.options.id, claims } as SwimMessage
     this.#effects.push({ type: 'send', to, message: whole })
@@ -141,7 +137,7 @@ export class Core {
 }
 
 /** An upper bound on a message's size without its claims. Numbers and length prefixes take at most 48 bytes. */
-export function headBytes(from: MemberId, message: Bare): number {
+export function headBytes(from: MemberId, message: MessageBody): number {
   const bytes = 48 + textBytes(from)
   if (message.type === 'ping') return bytes + textBytes(message.to)
   if (message.type !== 'pingRequest') return bytes

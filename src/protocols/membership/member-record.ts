@@ -21,7 +21,8 @@ export class MemberRecord {
   endedMs = 0
   recoveredUntilMs = 0
   #roundTripMs: number | undefined
-  #score: number | undefined
+  /** The local health score that the member last reported. */
+  score: number | undefined
   #slowAnswers = 0
 
   constructor(claim: Claim, details: MemberDetails, nowMs: number) {
@@ -36,7 +37,7 @@ export class MemberRecord {
   }
 
   /** The current claim, including the member's details. */
-  get whole(): Claim {
+  get fullClaim(): Claim {
     return { ...this.claim, details: this.details }
   }
 
@@ -56,10 +57,6 @@ export class MemberRecord {
     this.#slowAnswers = roundTripMs > slowMs ? Math.min(maxSlowAnswers, this.#slowAnswers + 1) : 0
   }
 
-  set score(score: number) {
-    this.#score = score
-  }
-
   view(nowMs: number): MemberView {
     const { claim, details, suspicion } = this
     return {
@@ -72,7 +69,7 @@ export class MemberRecord {
       degraded: details.degraded === '' && this.isSlow ? 'response-time' : details.degraded,
       suspectedBy: [...(suspicion?.by ?? this.blamedBy)],
       roundTripMs: this.#roundTripMs,
-      healthScore: this.#score,
+      healthScore: this.score,
     }
   }
 }

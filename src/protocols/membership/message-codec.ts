@@ -1,5 +1,6 @@
 import { Packr } from 'msgpackr'
 import { AlthingError } from '../../core/contracts/errors.ts'
+import { isWholeNumber } from '../../core/contracts/whole-number.ts'
 import { tagBytes, utf8Bytes } from './claim.ts'
 import { type Claim, claimStates, type MemberDetails, membershipLimits, type SwimMessage } from './types.ts'
 
@@ -144,9 +145,9 @@ function textOf(value: unknown, min: number, max: number): string {
 }
 
 function integerBelow(value: unknown, below: number): number {
-  if (!Number.isSafeInteger(value) || (value as number) < 0 || (value as number) >= below)
+  if (!isWholeNumber(value, 0, below - 1))
     throw new Error('expected an integer within range in a membership message')
-  return value as number
+  return value
 }
 
 function duration(value: unknown): number {

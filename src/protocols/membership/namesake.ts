@@ -2,7 +2,7 @@ import type { Core } from './core.ts'
 import type { Life, SwimMessage } from './types.ts'
 
 /** After this many unanswered pings, the process at an address is presumed dead. */
-const maxAsks = 2
+const maxUnanswered = 2
 /** The most addresses to remember. The oldest is evicted. */
 const maxAddresses = 16
 /** This many claims of this member's name within 60 periods cannot be left over from before a restart. */
@@ -19,6 +19,7 @@ interface PingState {
 /**
  * Resolves a conflict with another process that uses this member's name: the one that started first stays. Each pings
  * the other directly, and yields only to a fresh answer, since gossip may describe a process that has exited.
+ * A process's `life` tells when it started.
  *
  *     newcomer ── ping, its life ──▶ the older process, which pings too and learns that it stays
  *     newcomer ◀── ack, its life ──  the newcomer yields
@@ -30,7 +31,7 @@ export class Namesake {
   #lastReported: { readonly address: string; readonly atMs: number } | undefined
   #life: Life | undefined
   #hasYielded = false
-  #claims = { count: 0, sinceMs: 0 }
+  #recentClaims = { count: 0, sinceMs: 0 }
 
   constructor(core: Core, nextSeq: () => number) {
     this.#core = core
@@ -46,9 +47,9 @@ export class Namesake {
   claimed(address: string): void {
     const { nowMs, options } = this.#core
     this.#ping(address)
-    if (nowMs - this.#claims.sinceMs > 60 * options.probeIntervalMs)
-      this.#claims = { count: 0, sinceMs: nowMs }
-    if (++this.#claims.count === maxClaims) this.#reportConflict(address)
+    if (nowMs - this.#recentClaims.sinceMs > 60 * options.probeIntervalMs)
+      this.#recentClaims = { count: 0, sinceMs: nowMs }
+    if (++this.#recentClaims.count === maxClaims) this.#reportConflict(address)
   }
 
   /** Pings the address, at most once per probe timeout. */
@@ -71,7 +72,7 @@ export class Namesake {
     const { nowMs, options } = this.#core
     const ping = this.#pings.get(address)
     if (ping?.isJunior === true) return false
-    if (ping !== undefined && ping.unanswered >= maxAsks && nowMs >= ping.atMs + options.probeTimeoutMs)
+    if (ping !== undefined && ping.unanswered >= maxUnanswered && nowMs >= ping.atMs + options.probeTimeoutMs)
       return false
     this.#ping(address)
     return true

@@ -4,7 +4,7 @@ import type { MemberId } from './types.ts'
 
 /** A member becomes degraded at the first local health score, and healthy again at the second. */
 const scoreDegraded = 4
-const scoreWell = 1
+const scoreHealthy = 1
 /** For how many probe periods a peer's report that this member is slow counts. */
 const reportPeriods = 10
 const maxReports = 16
@@ -21,14 +21,14 @@ export class OwnHealth {
   readonly #reports = new Map<MemberId, number>()
   #applicationReason = ''
   #stallUntilMs = 0
-  #isDoubtful = false
+  #hasPoorScore = false
 
   constructor(core: Core, claims: Claims) {
     this.#core = core
     this.#claims = claims
   }
 
-  say(degraded: string): void {
+  setApplicationReason(degraded: string): void {
     this.#applicationReason = degraded
     this.settle()
   }
@@ -55,11 +55,11 @@ export class OwnHealth {
     for (const [by, atMs] of this.#reports) {
       if (nowMs - atMs > reportPeriods * options.probeIntervalMs) this.#reports.delete(by)
     }
-    if (health.score >= scoreDegraded) this.#isDoubtful = true
-    else if (health.score <= scoreWell) this.#isDoubtful = false
+    if (health.score >= scoreDegraded) this.#hasPoorScore = true
+    else if (health.score <= scoreHealthy) this.#hasPoorScore = false
     if (this.#applicationReason !== '') return this.#applicationReason
     if (nowMs < this.#stallUntilMs) return 'event-loop'
     if (this.#reports.size >= Math.max(1, Math.min(minReporters, order.size))) return 'response-time'
-    return this.#isDoubtful ? 'local-health' : ''
+    return this.#hasPoorScore ? 'local-health' : ''
   }
 }

@@ -19,10 +19,6 @@ export class ProbeOrder {
     return this.#order.length
   }
 
-  has(id: MemberId): boolean {
-    return this.#position.has(id)
-  }
-
   add(id: MemberId): void {
     if (this.#position.has(id)) return
     // The displaced member moves to the end, so it is still probed in this round, perhaps twice.
@@ -40,9 +36,9 @@ export class ProbeOrder {
     let hole = index
     if (index < this.#next) {
       this.#next--
-      hole = this.#fill(hole, this.#next)
+      hole = this.#moveInto(hole, this.#next)
     }
-    this.#fill(hole, this.#order.length - 1)
+    this.#moveInto(hole, this.#order.length - 1)
     this.#order.pop()
   }
 
@@ -52,24 +48,24 @@ export class ProbeOrder {
     return this.#order[this.#next++]
   }
 
-  /** Picks up to `count` distinct random members that satisfy `isFit`. */
-  some(count: number, isFit: (id: MemberId) => boolean): MemberId[] {
+  /** Picks up to `count` distinct random members that satisfy `isSuitable`. */
+  some(count: number, isSuitable: (id: MemberId) => boolean): MemberId[] {
     const size = this.#order.length
     const picked: MemberId[] = []
     const start = size === 0 ? 0 : this.#random.integer(0, size - 1)
     // In a large group, a few random draws suffice. The scan below covers small groups and bad luck.
     for (let i = 0; i < 3 * count && size > 4 * count && picked.length < count; i++) {
       const id = this.#order[this.#random.integer(0, size - 1)] as MemberId
-      if (!picked.includes(id) && isFit(id)) picked.push(id)
+      if (!picked.includes(id) && isSuitable(id)) picked.push(id)
     }
     for (let i = 0; i < size && picked.length < count; i++) {
       const id = this.#order[(start + i) % size] as MemberId
-      if (!picked.includes(id) && isFit(id)) picked.push(id)
+      if (!picked.includes(id) && isSuitable(id)) picked.push(id)
     }
     return picked
   }
 
-  #fill(hole: number, from: number): number {
+  #moveInto(hole: number, from: number): number {
     if (from !== hole) this.#put(hole, this.#order[from] as MemberId)
     return from
   }

@@ -8,15 +8,14 @@ interface Probe {
   readonly target: MemberId
   readonly sentMs: number
   readonly indirectMs: number
-  readonly endMs: number
   helpers: readonly MemberId[]
-  readonly silent: Set<MemberId>
-  isAsked: boolean
+  readonly silentHelpers: Set<MemberId>
+  hasAskedHelpers: boolean
   isAnswered: boolean
 }
 
 /** How many expired probes to remember. A late answer to one distinguishes a slow member from a dead one. */
-const maxPast = 16
+const maxExpired = 16
 
 /**
  * SWIM's failure detector (section 3). Each period, it pings one member. If the ping times out, it asks helpers to
@@ -41,7 +40,7 @@ export class Prober {
 
   get dueMs(): number {
     const probe = this.#probe
-    if (probe === undefined || probe.isAnswered || probe.isAsked) return this.#nextPeriodMs
+    if (probe === undefined || probe.isAnswered || probe.hasAskedHelpers) return this.#nextPeriodMs
     return Math.min(probe.indirectMs, this.#nextPeriodMs)
   }
 
@@ -54,11 +53,11 @@ export class Prober {
   tick(): void {
     const { nowMs } = this.#core
     const probe = this.#probe
-    if (probe !== undefined && !probe.isAnswered && !probe.isAsked && nowMs >= probe.indirectMs)
+    if (probe !== undefined && !probe.isAnswered && !probe.hasAskedHelpers && nowMs >= probe.indirectMs)
       this.#askHelpers(probe)
     if (nowMs < this.#nextPeriodMs) return
-    if (probe !== undefined) this.#conclude(probe)
-    this.#begin()
+    if (probe !== undefined) this.#concludeProbe(probe)
+    this.#beginProbe()
   }
 
   /** Abandons the current probe after this member has stalled, since the answer may have come in time. */
@@ -85,10 +84,10 @@ export class Prober {
   }
 
   nacked({ from, seq }: Nack): void {
-    if (this.#probe?.seq === seq) this.#probe.silent.delete(from)
+    if (this.#probe?.seq === seq) this.#probe.silentHelpers.delete(from)
   }
 
-  #begin(): void {
+  #beginProbe(): void {
     const core = this.#core
     const { probeIntervalMs, probeTimeoutMs } = core.options
     const { multiplier } = core.health
@@ -107,10 +106,9 @@ export class Prober {
       target: record.id,
       sentMs: core.nowMs,
       indirectMs: core.nowMs + probeTimeoutMs * multiplier,
-      endMs: this.#nextPeriodMs,
       helpers: [],
-      silent: new Set(),
-      isAsked: false,
+      silentHelpers: new Set(),
+      hasAskedHelpers: false,
       isAnswered: false,
     }
     core.stats.probes++
@@ -120,16 +118,16 @@ export class Prober {
 
   #askHelpers(probe: Probe): void {
     const core = this.#core
-    probe.isAsked = true
+    probe.hasAskedHelpers = true
     const record = core.records.get(probe.target)
     if (record?.isLive !== true) return
-    const isFit = (id: MemberId): boolean =>
+    const isSuitable = (id: MemberId): boolean =>
       id !== probe.target && core.records.get(id)?.claim.state === 'alive'
-    probe.helpers = core.order.some(core.options.indirectProbes, isFit)
+    probe.helpers = core.order.some(core.options.indirectProbes, isSuitable)
     for (const id of probe.helpers) {
       const helper = core.records.get(id)
       if (helper === undefined) continue
-      probe.silent.add(id)
+      probe.silentHelpers.add(id)
       core.stats.indirectProbes++
       const target = { target: probe.target, targetAddress: record.details.address }
       core.send(
@@ -140,7 +138,7 @@ export class Prober {
     }
   }
 
-  #conclude(probe: Probe): void {
+  #concludeProbe(probe: Probe): void {
     const core = this.#core
     this.#rememberExpired(probe)
     if (probe.isAnswered) return
@@ -148,7 +146,7 @@ export class Prober {
     if (record?.isLive !== true) return
     core.stats.probesFailed++
     // A nack shows that this member can be heard. As in memberlist, each silent helper counts against its health.
-    core.health.change(probe.helpers.length === 0 ? 1 : probe.silent.size)
+    core.health.change(probe.helpers.length === 0 ? 1 : probe.silentHelpers.size)
     this.#claims.suspect(record)
   }
 
@@ -156,7 +154,7 @@ export class Prober {
     if (isAnswered) return
     this.#expired.set(seq, { target, sentMs })
     for (const oldest of this.#expired.keys()) {
-      if (this.#expired.size <= maxPast) break
+      if (this.#expired.size <= maxExpired) break
       this.#expired.delete(oldest)
     }
   }

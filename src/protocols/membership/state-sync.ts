@@ -82,14 +82,15 @@ export class StateSync {
     } else this.#sendState(replyTo, true)
   }
 
+  /** Applies one page of a peer's full state. The first page that arrives completes a join. */
   received({ from, wantsBack, claims }: Page, replyTo: string): void {
     const wasJoining = this.#nextJoinMs < Number.POSITIVE_INFINITY
-    const rival = wasJoining ? this.#rivalIn(claims) : undefined
+    const namesakeAddress = wasJoining ? this.#namesakeIn(claims) : undefined
     // The join is retried until the name conflict is settled.
-    if (rival !== undefined && this.#namesake.mustWaitFor(rival)) return
+    if (namesakeAddress !== undefined && this.#namesake.mustWaitFor(namesakeAddress)) return
     const { nowMs, options, order } = this.#core
     if (wasJoining && order.size === 0) this.#newUntilMs = nowMs + 3 * options.probeIntervalMs
-    this.#answered()
+    this.#stopJoining()
     this.#claims.isNewHere = nowMs < this.#newUntilMs
     this.#claims.takeState(claims)
     this.#claims.isNewHere = false
@@ -98,7 +99,7 @@ export class StateSync {
   }
 
   /** The address of another process that the claims show alive under this member's name. */
-  #rivalIn(claims: readonly Claim[]): string | undefined {
+  #namesakeIn(claims: readonly Claim[]): string | undefined {
     const { id, details } = this.#core.self
     const claim = claims.find((other) => other.id === id && isLive(other))
     return claim?.details?.address === details.address ? undefined : claim?.details?.address
@@ -113,7 +114,7 @@ export class StateSync {
     this.#core.emit({ type: 'joined', by })
   }
 
-  #answered(): void {
+  #stopJoining(): void {
     this.#nextJoinMs = Number.POSITIVE_INFINITY
     this.#seeds = []
   }
@@ -165,7 +166,7 @@ export class StateSync {
 
   *#allClaims(): Generator<Claim> {
     yield this.#core.self
-    for (const record of this.#core.records.values()) yield record.whole
+    for (const record of this.#core.records.values()) yield record.fullClaim
   }
 
   #maySendState(): boolean {

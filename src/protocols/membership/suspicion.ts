@@ -15,7 +15,7 @@ export class Suspicion {
   readonly #bounds: SuspicionBounds
   readonly #by: MemberId[]
   readonly #startMs: number
-  #grantedMs = 0
+  #extensionMs = 0
 
   constructor(by: MemberId, startMs: number, bounds: SuspicionBounds) {
     this.#by = [by]
@@ -30,9 +30,9 @@ export class Suspicion {
   /** When the suspect will be declared failed. */
   get dueMs(): number {
     const { minMs, maxMs, confirmations } = this.#bounds
-    if (confirmations === 0) return this.#startMs + this.#grantedMs + minMs
+    if (confirmations === 0) return this.#startMs + this.#extensionMs + minMs
     const share = Math.log(this.#by.length) / Math.log(confirmations + 1)
-    return this.#startMs + this.#grantedMs + Math.max(minMs, maxMs - (maxMs - minMs) * share)
+    return this.#startMs + this.#extensionMs + Math.max(minMs, maxMs - (maxMs - minMs) * share)
   }
 
   /** Records that another member suspects it too. Returns true if that is new, and shortens the timeout. */
@@ -43,7 +43,7 @@ export class Suspicion {
   }
 
   /** Extends the timeout by a local stall, in which no refutation could arrive. Extensions total at most `maxMs`. */
-  grant(ms: number): void {
-    this.#grantedMs = Math.min(this.#bounds.maxMs, this.#grantedMs + ms)
+  extend(ms: number): void {
+    this.#extensionMs = Math.min(this.#bounds.maxMs, this.#extensionMs + ms)
   }
 }

@@ -45,7 +45,6 @@ export class Swim {
   readonly #health: OwnHealth
   readonly #namesake: Namesake
   #nextForgetMs: number
-  #isLeaveTold = false
 
   /** The machine keeps drawing from `random`. `nowMs` is monotonic time. Throws `invalid-argument`. */
   constructor(
@@ -81,12 +80,12 @@ export class Swim {
     const core = this.#core
     if (this.#namesake.hasYielded) return []
     const lateMs = nowMs - this.dueMs
-    core.begin(nowMs)
+    core.nowMs = nowMs
     const hasStalled = lateMs > this.options.stallMs
     if (hasStalled) this.#stalled(lateMs)
     this.#handle(event, !hasStalled)
     if (core.self.state === 'alive') this.#health.settle()
-    return core.end()
+    return core.takeEffects()
   }
 
   get stats(): SwimStats {
@@ -152,7 +151,7 @@ export class Swim {
         this.#claims.setDetails({ ...core.self.details, tags: event.tags })
         return
       case 'setHealth':
-        this.#health.say(event.degraded)
+        this.#health.setApplicationReason(event.degraded)
         return
       case 'introduce':
         this.#introduce(event.id, event.address)
@@ -178,7 +177,7 @@ export class Swim {
 
   #receive(message: SwimMessage, replyTo: string, isTimely: boolean): void {
     const core = this.#core
-    if (message.type !== 'page') this.#claims.takeRumours(message.claims)
+    if (message.type !== 'page') for (const claim of message.claims) this.#claims.take(claim)
     if (core.self.state === 'left') return
     if (message.type === 'ping' || message.type === 'ack') {
       const record = core.records.get(message.from)
@@ -219,7 +218,7 @@ export class Swim {
     const record = core.records.get(from)
     // Tell a sender at an unexpected address where its name is recorded. It may have a name conflict.
     const recordedClaim =
-      record?.isLive === true && record.details.address !== replyTo ? record.whole : undefined
+      record?.isLive === true && record.details.address !== replyTo ? record.fullClaim : undefined
     core.send(
       replyTo,
       { type: 'ack', seq, score: core.health.score },
@@ -236,7 +235,7 @@ export class Swim {
     if (!core.options.refinements.stallAware) return
     core.health.change(1)
     this.#prober.stalled()
-    for (const { suspicion } of core.suspects) suspicion?.grant(lateMs)
+    for (const { suspicion } of core.suspects) suspicion?.extend(lateMs)
   }
 
   #introduce(id: MemberId, address: string): void {
@@ -259,14 +258,13 @@ export class Swim {
   /** Announces the departure at once, since this member may exit before its next period. */
   #leave(): void {
     const core = this.#core
-    core.restate({ state: 'left' })
+    core.updateSelf({ state: 'left' })
     const { self, transmissions } = core
     for (const id of core.order.some(transmissions, () => true)) {
       const record = core.records.get(id)
       if (record !== undefined) core.send(record.details.address, { type: 'gossip' }, self)
     }
-    if (!this.#isLeaveTold) core.emit({ type: 'leaveTold' })
-    this.#isLeaveTold = true
+    core.emit({ type: 'leaveTold' })
   }
 
   #settleRecovered(): void {

@@ -53,9 +53,14 @@ export interface Life {
   readonly draw: number
 }
 
-export interface Ping {
-  readonly type: 'ping'
+/** Every message names its sender, and carries gossip. */
+interface BaseMessage {
   readonly from: MemberId
+  readonly claims: readonly Claim[]
+}
+
+export interface Ping extends BaseMessage {
+  readonly type: 'ping'
   readonly seq: number
   /** The intended receiver. Another member may have taken over its address. */
   readonly to: MemberId
@@ -63,68 +68,53 @@ export interface Ping {
   readonly score: number
   /** Sent only to a process with the same name, to settle which of the two stays. */
   readonly life?: Life
-  readonly claims: readonly Claim[]
 }
 
-export interface Ack {
+export interface Ack extends BaseMessage {
   readonly type: 'ack'
-  readonly from: MemberId
   readonly seq: number
   readonly score: number
   /** As in {@link Ping}. */
   readonly life?: Life
-  readonly claims: readonly Claim[]
 }
 
 /** Asks another member to ping `target`. */
-export interface PingRequest {
+export interface PingRequest extends BaseMessage {
   readonly type: 'pingRequest'
-  readonly from: MemberId
   readonly seq: number
   readonly target: MemberId
   readonly targetAddress: string
-  readonly claims: readonly Claim[]
 }
 
 /** A helper's report that its indirect ping has had no answer yet. It proves that the requester's network works. */
-export interface Nack {
+export interface Nack extends BaseMessage {
   readonly type: 'nack'
-  readonly from: MemberId
   readonly seq: number
-  readonly claims: readonly Claim[]
 }
 
 /** Carries only claims. */
-export interface Gossip {
+export interface Gossip extends BaseMessage {
   readonly type: 'gossip'
-  readonly from: MemberId
-  readonly claims: readonly Claim[]
 }
 
 /** Tells the receiver that it answers slowly. */
-export interface Slow {
+export interface Slow extends BaseMessage {
   readonly type: 'slow'
-  readonly from: MemberId
   readonly roundTripMs: number
-  readonly claims: readonly Claim[]
 }
 
 /** Asks for the receiver's full state, unless the digests match. */
-export interface Sync {
+export interface Sync extends BaseMessage {
   readonly type: 'sync'
-  readonly from: MemberId
   /** A hash of the members that the sender believes to be alive. */
   readonly digest: number
-  readonly claims: readonly Claim[]
 }
 
 /** One part of a full state. The first page includes the sender. */
-export interface Page {
+export interface Page extends BaseMessage {
   readonly type: 'page'
-  readonly from: MemberId
   /** Asks the receiver to send its own state too. */
   readonly wantsBack: boolean
-  readonly claims: readonly Claim[]
 }
 
 export type SwimMessage = Ping | Ack | PingRequest | Nack | Gossip | Slow | Sync | Page

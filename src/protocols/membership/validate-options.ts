@@ -11,7 +11,7 @@ const { maxIdBytes, maxAddressBytes, maxTagBytes, maxTags, maxDegradedBytes, max
 const minMessageBytes = 1_280
 
 export function validateSwimOptions(options: SwimOptions): SwimOptions {
-  checkMemberId(options.id)
+  checkText('id', options.id, 1, maxIdBytes)
   checkMemberAddress('address', options.address)
   checkTags(options.tags)
   checkRange('probeIntervalMs', options.probeIntervalMs, 10, 600_000)
@@ -30,10 +30,6 @@ export function validateSwimOptions(options: SwimOptions): SwimOptions {
   wholeNumber('messageBytesMax', options.messageBytesMax, minMessageBytes, 65_000)
   wholeNumber('incarnation', options.incarnation, 0, maxIncarnation - 1)
   return options
-}
-
-function checkMemberId(id: string): void {
-  checkText('id', id, 1, maxIdBytes)
 }
 
 export function checkMemberAddress(field: string, address: string): void {

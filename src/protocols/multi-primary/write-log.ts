@@ -1,5 +1,5 @@
-import { batchBytes, itemOverheadBytes } from '../convergent/copy-state.ts'
-import { bytesOf, isAmong, type Item, newest } from '../convergent/entry.ts'
+import { batchBytes, batchedBytes } from '../convergent/copy-state.ts'
+import { isAmong, type Item, newest } from '../convergent/entry.ts'
 import { covers, merged, raised, type Stamps } from '../convergent/stamps.ts'
 
 /** Beyond this size, the oldest writes are dropped. A replica that lacks them is repaired by hash trees. */
@@ -39,7 +39,7 @@ export class WriteLog {
 
   add(item: Item): void {
     this.#items.push(item)
-    this.#bytes += sizeOf(item)
+    this.#bytes += batchedBytes(item)
   }
 
   /** The writes from `position` on that `known` does not cover, as many as fit in one message. */
@@ -50,7 +50,7 @@ export class WriteLog {
       const item = this.#items[at] as Item
       if (isAmong(newest(item[1]), known)) continue
       items.push(item)
-      bytes += sizeOf(item)
+      bytes += batchedBytes(item)
     }
     return { items, position: this.#position + at, hasMore: at < this.#items.length }
   }
@@ -62,15 +62,11 @@ export class WriteLog {
       const version = newest(item[1])
       if (this.#bytes <= maxLogBytes && !isAmong(version, everywhere)) break
       this.#omitted = raised(this.#omitted, version.writer, version.stamp)
-      this.#bytes -= sizeOf(item)
+      this.#bytes -= batchedBytes(item)
       count += 1
     }
     if (count === 0) return
     this.#items = this.#items.slice(count)
     this.#position += count
   }
-}
-
-function sizeOf(item: Item): number {
-  return bytesOf(item) + itemOverheadBytes
 }

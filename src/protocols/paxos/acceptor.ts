@@ -58,12 +58,12 @@ export class Acceptor {
     const gapSlots = first - 1 - slots.lastIndex
     const count = gapSlots <= maxGapSlots ? values.length : 0
     if (count > 0) member.accept(values)
-    const through = slots.heldThrough(ballot)
+    const heldThrough = slots.heldThrough(ballot)
     // A vote of another ballot may be for a value that was not chosen.
-    member.learn(Math.min(chosen, through))
+    member.learn(Math.min(chosen, heldThrough))
     // The answer to a heartbeat does not wait for the disk.
-    const held = count > 0 ? through : Math.min(through, durability.persistedIndex)
-    const missing = through < first - 1 ? through + 1 : 0
+    const held = count > 0 ? heldThrough : Math.min(heldThrough, durability.persistedIndex)
+    const missing = heldThrough < first - 1 ? heldThrough + 1 : 0
     const claimedIndex = count > 0 ? Math.max(held, first + count - 1) : 0
     member.tell(
       from,
@@ -104,6 +104,7 @@ export class Acceptor {
     return true
   }
 
+  /** Accepts the sender as leader, unless a higher ballot was promised. Returns whether it did. */
   #follows(leader: NodeId, ballot: number, round: number): boolean {
     if (!this.#admits(leader, ballot)) return false
     this.#member.become('follower', leader)

@@ -18,7 +18,7 @@ import { Slots } from './slots.ts'
 import { restoredVote, storedVote, type Value } from './values.ts'
 import { MemberCore } from '../raft/member-core.ts'
 
-const beginning: LogPosition = { index: 0, term: 0 }
+const emptyLog: LogPosition = { index: 0, term: 0 }
 
 /**
  * The state that a Multi-Paxos member's acceptor, learner and proposer share. Its `configuration` is the newest
@@ -38,7 +38,7 @@ export class Member extends MemberCore {
   constructor(options: RaftOptions, restored: RestoredState, nowMs: number) {
     assert(options.leaseDriftMax === 0, 'Paxos has no lease reads: leaseDriftMax is 0')
     const { hardState, snapshot, entries } = restored
-    const base = snapshot ?? beginning
+    const base = snapshot ?? emptyLog
     // Votes up to a snapshot's index may be for values that were not chosen.
     const votes = entries.filter(({ index }) => index > base.index).map(restoredVote)
     const first = votes[0]?.value.index ?? base.index + 1
@@ -89,7 +89,7 @@ export class Member extends MemberCore {
     // This ID does not fit in a ballot, so the member only accepts and learns.
     if (this.id > maxProposerId) return false
     const isWilling = this.isEligible || this.isOnlyVoter
-    return isWilling && isVoterOf(this.configuration, this.id) && !this.hasLostVotes(beginning)
+    return isWilling && isVoterOf(this.configuration, this.id) && !this.hasLostVotes(emptyLog)
   }
 
   /** Whether this member lost votes that may matter, which neither it nor a candidate at `position` has regained. */

@@ -1,7 +1,7 @@
 // The messages of Multi-Paxos, and their wire format. Section numbers refer to Lamport's "Paxos Made Simple".
+import { unlessMalformed } from '../machine.ts'
 import { bytesOfEntries } from '../raft/log.ts'
 import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
 import { decodeConfiguration } from '../raft/configuration.ts'
 import type { EntryKind } from '../raft/types.ts'
 import type { Value, Vote } from './values.ts'
@@ -91,12 +91,9 @@ export function encodeMessage(message: PaxosMessage): Uint8Array {
 
 /** Returns `undefined` if the bytes are malformed, or name a ballot above `ballot`. Values are views of `data`. */
 export function decodeMessage(data: Uint8Array, ballot: number): PaxosMessage | undefined {
-  try {
-    return readMessage(new BinaryReader(data, 'a Paxos message from another node'), ballot)
-  } catch (error) {
-    if (isAlthingError(error, 'corrupt')) return undefined
-    throw error
-  }
+  return unlessMalformed(() =>
+    readMessage(new BinaryReader(data, 'a Paxos message from another node'), ballot),
+  )
 }
 
 function readMessage(reader: BinaryReader, ballot: number): PaxosMessage {

@@ -151,6 +151,7 @@ export class Agreement {
     this.#commit()
   }
 
+  /** Commits the prepared slots that a quorum has sent commits for. */
   #commit(): void {
     const replica = this.#replica
     const { prepared, preparedIndex } = replica
@@ -162,6 +163,7 @@ export class Agreement {
   }
 }
 
+/** The index after which a pre-prepare's operations begin. */
 function startOf({ index, operations }: PrePrepare): number {
   return index - operations.length
 }

@@ -1,7 +1,7 @@
 import { type ByteString, byteStringFromBytes, bytesFromByteString } from '../../core/base/bytes.ts'
 import { BinaryWriter } from '../../core/contracts/binary.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Keyring } from '../keyring.ts'
+import { unlessMalformed } from '../machine.ts'
 import { encodeConfiguration } from '../raft/configuration.ts'
 import type { Message, NodeId } from '../raft/types.ts'
 import { decode } from '../../core/contracts/binary-format.ts'
@@ -47,12 +47,7 @@ export class Authenticator {
     if (new DataView(data.buffer, data.byteOffset).getFloat64(senderAt, true) !== from) return undefined
     const mac = this.#keyring.mac(from, new Uint8Array(data.buffer, data.byteOffset, macAt))
     if (mac === undefined || !endsWith(data, mac)) return undefined
-    try {
-      return peek(data)
-    } catch (error) {
-      if (isAlthingError(error, 'corrupt')) return undefined
-      throw error
-    }
+    return unlessMalformed(() => peek(data))
   }
 
   /** Authenticates a snapshot message. It has no field for a MAC, so `round` carries 48 bits of one. */

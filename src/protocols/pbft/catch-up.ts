@@ -27,6 +27,7 @@ export class CatchUp {
     return this.#fetch !== undefined
   }
 
+  /** Continues a fetch, or asks for digests if this replica has stayed behind f + 1 others for a whole heartbeat. */
   tick(): void {
     const replica = this.#replica
     const { executed, nowMs, options, roster } = replica
@@ -34,13 +35,13 @@ export class CatchUp {
     const fetch = this.#fetch
     if (fetch && (fetch.end.index <= executed || nowMs - fetch.progressMs > options.electionTimeoutMs))
       this.#fetch = undefined
-    const claims = [...replica.peers.values()].map(({ status }) => status.executed)
+    const peerIndexes = [...replica.peers.values()].map(({ status }) => status.executed)
     const isBehind = this.#aheadIndex > executed
-    this.#aheadIndex = reachedBy(roster.weak, claims)
+    this.#aheadIndex = reachedBy(roster.weak, peerIndexes)
     if (this.#fetch !== undefined) return this.#fetch.ask()
     if (!isBehind) return
-    // Any of the claims may be inflated, so ask about all of them.
-    const indexes = [...new Set(claims)].filter((index) => index > executed && index <= this.#aheadIndex)
+    // // A lying peer may report too high an index, so ask about all of them.
+    const indexes = [...new Set(peerIndexes)].filter((index) => index > executed && index <= this.#aheadIndex)
     replica.multicast({ kind: 'fetch-digests', indexes })
   }
 

@@ -21,7 +21,7 @@ interface Call extends Pick<Operation, 'kind' | 'data'> {
 }
 
 const maxCalls = 256
-/** In election timeouts: how long a call waits, and how often this replica seconds another's snapshot request. */
+/** In election timeouts: how long a call waits, and how often this replica supports another's snapshot request. */
 const callTimeouts = 10
 const noData = new Uint8Array(0)
 
@@ -38,7 +38,7 @@ export class Client {
   #request: Operation | undefined
   /** The index of the snapshot after which this replica wants a new one. */
   #wantedAfter: number | undefined
-  #secondedMs = Number.NEGATIVE_INFINITY
+  #supportedSnapshotMs = Number.NEGATIVE_INFINITY
 
   /** `deliver` passes a request to this replica itself. */
   constructor(replica: Replica, execution: Execution, deliver: (request: Operation) => void) {
@@ -88,10 +88,14 @@ export class Client {
       this.#finish({ isExecuted: false, outcome: this.#request ? 'unknown' : 'none', reason: 'timeout' })
     if (this.#request?.view === this.#replica.view) this.#send(this.#request)
     const { snapshotRequests, snapshotIndex } = this.#execution
-    if (snapshotRequests.size === 0 || this.#wantedAfter === snapshotIndex || this.#secondedMs > longAgoMs)
+    if (
+      snapshotRequests.size === 0 ||
+      this.#wantedAfter === snapshotIndex ||
+      this.#supportedSnapshotMs > longAgoMs
+    )
       return
-    // Second the request, since one replica alone may need a snapshot. The interval limits what a liar can cause.
-    this.#secondedMs = nowMs
+    // // Support the request, since one replica alone may need a snapshot. The interval limits what a liar can cause.
+    this.#supportedSnapshotMs = nowMs
     this.wantSnapshot()
   }
 

@@ -10,7 +10,7 @@ import { command, ScriptedGroup, timeoutMs } from './scripted-group.test-support
 import { chain } from './slot-log.ts'
 import { statements } from './statements.ts'
 
-const wish: Operation = { view: 1, kind: 'snapshot', data: new Uint8Array(0), client: undefined }
+const snapshotRequest: Operation = { view: 1, kind: 'snapshot', data: new Uint8Array(0), client: undefined }
 
 function snapshotAt(group: ScriptedGroup, ...ids: NodeId[]): void {
   for (const id of ids) group.step(id, { type: 'snapshotWanted' })
@@ -307,7 +307,7 @@ describe('snapshots', () => {
     return group
   }
 
-  test('are taken by all at the slot of the wish that makes f + 1', () => {
+  test('are taken by all at the slot of the request that makes f + 1', () => {
     const group = new ScriptedGroup()
     snapshotAt(group, 2, 2)
     expect(group.at(1).all('takeSnapshot')).toEqual([])
@@ -320,18 +320,21 @@ describe('snapshots', () => {
     const group = new ScriptedGroup()
     group.stop(4)
     group.run(25 * timeoutMs, () => {
-      const operation = group.request(4, wish, group.at(1).appliedIndex)
+      const operation = group.request(4, snapshotRequest, group.at(1).appliedIndex)
       group.say(4, 1, { kind: 'request', operation })
     })
     expect(group.at(2).all('takeSnapshot').length).toBeGreaterThanOrEqual(3)
     expect(group.at(2).all('takeSnapshot').length).toBeLessThanOrEqual(9)
   })
 
-  test('are not forced by a primary that orders old wishes again, or forges new ones', () => {
+  test('are not forced by a primary that orders old requests again, or forges new ones', () => {
     const group = new ScriptedGroup()
     snapshotAt(group, 2, 3)
     const spent = [2, 3].map((id) => group.sentBy(id, 'request')[0]?.operation ?? expect.unreachable())
-    const forged = [2, 3].map((id) => ({ ...wish, client: { id, timestamp: 3, signature: 'forged' } }))
+    const forged = [2, 3].map((id) => ({
+      ...snapshotRequest,
+      client: { id, timestamp: 3, signature: 'forged' },
+    }))
     const prePrepare = group.prePrepare(1, group.positionOf(2), [...spent, ...forged])
     for (const to of [2, 3, 4]) group.say(1, to, prePrepare)
     expect([group.at(2).appliedIndex, group.at(2).all('takeSnapshot').length]).toEqual([7, 1])

@@ -76,7 +76,7 @@ export class Pbft implements GroupMachine {
     this.#reads = new Reads(replica, random)
     this.#appliedIndex = replica.executed
     this.#nextHeartbeatMs = nowMs
-    this.#reported = this.#state
+    this.#reported = this.#currentRole
   }
 
   get nextDeadlineMs(): number {
@@ -152,7 +152,7 @@ export class Pbft implements GroupMachine {
     return this.#transfer.vouchesFor(snapshot, digest)
   }
 
-  get #state(): { role: Role; term: number; leader: NodeId } {
+  get #currentRole(): { role: Role; term: number; leader: NodeId } {
     const replica = this.#replica
     const { view: term, id } = replica
     if (this.#primary !== undefined) return { role: 'leader', term, leader: id }
@@ -173,7 +173,7 @@ export class Pbft implements GroupMachine {
     return this.#isEligible || this.#replica.peers.size === 0
   }
 
-  get #status(): MessageOf<'status'> {
+  get #statusMessage(): MessageOf<'status'> {
     const { view, isActive, log, preparedIndex, executed, lowWatermark, snapshots } = this.#replica
     return {
       kind: 'status',
@@ -214,10 +214,13 @@ export class Pbft implements GroupMachine {
         return this.#transfer.compacted(event.snapshot, event.keepEntries, event.digest)
       case 'snapshotInstalled':
         return this.#installed(event.from, event.transferId, event.snapshot)
-      case 'peerUnreachable':
-        return this.#peerUnreachable(replica.peers.get(event.peer), event.isGone === true)
+      case 'peerUnreachable': {
+        const peer = replica.peers.get(event.peer)
+        if (peer !== undefined && event.isGone === true) peer.isGone = true
+        return
+      }
       case 'peerReachable':
-        return replica.peers.has(event.peer) ? replica.send(event.peer, this.#status) : undefined
+        return replica.peers.has(event.peer) ? replica.send(event.peer, this.#statusMessage) : undefined
       case 'transferLeadership':
         if (replica.peers.has(event.to)) this.#primary = undefined
         return
@@ -313,10 +316,7 @@ export class Pbft implements GroupMachine {
     this.#client.restored()
   }
 
-  #peerUnreachable(peer: Peer | undefined, isGone: boolean): void {
-    if (peer !== undefined && isGone) peer.isGone = true
-  }
-
+  /** Lets each part make progress, in the order in which they depend on each other. */
   #advance(): void {
     const replica = this.#replica
     this.#execution.run()
@@ -341,7 +341,7 @@ export class Pbft implements GroupMachine {
     const hasResigned =
       replica.primary === replica.id && (replica.isActive ? this.#primary === undefined : !this.#mayLead)
     this.#suspicion.review({
-      isHopeless: hasResigned || this.#agreement.equivocatedView === view,
+      isPrimaryUnfit: hasResigned || this.#agreement.equivocatedView === view,
       requestMs: this.#requests.oldestMs,
     })
     // The backups follow a primary that suspects itself, so it must stop leading for good.
@@ -350,12 +350,12 @@ export class Pbft implements GroupMachine {
 
   #announce(): void {
     this.#announced = { view: this.#replica.view, isSuspicious: this.#suspicion.own !== undefined }
-    this.#replica.multicast(this.#status)
+    this.#replica.multicast(this.#statusMessage)
   }
 
   #reportStateChange(): void {
     const reported = this.#reported
-    const state = this.#state
+    const state = this.#currentRole
     if (reported.role === state.role && reported.term === state.term && reported.leader === state.leader)
       return
     this.#reported = state

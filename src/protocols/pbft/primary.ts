@@ -48,8 +48,9 @@ export class Primary {
       const prePrepared = status.view === view ? status.prePrepared : 0
       const matchIndex = Math.min(log.last.index, Math.max(prePrepared, status.executed))
       const needsSnapshot = matchIndex < log.start.index && this.#replica.isHeard(peer)
+      const logState = prePrepared > 0 ? 'replicate' : 'probe'
       progress.set(id, {
-        state: needsSnapshot ? 'snapshot' : prePrepared > 0 ? 'replicate' : 'probe',
+        state: needsSnapshot ? 'snapshot' : logState,
         matchIndex,
         nextIndex: log.last.index + 1,
         inflightMessages: this.#batches.filter((index) => index > matchIndex).length,
@@ -114,6 +115,7 @@ export class Primary {
     }
   }
 
+  /** Resends the new-view or the missing pre-prepares to a backup that has stopped making progress. */
   retransmit({ id, status }: Peer): void {
     const replica = this.#replica
     if (status.view > replica.view) return

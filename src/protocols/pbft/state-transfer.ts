@@ -16,7 +16,7 @@ interface Source {
 }
 
 /** A source's time for a whole snapshot, in election timeouts. It doubles once f + 1 sources have exceeded it. */
-const transferTime = 30
+const transferTimeouts = 30
 
 /** A sender resends a lost chunk after two seconds. Wait for that, since another source would start over. */
 const maxPauseMs = 3_000
@@ -55,8 +55,8 @@ export class StateTransfer {
       ({ status }) => status.logStart <= executed && status.executed > executed,
     )
     // While enough replicas still hold the missing slots, fetching those gets a chance first.
-    const patienceMs = (isFetching ? 3 : 1) * options.electionTimeoutMs
-    const mayUseLog = holders >= roster.weak && nowMs - this.#stuck.sinceMs < patienceMs
+    const timeoutMs = (isFetching ? 3 : 1) * options.electionTimeoutMs
+    const mayUseLog = holders >= roster.weak && nowMs - this.#stuck.sinceMs < timeoutMs
     if (this.#source === undefined && mayUseLog) return
     const { id } = this.#chooseSource(attested)
     replica.send(id, { kind: 'fetch-snapshot', after: executed })
@@ -161,7 +161,7 @@ export class StateTransfer {
     this.#source = {
       id: witnesses[this.#attempts++ % witnesses.length] as NodeId,
       silentMs: nowMs + 2 * options.electionTimeoutMs,
-      lateMs: nowMs + transferTime * options.electionTimeoutMs * 2 ** doublings,
+      lateMs: nowMs + transferTimeouts * options.electionTimeoutMs * 2 ** doublings,
     }
     return this.#source
   }

@@ -8,9 +8,9 @@ import { statements } from './statements.ts'
 const maxDoublings = 5
 
 /** The evidence against the current view from the replica's other parts. */
-export interface Grievances {
+export interface ViewEvidence {
   /** True if this replica is the primary but cannot lead, or has caught the primary lying. */
-  readonly isHopeless: boolean
+  readonly isPrimaryUnfit: boolean
   /** When the oldest pending client request arrived, or `Infinity` if there is none. */
   readonly requestMs: number
 }
@@ -77,7 +77,7 @@ export class Suspicion {
   }
 
   /** Updates this replica's suspicion, and enters the next view if enough replicas suspect. */
-  review({ isHopeless, requestMs }: Grievances): void {
+  review({ isPrimaryUnfit, requestMs }: ViewEvidence): void {
     const replica = this.#replica
     this.#syncWithReplica()
     const isTimed = replica.isActive || this.#hasQuorumInView
@@ -86,7 +86,7 @@ export class Suspicion {
     // A request gets twice the timeout, since it may be queued behind others.
     const timerStartMs = Math.min(this.#waitingMs, requestMs + this.#timeoutMs)
     const isLate = replica.nowMs - timerStartMs >= this.#timeoutMs
-    const isSuspect = isTimed && (isHopeless || isLate || this.#hasPrimaryLeft)
+    const isSuspect = isTimed && (isPrimaryUnfit || isLate || this.#hasPrimaryLeft)
     this.#hasTimedOut = isLate
     if (isSuspect) this.#own ??= replica.keys.sign(statements.suspicion(replica.view + 1))
     else this.#own = undefined

@@ -27,7 +27,7 @@ export class ViewChange {
   /** The newest view-change of each replica, including this one. */
   readonly #changes = new Map<NodeId, Change>()
   /** Caches each message's signature check for as long as the message is kept. */
-  readonly #verdicts = new WeakMap<Change, boolean>()
+  readonly #validity = new WeakMap<Change, boolean>()
   #plan: Plan | undefined
   #plansMade = 0
 
@@ -88,7 +88,7 @@ export class ViewChange {
     const signature = replica.keys.sign(statements.viewChange(view, prepared.claim))
     const change: Change = { kind: 'view-change', view, prepared, signature }
     this.#changes.set(replica.id, change)
-    this.#verdicts.set(change, true)
+    this.#validity.set(change, true)
     replica.multicast(change, 'durable')
   }
 
@@ -109,12 +109,12 @@ export class ViewChange {
 
   #isValid(signer: NodeId, change: Change): boolean {
     const { view, prepared, signature } = change
-    const verdict =
-      this.#verdicts.get(change) ??
+    const isValid =
+      this.#validity.get(change) ??
       (this.#replica.keys.isSigned(signer, statements.viewChange(view, prepared.claim), signature) &&
         this.#isCertificate(prepared, view))
-    this.#verdicts.set(change, verdict)
-    return verdict
+    this.#validity.set(change, isValid)
+    return isValid
   }
 
   #isCertificate({ claim, votes }: Certificate, beforeView: number): boolean {
@@ -123,6 +123,9 @@ export class ViewChange {
     return claim.view < beforeView && keys.areVotes(votes, roster.quorum, statements.prepare(claim))
   }
 
+  /**
+   * Whether a quorum has signed view-changes for the view, and `selected` is a certificate as high as all of theirs.
+   */
   #isJustified({ view, changes, selected }: NewView): boolean {
     const { keys, roster } = this.#replica
     return (

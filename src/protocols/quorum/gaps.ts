@@ -5,7 +5,7 @@ import { covers, noStamps, raised, type Stamps, stampOf } from '../convergent/st
 import type { NodeId } from '../raft/types.ts'
 
 /** Hash trees are compared at least once in this many times `silenceMs`, even if the stamps show no gap. */
-const pullEvery = 10
+const pullEverySilences = 10
 
 interface PeerProgress {
   /** The latest consecutive run of the peer's own writes that has arrived here. */
@@ -43,7 +43,7 @@ export class Gaps {
     const { state, nowMs, silenceMs, isHolder } = this.#core
     const progress = this.#progressOf(id)
     if (known === undefined || !isHolder || nowMs - progress.lookedMs < silenceMs / 2) return
-    if (!covers(state.known, progress.owed) || nowMs - progress.pulledMs >= pullEvery * silenceMs) {
+    if (!covers(state.known, progress.owed) || nowMs - progress.pulledMs >= pullEverySilences * silenceMs) {
       progress.pulledMs = nowMs
       this.#antiEntropy.pull(id)
     }

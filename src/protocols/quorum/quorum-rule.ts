@@ -38,6 +38,7 @@ export class QuorumRule {
     return (onPartition === 'continue' ? set.filter((id) => !this.#core.isAway(id)) : set).slice(0, n)
   }
 
+  /** The sets of replicas that must each form a quorum. */
   #sets(): (readonly NodeId[])[] {
     const { view } = this.#core
     return isMoving(view) ? [view.holders, byId(view.members)] : [view.holders]

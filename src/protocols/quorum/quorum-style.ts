@@ -1,7 +1,7 @@
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
-import { batchBytes, itemOverheadBytes } from '../convergent/copy-state.ts'
+import { batchBytes, batchedBytes } from '../convergent/copy-state.ts'
 import type { Core, Peer } from '../convergent/core.ts'
-import { bytesOf, isNews, type Item, newest } from '../convergent/entry.ts'
+import { isNews, type Item, newest } from '../convergent/entry.ts'
 import { isOneKey } from '../convergent/local-calls.ts'
 import type { Body } from '../convergent/messages.ts'
 import type { Outcome, Request } from '../convergent/requests.ts'
@@ -207,6 +207,7 @@ export class QuorumStyle implements Style {
     )
   }
 
+  /** Merges one part of a reply to a fetch. Asks for the next part, or counts the replica as having answered. */
   #fetched(from: NodeId, { id, items, next }: Body<'fetched'>, known: Stamps): void {
     const core = this.#core
     const probe = this.#lateRounds.get(id)?.probe
@@ -242,7 +243,7 @@ export class QuorumStyle implements Style {
     let bytes = 0
     const items = read.filter((item) => {
       if (bytes >= batchBytes || !isNews(item[1], known)) return false
-      bytes += bytesOf(item) + itemOverheadBytes
+      bytes += batchedBytes(item)
       return true
     })
     const current = items.filter(([key, entry]) => this.#core.state.get(key) === entry)

@@ -38,15 +38,7 @@ export function acceptEntries(core: Core, message: AppendEntries): void {
 
 /** Refuses entries from the leader of an earlier term, which then learns that it is deposed. */
 export function refuseStaleEntries(core: Core, message: AppendEntries): void {
-  core.send(message.from, {
-    type: 'appendEntriesReply',
-    success: false,
-    matchIndex: 0,
-    rejectedIndex: message.prevLogIndex,
-    conflictTerm: 0,
-    conflictIndex: message.prevLogIndex,
-    round: message.round,
-  })
+  sendRefusal(core, message, 0, message.prevLogIndex)
 }
 
 function isHeld(core: Core, message: AppendEntries, position: number): boolean {
@@ -81,13 +73,17 @@ function refuse(core: Core, message: AppendEntries): void {
   const log = core.log
   const conflictTerm = log.term(message.prevLogIndex) ?? 0
   const conflictIndex = conflictTerm === 0 ? log.lastIndex + 1 : log.firstIndexOfTerm(conflictTerm)
+  sendRefusal(core, message, conflictTerm, Math.max(conflictIndex, core.commitIndex + 1))
+}
+
+function sendRefusal(core: Core, message: AppendEntries, conflictTerm: number, conflictIndex: number): void {
   core.send(message.from, {
     type: 'appendEntriesReply',
     success: false,
     matchIndex: 0,
     rejectedIndex: message.prevLogIndex,
     conflictTerm,
-    conflictIndex: Math.max(conflictIndex, core.commitIndex + 1),
+    conflictIndex,
     round: message.round,
   })
 }

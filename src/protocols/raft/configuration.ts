@@ -1,6 +1,7 @@
 // Encodes, validates and compares the configurations (voters and learners) of a replicated group.
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
+import { isWholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Configuration, NodeId } from './types.ts'
 
 /** Encodes the data of a `configuration` entry as UTF-8 JSON. Readers ignore fields that they do not know. */
@@ -117,7 +118,7 @@ function trimmed(configuration: Configuration): Configuration {
 
 function membersProblem(name: string, ids: unknown): string | undefined {
   if (!Array.isArray(ids)) return `${name} is not a list`
-  const wrong = ids.find((id) => !isNodeId(id))
+  const wrong = ids.find((id) => !isWholeNumber(id, 1))
   if (wrong !== undefined) return `${name} holds ${JSON.stringify(wrong)}, which is not an integer > 0`
   return new Set(ids).size === ids.length ? undefined : `${name} holds a member twice`
 }
@@ -125,12 +126,9 @@ function membersProblem(name: string, ids: unknown): string | undefined {
 function addressesProblem(addresses: unknown): string | undefined {
   if (typeof addresses !== 'object' || addresses === null) return 'addresses is not an object'
   for (const [id, address] of Object.entries(addresses)) {
-    if (!isNodeId(Number(id))) return `addresses names ${JSON.stringify(id)}, which is not an integer > 0`
+    if (!isWholeNumber(Number(id), 1))
+      return `addresses names ${JSON.stringify(id)}, which is not an integer > 0`
     if (typeof address !== 'string' || address === '') return `the address of member ${id} is not a string`
   }
   return undefined
-}
-
-function isNodeId(value: unknown): value is NodeId {
-  return Number.isSafeInteger(value) && (value as number) > 0
 }

@@ -141,11 +141,6 @@ export class Core extends MemberCore {
     return { term: this.#term, vote: this.#vote }
   }
 
-  /** For a subclass with its own hard state: the next write includes it, and no message leaves before that. */
-  protected hardStateChanged(): void {
-    this.isHardStateDirty = true
-  }
-
   /** Follows `leader` (0 if unknown) in `term`, which is the current term or a later one. */
   becomeFollower(term: number, leader: NodeId): void {
     assert(term >= this.#term, 'the term only grows', { term, before: this.#term })

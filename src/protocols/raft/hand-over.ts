@@ -12,7 +12,10 @@ export interface Succession {
   tell(heir: NodeId): void
 }
 
-/** Leadership transfer (Raft thesis, section 3.10): the leader picks an heir, and tells it once it has caught up. */
+/**
+ * Leadership transfer (Raft thesis, section 3.10): the leader picks a successor (`heir`), and tells it once it is
+ * ready.
+ */
 export class HandOver {
   readonly #core: MemberCore
   readonly #peers: Peers

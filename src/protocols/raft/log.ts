@@ -26,9 +26,9 @@ const noEntries: readonly Entry[] = []
 export class RaftLog {
   #baseIndex: number
   #baseTerm: number
-  /** The entries. The first `#dead` are compacted, and are removed once they outnumber the live ones. */
+  /** The entries. The first `#compactedSlots` are compacted, and are removed once they outnumber the live ones. */
   readonly #slots: Entry[]
-  #dead = 0
+  #compactedSlots = 0
   /** The last slice returned. Followers that get the same entries share one array, so it is encoded only once. */
   #lastSlice: readonly Entry[] = noEntries
 
@@ -73,11 +73,11 @@ export class RaftLog {
   }
 
   get lastIndex(): number {
-    return this.#baseIndex + this.#slots.length - this.#dead
+    return this.#baseIndex + this.#slots.length - this.#compactedSlots
   }
 
   get lastTerm(): number {
-    return this.#slots.length > this.#dead ? this.#slot(this.lastIndex).term : this.#baseTerm
+    return this.#slots.length > this.#compactedSlots ? this.#slot(this.lastIndex).term : this.#baseTerm
   }
 
   /** The term at `index`, or `undefined` outside the log. The term just before the first entry is known. */
@@ -101,7 +101,7 @@ export class RaftLog {
 
   truncateFrom(index: number): void {
     assert(index > this.#baseIndex && index <= this.lastIndex, 'truncates what is held', { index })
-    this.#slots.length = this.#dead + index - this.#baseIndex - 1
+    this.#slots.length = this.#compactedSlots + index - this.#baseIndex - 1
     this.#lastSlice = noEntries
   }
 
@@ -112,7 +112,7 @@ export class RaftLog {
     const count = this.#countWithin(from, through, maxBytes)
     const lastSlice = this.#lastSlice
     if (lastSlice.length === count && lastSlice[0]?.index === from) return lastSlice
-    const start = this.#dead + from - this.#baseIndex - 1
+    const start = this.#compactedSlots + from - this.#baseIndex - 1
     this.#lastSlice = this.#slots.slice(start, start + count)
     return this.#lastSlice
   }
@@ -143,13 +143,13 @@ export class RaftLog {
     assert(index <= this.lastIndex, 'compacts what is held', { index, lastIndex: this.lastIndex })
     const dropped = index - this.#baseIndex
     this.#baseTerm = this.#slot(index).term
-    this.#slots.fill(released, this.#dead, this.#dead + dropped)
-    this.#dead += dropped
+    this.#slots.fill(released, this.#compactedSlots, this.#compactedSlots + dropped)
+    this.#compactedSlots += dropped
     this.#baseIndex = index
     this.#lastSlice = noEntries
-    if (this.#dead > this.#slots.length / 2) {
-      this.#slots.splice(0, this.#dead)
-      this.#dead = 0
+    if (this.#compactedSlots > this.#slots.length / 2) {
+      this.#slots.splice(0, this.#compactedSlots)
+      this.#compactedSlots = 0
     }
   }
 
@@ -158,7 +158,7 @@ export class RaftLog {
     this.#baseIndex = index
     this.#baseTerm = term
     this.#slots.length = 0
-    this.#dead = 0
+    this.#compactedSlots = 0
     this.#lastSlice = noEntries
   }
 
@@ -172,7 +172,7 @@ export class RaftLog {
   }
 
   #slot(index: number): Entry {
-    return this.#slots[this.#dead + index - this.#baseIndex - 1] as Entry
+    return this.#slots[this.#compactedSlots + index - this.#baseIndex - 1] as Entry
   }
 }
 

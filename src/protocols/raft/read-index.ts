@@ -106,11 +106,11 @@ export function refuseReadIndex(core: ReadingMember, to: NodeId, id: number): vo
 }
 
 /** Each run of a node gets its own range of request numbers, which is larger than it can use up. */
-const questionsPerStart = 2 ** 32
+const requestIdsPerStart = 2 ** 32
 
 interface Forwarded {
   /** The request's number on the wire. */
-  readonly question: number
+  readonly requestId: number
   readonly leader: NodeId
   readonly term: number
   readonly deadlineMs: number
@@ -125,12 +125,12 @@ export class ForwardedReads {
   readonly #core: ReadingMember
   #inFlight: Forwarded | undefined
   #waiting: number[] = []
-  #nextQuestion: number
+  #nextRequestId: number
 
   /** Request numbers start at random, since a reply to a request from before a crash would be stale. */
   constructor(core: ReadingMember, random: Random) {
     this.#core = core
-    this.#nextQuestion = random.integer(1, 2 ** 20) * questionsPerStart
+    this.#nextRequestId = random.integer(1, 2 ** 20) * requestIdsPerStart
   }
 
   get deadlineMs(): number {
@@ -149,9 +149,9 @@ export class ForwardedReads {
   }
 
   /** Handles the leader's reply. An `index` of 0 is a refusal. */
-  answered(question: number, index: number): void {
+  answered(requestId: number, index: number): void {
     const inFlight = this.#inFlight
-    if (inFlight?.question !== question) return
+    if (inFlight?.requestId !== requestId) return
     this.#inFlight = undefined
     for (const id of inFlight.ids) {
       this.#core.emit(index === 0 ? { type: 'readDropped', id } : { type: 'readReady', id, index })
@@ -176,10 +176,10 @@ export class ForwardedReads {
 
   #askLeader(): void {
     const { leader, term, nowMs, options } = this.#core
-    const question = this.#nextQuestion++
+    const requestId = this.#nextRequestId++
     const deadlineMs = nowMs + options.electionTimeoutMs
-    this.#inFlight = { question, leader, term, deadlineMs, ids: this.#waiting }
+    this.#inFlight = { requestId, leader, term, deadlineMs, ids: this.#waiting }
     this.#waiting = []
-    this.#core.send(leader, { type: 'readIndex', id: question })
+    this.#core.send(leader, { type: 'readIndex', id: requestId })
   }
 }

@@ -23,9 +23,8 @@ export class Replicator {
   }
 
   /** Begins a heartbeat round. A relay in a chain passes the leader's round number. */
-  beginRound(round: number = this.#round + 1): number {
+  beginRound(round: number = this.#round + 1): void {
     this.#round = round
-    return round
   }
 
   /** Sends the entries that the follower lacks, as far as its window allows. */

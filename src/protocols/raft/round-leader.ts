@@ -1,3 +1,4 @@
+import { nextBeatMs } from '../machine.ts'
 import type { HandOver } from './hand-over.ts'
 import { LeaderLease } from './leader-lease.ts'
 import type { MemberCore } from './member-core.ts'
@@ -138,9 +139,8 @@ export abstract class RoundLeader {
     this.#confirmReads()
   }
 
-  /** Aligns heartbeats to multiples of the interval, so that all groups of a node beat in one event loop turn. */
   protected armHeartbeat(): void {
-    this.#heartbeatDueMs = this.#nextMultipleOf(this.heartbeatIntervalMs())
+    this.#heartbeatDueMs = nextBeatMs(this.#core.nowMs, this.heartbeatIntervalMs())
   }
 
   protected heartbeatIntervalMs(): number {
@@ -149,14 +149,8 @@ export abstract class RoundLeader {
 
   /** Ends the slower heartbeats of an idle group, so that a lost message is resent promptly. */
   protected endQuiet(): void {
-    this.#heartbeatDueMs = Math.min(
-      this.#heartbeatDueMs,
-      this.#nextMultipleOf(this.#core.options.heartbeatMs),
-    )
-  }
-
-  #nextMultipleOf(intervalMs: number): number {
-    return (Math.floor(this.#core.nowMs / intervalMs) + 1) * intervalMs
+    const { nowMs, options } = this.#core
+    this.#heartbeatDueMs = Math.min(this.#heartbeatDueMs, nextBeatMs(nowMs, options.heartbeatMs))
   }
 
   /** A quorum that answers a round proves that no newer leader existed when the round began. */

@@ -66,7 +66,7 @@ describe('pre-vote', () => {
     )
   })
 
-  test('a follower whose connection to the leader alone was refused goes back to it, with its whole patience', () => {
+  test('a follower whose connection to the leader alone was refused goes back to it, with its whole election timeout', () => {
     const follower = new Driver()
     follower.append(2, 1, [0, 0])
     follower.step({ type: 'peerUnreachable', peer: 2, isGone: true })
@@ -109,7 +109,7 @@ describe('pre-vote', () => {
     )
   })
 
-  test('but who follows a leader, or may have promised one its lease, keeps its patience', () => {
+  test('but who follows a leader, or may have promised one its lease, keeps its election timeout', () => {
     const follower = new Driver()
     follower.append(2, 1, [0, 0])
     const restarted = new Driver({ options: { leaseDriftMax: 0.1 } })

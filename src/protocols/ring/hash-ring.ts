@@ -1,3 +1,4 @@
+import { firstWhere } from '../../core/base/first-where.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { KeyHash } from './key-hash.ts'
@@ -198,12 +199,5 @@ function placeOwners(hashes: Uint32Array, owners: Uint32Array, members: number):
 /** Index of the first point at or after `start`, or 0 past the last. */
 function firstPoint(hashes: Uint32Array, start: number): number {
   const from = start >>> 0
-  let low = 0
-  let high = hashes.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((hashes[middle] as number) < from) low = middle + 1
-    else high = middle
-  }
-  return low === hashes.length ? 0 : low
+  return firstWhere(hashes.length, (point) => (hashes[point] as number) >= from) % hashes.length
 }

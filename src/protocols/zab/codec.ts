@@ -1,7 +1,7 @@
 // The wire format of Zab's frames, whose types are in `packets.ts`.
 import * as form from '../../core/contracts/binary-format.ts'
 import type { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
+import { unlessMalformed } from '../machine.ts'
 import { decodeConfiguration } from '../raft/configuration.ts'
 import { bytesOfEntries } from '../raft/log.ts'
 import type { Entry } from '../raft/types.ts'
@@ -44,12 +44,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
 
 /** Returns `undefined` for malformed bytes. The data of entries are views into `bytes`. */
 export function decodeFrame(bytes: Uint8Array): Frame | undefined {
-  try {
-    return form.decode(frameFormat, bytes, 'a frame of Zab')
-  } catch (cause) {
-    if (isAlthingError(cause, 'corrupt')) return undefined
-    throw cause
-  }
+  return unlessMalformed(() => form.decode(frameFormat, bytes, 'a frame of Zab'))
 }
 
 function writeEntries(writer: BinaryWriter, entries: readonly Entry[]): void {

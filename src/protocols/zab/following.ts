@@ -44,7 +44,7 @@ export class Following {
   }
 
   get isOver(): boolean {
-    return this.#core.nowMs >= this.#overAtMs
+    return this.#core.nowMs >= this.#timeoutAtMs
   }
 
   get isUpToDate(): boolean {
@@ -52,7 +52,7 @@ export class Following {
   }
 
   get nextDeadlineMs(): number {
-    return Math.min(this.#overAtMs, this.#link?.session.breaksAtMs ?? Number.POSITIVE_INFINITY)
+    return Math.min(this.#timeoutAtMs, this.#link?.session.breaksAtMs ?? Number.POSITIVE_INFINITY)
   }
 
   /** Drops the session, if there is one, and asks for a new one. */
@@ -109,7 +109,7 @@ export class Following {
     return true
   }
 
-  get #overAtMs(): number {
+  get #timeoutAtMs(): number {
     return this.#heardMs + this.#core.options.electionTimeoutMs
   }
 

@@ -1,3 +1,4 @@
+import { nextBeatMs } from '../machine.ts'
 import type { NodeId } from '../raft/types.ts'
 import { Broadcast } from './broadcast.ts'
 import { Discovery } from './discovery.ts'
@@ -147,8 +148,7 @@ export class Leading {
 
   #heartbeat(): void {
     const { nowMs, options } = this.#core
-    // Align to multiples of the interval, so that all groups of a node beat in one turn of the event loop.
-    this.#heartbeatAtMs = (Math.floor(nowMs / options.heartbeatMs) + 1) * options.heartbeatMs
+    this.#heartbeatAtMs = nextBeatMs(nowMs, options.heartbeatMs)
     for (const learner of this.learners.handlers()) {
       const isSilent = nowMs - learner.progress.lastReplyMs >= options.electionTimeoutMs
       if (isSilent || learner.session?.isBroken === true) learner.close()

@@ -28,6 +28,7 @@ export class Member {
     return this.#activity instanceof Leading ? this.#activity : undefined
   }
 
+  /** The leadership, once a quorum has acknowledged its epoch. */
   get established(): Leading | undefined {
     return this.#core.role === 'leader' ? this.leading : undefined
   }

@@ -1,7 +1,7 @@
 import type { Random } from '../../core/contracts/world.ts'
 import { Core } from '../raft/core.ts'
 import { isBehind } from '../raft/log-position.ts'
-import type { HardState, LogPosition, NodeId, RaftOptions, RestoredState } from '../raft/types.ts'
+import type { HardState, NodeId, RaftOptions, RestoredState } from '../raft/types.ts'
 import { encodeFrame } from './codec.ts'
 import type { Candidate, Credentials } from './credentials.ts'
 import type { Frame, PeerState } from './packets.ts'
@@ -11,17 +11,15 @@ import type { Frame, PeerState } from './packets.ts'
  * and `vote` the current epoch (`f.a`). No message leaves before both are durable.
  */
 export class ZabCore extends Core {
-  readonly #floor: LogPosition
   #currentEpoch: number
 
   constructor(options: RaftOptions, restored: RestoredState, random: Random, nowMs: number) {
-    const { hardState, snapshot, votingFloor } = restored
+    const { hardState, snapshot } = restored
     // Raise the term here. The base class would persist it, and `hardState` is not readable until this returns.
     const term = Math.max(hardState.term, snapshot?.term ?? 0)
     super(options, { ...restored, hardState: { term, vote: 0 } }, random, nowMs)
-    this.#floor = votingFloor ?? { index: 0, term: 0 }
     this.#currentEpoch = hardState.vote
-    if (term > hardState.term) this.hardStateChanged()
+    if (term > hardState.term) this.isHardStateDirty = true
   }
 
   override get vote(): number {
@@ -35,7 +33,7 @@ export class ZabCore extends Core {
   /** A member that has discarded its log still reports where that log ended. */
   get credentials(): Credentials {
     const { lastIndex: index, lastTerm: term } = this.log
-    const lastZxid = isBehind(index, term, this.#floor) ? this.#floor : { index, term }
+    const lastZxid = isBehind(index, term, this.votingFloor) ? this.votingFloor : { index, term }
     return { currentEpoch: this.#currentEpoch, lastZxid }
   }
 
@@ -65,7 +63,7 @@ export class ZabCore extends Core {
   /** Makes the accepted epoch the current one, with the next write. */
   enterEpoch(): void {
     this.#currentEpoch = this.term
-    this.hardStateChanged()
+    this.isHardStateDirty = true
   }
 
   /** Enters the epoch once the log has its initial history (step f.2.1), which ordered writes make durable first. */

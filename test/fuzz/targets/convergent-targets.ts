@@ -7,7 +7,7 @@ import {
 } from '../../../src/blocks/shards/server/convergent-calls.ts'
 import { CopyState } from '../../../src/protocols/convergent/copy-state.ts'
 import type { Item } from '../../../src/protocols/convergent/entry.ts'
-import { type Body, decodeLetter, encodeLetter } from '../../../src/protocols/convergent/messages.ts'
+import { type Body, decodeEnvelope, encodeEnvelope } from '../../../src/protocols/convergent/messages.ts'
 import { codecTarget, type FuzzTarget, refusal } from '../fuzz-target.ts'
 
 const stamp = 1_800_000_000_000_000
@@ -42,8 +42,8 @@ export function convergentTargets(): FuzzTarget[] {
       ...common,
       name: 'convergent-letter',
       values: bodies.map((body) => ({ view, known, body })),
-      encode: encodeLetter,
-      decode: decodeLetter,
+      encode: encodeEnvelope,
+      decode: decodeEnvelope,
       kindOf: ({ body }) => body.type,
     }),
     codecTarget<ConvergentCall>({

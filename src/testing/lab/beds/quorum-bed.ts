@@ -2,7 +2,7 @@ import { bytesFromText, textFromBytes } from '../../../core/base/bytes.ts'
 import { ConvergentMachine } from '../../../protocols/convergent/convergent-machine.ts'
 import { CopyState } from '../../../protocols/convergent/copy-state.ts'
 import { type Entry, newest } from '../../../protocols/convergent/entry.ts'
-import { decodeLetter } from '../../../protocols/convergent/messages.ts'
+import { decodeEnvelope } from '../../../protocols/convergent/messages.ts'
 import type { Answer, Request } from '../../../protocols/convergent/requests.ts'
 import { noStamps } from '../../../protocols/convergent/stamps.ts'
 import type { MakeStyle } from '../../../protocols/convergent/style.ts'
@@ -99,7 +99,7 @@ function valueOf(entry: Entry | undefined): number | null {
 
 function describe(message: Message): Description {
   if (message.type !== 'protocol') return { kind: message.type, details: {}, isHeartbeat: false }
-  const { body } = decodeLetter(message.data)
+  const { body } = decodeEnvelope(message.data)
   if (body.type === 'beat') return { kind: body.type, details: {}, isHeartbeat: true }
   const { id } = detailsOf(body)
   const x = 'items' in body ? valueOf(body.items[0]?.[1]) : null
