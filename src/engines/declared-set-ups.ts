@@ -17,11 +17,7 @@ export interface DeclaredSetUp {
 }
 
 /** Uses the code that interprets a real server's settings, so that the result is what `open` finds there. */
-function postgres(settings: {
-  readonly syncs?: boolean
-  readonly standbys?: string
-  readonly replicates?: boolean
-}): StoreCapabilities {
+function postgres(settings: { syncs?: boolean; standbys?: string; replicates?: boolean }): StoreCapabilities {
   return postgresCapabilities({
     version: 150_000,
     syncs: true,
@@ -33,10 +29,7 @@ function postgres(settings: {
   })
 }
 
-function redis(settings: {
-  readonly hasReplicas?: boolean
-  readonly syncsAlways?: boolean
-}): StoreCapabilities {
+function redis(settings: { hasReplicas?: boolean; syncsAlways?: boolean }): StoreCapabilities {
   const synced = {
     version: '7.0.0',
     mode: 'standalone',

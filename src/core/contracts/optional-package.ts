@@ -5,12 +5,13 @@ export async function loadOptionalPackage<Library>(
   name: string,
   version: string,
   neededFor: string,
-  load: () => Promise<Library | { readonly default: Library }>,
+  load: () => Promise<unknown>,
 ): Promise<Library> {
   try {
     const library = await load()
     // A CommonJS package comes as the default export of its namespace.
-    return hasDefault(library) ? library.default : library
+    const hasDefault = typeof library === 'object' && library !== null && 'default' in library
+    return (hasDefault ? library.default : library) as Library
   } catch (cause) {
     if (isAlthingError(cause) || !isMissing(cause, name)) throw cause
     throw new AlthingError(
@@ -19,12 +20,6 @@ export async function loadOptionalPackage<Library>(
       { outcome: 'none', cause, details: { package: name, version } },
     )
   }
-}
-
-function hasDefault<Library>(
-  library: Library | { readonly default: Library },
-): library is { readonly default: Library } {
-  return typeof library === 'object' && library !== null && 'default' in library
 }
 
 function isMissing(error: unknown, name: string): boolean {

@@ -1,3 +1,4 @@
+import type { CallOptions, LeaseId } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LeaseStore } from '../../core/leases/renewal/renewal-runner.ts'
 import { defaultTimeoutMs } from '../../cluster/store/deadline.ts'
@@ -19,25 +20,24 @@ export function connectLeaseStore(
   { endpoints, clusterId = '', greeting = {} }: RenewalEngine,
 ): LeaseStore {
   const pool = new EndpointPool({ world, endpoints, clusterId, greeting })
+  const renew = <T>(
+    body: LeaseId | readonly LeaseId[],
+    decode: (bytes: Uint8Array) => T,
+    options: CallOptions,
+  ) => {
+    const timeoutMs = options.timeoutMs ?? defaultTimeoutMs
+    return callCluster(world, pool, {
+      method: methods.keepLeaseAlive,
+      body,
+      isMutation: false,
+      decode,
+      options,
+      timeoutMs,
+    })
+  }
   return {
-    keepLeaseAlive: (lease, options) =>
-      callCluster<void>(world, pool, {
-        method: methods.keepLeaseAlive,
-        body: lease,
-        isMutation: false,
-        decode: () => {},
-        options,
-        timeoutMs: options.timeoutMs ?? defaultTimeoutMs,
-      }),
-    keepLeasesAlive: (leases, options) =>
-      callCluster(world, pool, {
-        method: methods.keepLeaseAlive,
-        body: leases,
-        isMutation: false,
-        decode: decodeRenewals,
-        options,
-        timeoutMs: options.timeoutMs ?? defaultTimeoutMs,
-      }),
+    keepLeaseAlive: (lease, options) => renew(lease, () => {}, options),
+    keepLeasesAlive: (leases, options) => renew(leases, decodeRenewals, options),
   }
 }
 

@@ -12,9 +12,7 @@ export interface EtcdUser {
 
 const answerMs = 2_000
 
-/**
- * Caches etcd's token for a user, which expires after a while or at a restart. Without authentication, there is none.
- */
+/** Caches a user's etcd token, which expires after a while or at a restart. Without authentication, there is none. */
 export class Authentication {
   readonly #world: World
   readonly #user: EtcdUser | undefined

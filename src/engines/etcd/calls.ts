@@ -119,6 +119,11 @@ export class EtcdCalls {
     })
   }
 
+  /** Makes a call that changes nothing. See {@link EtcdCall.needsLeader}. */
+  read<T>(attempt: Attempt<T>, options: CallOptions, needsLeader = true): Promise<T> {
+    return this.make({ repetition: 'read', needsLeader, options, attempt })
+  }
+
   /** Returns a function that gives each of several calls the rest of one shared timeout. */
   sharing(options: CallOptions): () => CallOptions {
     const { clock } = this.#world
@@ -203,10 +208,8 @@ class Call<T> {
 
   /** Stops the call, because its caller no longer waits. */
   abandon(): void {
-    this.#isOver = true
-    this.#timer?.cancel()
+    this.#finish()
     this.#cancel?.()
-    this.#onEnd?.()
     if (!this.#isInFlight || this.#lastEndpoint?.unansweredSinceMs === undefined) return
     // A call with a short timeout ends before its silence timer fires, so check here too.
     const silentMs = this.#world.clock.monotonicMs() - this.#lastEndpoint.unansweredSinceMs
@@ -223,10 +226,7 @@ class Call<T> {
   #attempt(): void {
     if (this.#isOver) return
     const ready = this.#endpoints.ready()
-    if (ready !== undefined) {
-      this.#send(ready)
-      return
-    }
+    if (ready !== undefined) return this.#send(ready)
     this.lastError = () => this.#endpoints.unreachable()
     this.#endpoints.connect().then(
       (endpoint) => this.#send(endpoint),
@@ -236,10 +236,7 @@ class Call<T> {
 
   #send(endpoint: Endpoint): void {
     if (this.#isOver) return
-    if (!this.#authentication.isNeeded) {
-      this.#sendAs(endpoint, undefined)
-      return
-    }
+    if (!this.#authentication.isNeeded) return this.#sendAs(endpoint, undefined)
     this.#authentication.token(endpoint).then(
       (token) => this.#sendAs(endpoint, token),
       (error: unknown) => this.#notSent(asAlthingError(error), endpoint),
@@ -297,14 +294,12 @@ class Call<T> {
   /** Handles a failure that came before this attempt was sent. */
   #notSent(error: AlthingError, endpoint?: Endpoint): void {
     if (this.#isOver) return
-    if (!memberProblems.has(error.code)) {
-      this.#reject(error)
-      return
-    }
+    if (!memberProblems.has(error.code)) return this.#reject(error)
     if (endpoint !== undefined) this.#endpoints.avoid(endpoint)
     this.#retryLater(error)
   }
 
+  /** Handles the failure of an attempt that was sent: retries with a new token, retries later, or rejects. */
   #failed(error: AlthingError, endpoint: Endpoint): void {
     this.#isInFlight = false
     this.#cancel = undefined

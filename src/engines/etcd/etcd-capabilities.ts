@@ -23,9 +23,7 @@ export const etcdCapabilities: StoreCapabilities = {
   limits: { ...storeLimits, txnBytesMax: 1_440 * 1024 },
 }
 
-/**
- * The guarantees of these servers. On an old version, leases are safe only with one member, which cannot be deposed.
- */
+/** The guarantees of these servers. On an old version, leases are safe only if a lone member cannot be deposed. */
 export function etcdCapabilitiesOf(version: ServerVersion, members: number): StoreCapabilities {
   return members === 1 || leavesLeasesToSuccessor(version)
     ? { ...etcdCapabilities, leaseSurvivesFailover: true }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { etcdCapabilitiesOf } from './etcd-capabilities.ts'
 import { errorOf, errorOfReason, isStaleToken } from './etcd-errors.ts'
-import { parseServerVersion, reportsProgressInOrder, tellsStaleTokens } from './server-version.ts'
+import { parseServerVersion, reportsProgressInOrder, reportsStaleTokens } from './server-version.ts'
 
 const at = '127.0.0.1:2379'
 
@@ -84,7 +84,7 @@ describe('the version of a server', () => {
     ['3.5.6', true],
     ['3.6.0', true],
   ])('%s: a watch is told that its token has run out: %s', (text, expected) => {
-    expect(tellsStaleTokens(parseServerVersion(text))).toBe(expected)
+    expect(reportsStaleTokens(parseServerVersion(text))).toBe(expected)
   })
 
   test.each([

@@ -10,7 +10,7 @@ import { readsOwnCopy } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { leaseNotFound } from '../../core/model/txn.ts'
 import { type Attempt, type EtcdCalls, unary } from './calls.ts'
-import type { CallHeaders, Endpoint } from './endpoint.ts'
+import type { Endpoint } from './endpoint.ts'
 import { etcdRange } from './key-ranges.ts'
 import { methods } from './messages.ts'
 import { revisionOf } from './txn-plan.ts'
@@ -28,9 +28,7 @@ export class EtcdLeases {
     this.#calls = calls
   }
 
-  /**
-   * Grants a lease of at least `ttlMs`. The id is random, so a conflict on a retry means that an earlier attempt won.
-   */
+  /** Grants a lease of at least `ttlMs`. The id is random, so a conflict on a retry means an earlier attempt won. */
   async grant(ttlMs: number, options: CallOptions): Promise<LeaseGrant> {
     const remaining = this.#calls.sharing(options)
     const lease = this.#world.random.integer(1, Number.MAX_SAFE_INTEGER)
@@ -70,27 +68,15 @@ export class EtcdLeases {
 
   /** Revokes a lease. After a retry, `lease-not-found` may mean that an earlier attempt succeeded. */
   async revoke(lease: LeaseId, options: CallOptions): Promise<{ readonly revision: number }> {
-    const response = await this.#calls.make({
-      repetition: 'repeatable',
-      options,
-      attempt: unary(methods.leaseRevoke, { id: lease }),
-    })
-    return { revision: revisionOf(response) }
+    const attempt = unary(methods.leaseRevoke, { id: lease })
+    return { revision: revisionOf(await this.#calls.make({ repetition: 'repeatable', options, attempt })) }
   }
 
-  /**
-   * Lists leases from a member, which first catches up unless a stale read is allowed. Each status is read
-   * separately.
-   */
+  /** Lists a member's leases, then reads each status. The member first catches up, unless a stale read is allowed. */
   async list(options: ReadOptions, wanted?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     const needsLeader = !readsOwnCopy(options)
     const remaining = this.#calls.sharing(options)
-    const all = await this.#calls.make({
-      repetition: 'read',
-      needsLeader,
-      options: remaining(),
-      attempt: needsLeader ? listCaughtUp : listLocal,
-    })
+    const all = await this.#calls.read(needsLeader ? listCaughtUp : listLocal, remaining(), needsLeader)
     const ids = all.filter((id) => wanted?.includes(Number(id)) ?? true)
     const statuses: LeaseStatus[] = []
     for (let first = 0; first < ids.length; first += statusBatchSize) {
@@ -104,14 +90,9 @@ export class EtcdLeases {
   /** Returns `undefined` for a lease that has ended meanwhile. */
   async #status(id: bigint, options: CallOptions): Promise<LeaseStatus | undefined> {
     const attempt = unary(methods.leaseTimeToLive, { id, keys: true })
-    const { ttl, grantedTtl, keys } = await this.#calls.make({ repetition: 'read', options, attempt })
+    const { ttl, grantedTtl, keys } = await this.#calls.read(attempt, options)
     if (ttl < 0) return undefined
-    return {
-      lease: Number(id),
-      ttlMs: grantedTtl * 1_000,
-      keys: keys.toSorted(),
-      remainingMs: ttl * 1_000,
-    }
+    return { lease: Number(id), ttlMs: grantedTtl * 1_000, keys: keys.toSorted(), remainingMs: ttl * 1_000 }
   }
 }
 
@@ -119,10 +100,8 @@ type Listed = Attempt<readonly bigint[]>
 
 const listLocal: Listed = (endpoint, headers, done) =>
   endpoint.unary(methods.leaseLeases, {}, headers, (error, response) => {
-    done(
-      error,
-      response?.leases.map(({ id }) => id),
-    )
+    const ids = response?.leases.map(({ id }) => id)
+    done(error, ids)
   })
 
 const listCaughtUp: Listed = (endpoint, headers, done) => {
@@ -136,7 +115,7 @@ const listCaughtUp: Listed = (endpoint, headers, done) => {
 }
 
 function renewalOf(leases: readonly LeaseId[]): Attempt<readonly (LeaseGrant | AlthingError)[]> {
-  return (endpoint: Endpoint, headers: CallHeaders, done) => {
+  return (endpoint, headers, done) => {
     const requested = new Set(leases)
     const answers = new Map<LeaseId, LeaseGrant | AlthingError>()
     const stream = endpoint.stream(methods.leaseKeepAlive, headers, {
@@ -146,10 +125,8 @@ function renewalOf(leases: readonly LeaseId[]): Attempt<readonly (LeaseGrant | A
         if (answers.size < requested.size) return
         // Finish only now, or etcd's proxy would drop the renewals in flight.
         stream.finish()
-        done(
-          undefined,
-          leases.map((lease) => answers.get(lease) as LeaseGrant | AlthingError),
-        )
+        const results = leases.map((lease) => answers.get(lease) as LeaseGrant | AlthingError)
+        done(undefined, results)
       },
       ended: (error) => done(error ?? endedEarly(endpoint)),
     })

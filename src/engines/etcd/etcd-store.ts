@@ -107,23 +107,16 @@ export class EtcdStore extends CommandStore implements Store {
     return this.#capabilities
   }
 
-  /**
-   * Connects and checks the version. Rejects with `unavailable`, `timeout`, `incompatible-peer` or `unauthenticated`.
-   */
+  /** Connects and checks the version. Throws `unavailable`, `timeout`, `incompatible-peer` or `unauthenticated`. */
   async connect(options: CallOptions = {}): Promise<void> {
-    const { version } = await this.#calls.make({
-      repetition: 'read',
-      needsLeader: false,
-      options,
-      attempt: meet,
-    })
+    const { version } = await this.#calls.read(meet, options, false)
     const members = leavesLeasesToSuccessor(version) ? 0 : await this.#memberCount(options)
     this.#capabilities = etcdCapabilitiesOf(version, members)
   }
 
   /** Returns the etcd version and the number of members, for `althing doctor`. */
   static async describe(store: EtcdStore): Promise<{ version: ServerVersion; members: number }> {
-    const { version } = await store.#calls.make({ repetition: 'read', options: {}, attempt: meet })
+    const { version } = await store.#calls.read(meet, {})
     return { version, members: await store.#memberCount({}) }
   }
 
@@ -196,11 +189,7 @@ export class EtcdStore extends CommandStore implements Store {
       case 'revokeLease':
         return { ok: true, type: 'revokeLease', ...(await this.#leases.revoke(mutation.lease, options)) }
       case 'compact':
-        return {
-          ok: true,
-          type: 'compact',
-          compactRevision: await this.#compact(mutation.revision, options),
-        }
+        return { ok: true, type: 'compact', compactRevision: await this.#compact(mutation.revision, options) }
       case 'closeSession':
         throw invalidArgument('type', mutation.type, 'a mutation type that etcd supports')
     }
@@ -244,11 +233,8 @@ export class EtcdStore extends CommandStore implements Store {
       ...(lease === 0 ? {} : { lease: lease as number }),
       ...(previous ? { prevKv: true } : {}),
     }
-    const response = await this.#calls.make({
-      repetition: 'once',
-      options,
-      attempt: unary(methods.put, request),
-    })
+    const attempt = unary(methods.put, request)
+    const response = await this.#calls.make({ repetition: 'once', options, attempt })
     const { prevKv } = response
     return {
       revision: revisionOf(response),
@@ -272,13 +258,7 @@ export class EtcdStore extends CommandStore implements Store {
   /** Returns 0 if this user may not list the members. */
   async #memberCount(options: CallOptions): Promise<number> {
     try {
-      const attempt = unary(methods.memberList, {})
-      const { members } = await this.#calls.make({
-        repetition: 'read',
-        needsLeader: false,
-        options,
-        attempt,
-      })
+      const { members } = await this.#calls.read(unary(methods.memberList, {}), options, false)
       return members.length
     } catch (error) {
       if (isAlthingError(error, 'permission-denied')) return 0

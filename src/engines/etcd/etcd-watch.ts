@@ -9,7 +9,7 @@ import type { Endpoint, OpenStream } from './endpoint.ts'
 import type { Endpoints } from './endpoints.ts'
 import { errorOfReason } from './etcd-errors.ts'
 import { etcdRange } from './key-ranges.ts'
-import { meet } from './meet.ts'
+import { meet, type Met } from './meet.ts'
 import {
   type EtcdEvent,
   type EtcdWatchRequest,
@@ -18,12 +18,7 @@ import {
   methods,
 } from './messages.ts'
 import type { RangeReader } from './range-reader.ts'
-import {
-  oldestSecretive,
-  reportsProgressInOrder,
-  type ServerVersion,
-  tellsStaleTokens,
-} from './server-version.ts'
+import { assumedWhenHidden, reportsProgressInOrder, reportsStaleTokens } from './server-version.ts'
 
 const pauses = { minMs: 20, maxMs: 1_000 }
 /** A member that has been silent for this long is pinged. */
@@ -109,21 +104,12 @@ export class EtcdWatch {
     const options = { timeoutMs: callMs, signal: this.#closing.signal }
     // Ask the quorum: a member that is behind would begin with changes that the caller has already seen.
     this.#nextRevision ??= (await this.#reader.newestRevision(this.#request.key, options)) + 1
-    if (
-      this.#nextRevision === 1 &&
-      !this.#isCreated &&
-      (await this.#reader.wasCompacted(this.#request.key, options))
-    ) {
-      // There is no revision before the first to start from, so etcd would not report a compaction to revision 1.
-      await this.#resync(generation)
-      return
-    }
-    const { endpoint, version } = await this.#calls.make({
-      repetition: 'read',
-      needsLeader: false,
-      options,
-      attempt: meet,
-    })
+    // There is no revision before the first to start from, so etcd would not report a compaction to revision 1.
+    const isAtFirst = this.#nextRevision === 1 && !this.#isCreated
+    if (isAtFirst && (await this.#reader.wasCompacted(this.#request.key, options)))
+      return await this.#resync(generation)
+    const member = await this.#calls.read(meet, options, false)
+    const { endpoint, version } = member
     const token = await this.#calls.token(endpoint)
     if (this.stream.isEnded || generation !== this.#generation) return
     this.#fragments = []
@@ -133,13 +119,13 @@ export class EtcdWatch {
       methods.watch,
       { token, needsLeader: true },
       {
-        message: (response) => this.#received(response, endpoint, version, generation),
+        message: (response) => this.#received(response, member, generation),
         ended: (error) => this.#failed(error ?? endedBy(endpoint), generation, endpoint),
       },
     )
     this.#open = open
     // A proxy may hide the version of an old etcd, which gives itself away by reporting progress without a watch.
-    if (version === oldestSecretive) open.write({ progress: {} })
+    if (version === assumedWhenHidden) open.write({ progress: {} })
     open.write({ create: this.#creation(this.#nextRevision) })
     this.#startHeartbeat(endpoint, generation)
   }
@@ -162,16 +148,12 @@ export class EtcdWatch {
     return key === rangeEnd && rangeEnd !== '\u0000'
   }
 
-  #received(
-    response: EtcdWatchResponse,
-    endpoint: Endpoint,
-    version: ServerVersion,
-    generation: number,
-  ): void {
+  /** Handles one message of the stream: a cancellation, the confirmation, events, or a report of progress. */
+  #received(response: EtcdWatchResponse, member: Met, generation: number): void {
     if (generation !== this.#generation || this.stream.isEnded) return
     this.#attempts = 0
     if (response.canceled) {
-      this.#canceled(response, endpoint, version, generation)
+      this.#canceled(response, member, generation)
     } else if (response.created) {
       this.#isConfirmed = true
       this.#wasRefused = false
@@ -185,6 +167,7 @@ export class EtcdWatch {
       this.#fragments = []
       this.#deliver(events)
     } else if (!this.#isConfirmed) {
+      // Only an old etcd reports progress before the watch exists.
       this.#trustsProgress = false
     } else if (response.watchId >= 0 || this.#trustsProgress) {
       this.#progressed(response.header?.revision ?? 0)
@@ -211,15 +194,10 @@ export class EtcdWatch {
     if (!this.stream.push({ kind: 'progress', revision })) this.#pause()
   }
 
-  #canceled(
-    response: EtcdWatchResponse,
-    endpoint: Endpoint,
-    version: ServerVersion,
-    generation: number,
-  ): void {
+  #canceled(response: EtcdWatchResponse, { endpoint, version }: Met, generation: number): void {
     if (response.compactRevision === 0) {
       const error = errorOfReason(response.cancelReason, endpoint.address) ?? endedBy(endpoint)
-      if (error.code === 'permission-denied' && !this.#wasRefused && !tellsStaleTokens(version)) {
+      if (error.code === 'permission-denied' && !this.#wasRefused && !reportsStaleTokens(version)) {
         this.#wasRefused = true
         this.#calls.forgetToken()
         this.#release()
@@ -275,10 +253,7 @@ export class EtcdWatch {
         cancelPing?.()
         this.#endpoints.distrust(endpoint)
       }
-      if (endpoint.generation !== connection) {
-        this.#failed(endedBy(endpoint), generation, endpoint)
-        return
-      }
+      if (endpoint.generation !== connection) return this.#failed(endedBy(endpoint), generation, endpoint)
       if (asksProgress) this.#open?.write({ progress: {} })
       if (pingedMs === undefined || endpoint.lastHeardMs >= pingedMs) {
         pingedMs = nowMs - endpoint.lastHeardMs >= beatMs ? nowMs : undefined
@@ -290,15 +265,13 @@ export class EtcdWatch {
     this.#tick = this.#world.timers.after(beatMs, beat)
   }
 
+  /** Ends the watch after a permanent error. After any other, it subscribes again, preferably at another member. */
   #failed(error: AlthingError, generation: number, endpoint?: Endpoint): void {
     if (generation !== this.#generation || this.stream.isEnded) return
     this.#generation++
     this.#release()
     if (!this.#calls.renewsTokenAfter(error)) {
-      if (permanentCodes.has(error.code)) {
-        this.stream.fail(error)
-        return
-      }
+      if (permanentCodes.has(error.code)) return this.stream.fail(error)
       if (endpoint !== undefined) this.#endpoints.avoid(endpoint)
     }
     const delayMs = backoffMs(this.#world.random, pauses, this.#attempts++)

@@ -69,6 +69,6 @@ export async function loadGrpc(): Promise<GrpcLibrary> {
     '@grpc/grpc-js',
     '1',
     'the etcd engine',
-    async () => (await import('@grpc/grpc-js')) as unknown as GrpcLibrary,
+    () => import('@grpc/grpc-js'),
   )
 }

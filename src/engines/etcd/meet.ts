@@ -2,7 +2,7 @@ import { asAlthingError } from '../../core/contracts/errors.ts'
 import { type Attempt, unary } from './calls.ts'
 import type { Endpoint } from './endpoint.ts'
 import { methods } from './messages.ts'
-import { oldestSecretive, parseServerVersion, type ServerVersion } from './server-version.ts'
+import { assumedWhenHidden, parseServerVersion, type ServerVersion } from './server-version.ts'
 
 /** A member that answers, and its version. */
 export interface Met {
@@ -14,7 +14,7 @@ export interface Met {
 export const meet: Attempt<Met> = (endpoint, headers, done) =>
   unary(methods.status, {})(endpoint, headers, (error, status) => {
     if (status === undefined) {
-      if (error?.code === 'permission-denied') done(undefined, { endpoint, version: oldestSecretive })
+      if (error?.code === 'permission-denied') done(undefined, { endpoint, version: assumedWhenHidden })
       else done(error)
       return
     }

@@ -168,15 +168,14 @@ export const txnResponse: Message<SentTxnResponse, EtcdTxnResponse> = message({
   responses: many(3, responseOperation),
 })
 
+const empty = message({})
+const headerOnly = message({ header })
+const leaseId = message({ id: one(1, exactInt) })
+
 const compactRequest = message({ revision: one(1, int) })
-const compactResponse = message({ header })
 
 const leaseGrantRequest = message({ ttl: one(1, int), id: one(2, exactInt) })
 const leaseGrantResponse = message({ header, id: one(2, int), ttl: one(3, int) })
-const leaseRevokeRequest = message({ id: one(1, exactInt) })
-const leaseRevokeResponse = message({ header })
-const leaseKeepAliveRequest = message({ id: one(1, exactInt) })
-const leaseKeepAliveResponse = message({ header, id: one(2, int), ttl: one(3, int) })
 const leaseTimeToLiveRequest = message({ id: one(1, exactInt), keys: one(2, bool) })
 const leaseTimeToLiveResponse = message({
   header,
@@ -185,8 +184,7 @@ const leaseTimeToLiveResponse = message({
   grantedTtl: one(4, int),
   keys: many(5, latin1),
 })
-const leaseLeasesRequest = message({})
-const leaseLeasesResponse = message({ header, leases: many(2, message({ id: one(1, exactInt) })) })
+const leaseLeasesResponse = message({ header, leases: many(2, leaseId) })
 
 export const watchFilter = { noPut: 0, noDelete: 1 } as const
 export const watchRequest = message({
@@ -204,7 +202,7 @@ export const watchRequest = message({
     }),
   ),
   cancel: one(2, message({ watchId: one(1, exactInt) })),
-  progress: one(3, message({})),
+  progress: one(3, empty),
 })
 export const eventType = { put: 0, delete: 1 } as const
 export const event = message({
@@ -223,9 +221,7 @@ export const watchResponse = message({
   events: many(11, event),
 })
 
-const statusRequest = message({})
 export const statusResponse = message({ header, version: one(2, utf8) })
-const memberListRequest = message({})
 const memberListResponse = message({ members: many(2, message({ id: one(1, wideInt) })) })
 const authenticateRequest = message({ name: one(1, utf8), password: one(2, utf8) })
 const authenticateResponse = message({ token: one(2, utf8) })
@@ -271,14 +267,14 @@ export const methods = {
   put: method('KV/Put', putRequest, putResponse),
   deleteRange: method('KV/DeleteRange', deleteRequest, deleteResponse),
   txn: method('KV/Txn', txnRequest, txnResponse),
-  compact: method('KV/Compact', compactRequest, compactResponse),
+  compact: method('KV/Compact', compactRequest, headerOnly),
   leaseGrant: method('Lease/LeaseGrant', leaseGrantRequest, leaseGrantResponse),
-  leaseRevoke: method('Lease/LeaseRevoke', leaseRevokeRequest, leaseRevokeResponse),
-  leaseKeepAlive: method('Lease/LeaseKeepAlive', leaseKeepAliveRequest, leaseKeepAliveResponse),
+  leaseRevoke: method('Lease/LeaseRevoke', leaseId, headerOnly),
+  leaseKeepAlive: method('Lease/LeaseKeepAlive', leaseId, leaseGrantResponse),
   leaseTimeToLive: method('Lease/LeaseTimeToLive', leaseTimeToLiveRequest, leaseTimeToLiveResponse),
-  leaseLeases: method('Lease/LeaseLeases', leaseLeasesRequest, leaseLeasesResponse),
+  leaseLeases: method('Lease/LeaseLeases', empty, leaseLeasesResponse),
   watch: method('Watch/Watch', watchRequest, watchResponse),
-  status: method('Maintenance/Status', statusRequest, statusResponse),
-  memberList: method('Cluster/MemberList', memberListRequest, memberListResponse),
+  status: method('Maintenance/Status', empty, statusResponse),
+  memberList: method('Cluster/MemberList', empty, memberListResponse),
   authenticate: method('Auth/Authenticate', authenticateRequest, authenticateResponse),
 } as const

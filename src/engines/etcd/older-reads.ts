@@ -75,7 +75,7 @@ export class OlderReads {
       const { revision } = operation
       try {
         const attempt = unary(methods.range, etcdRangeRequest(operation, false))
-        const range = await this.#calls.make({ repetition: 'read', options: remaining(), attempt })
+        const range = await this.#calls.read(attempt, remaining())
         found.set(index, { range } as EtcdOperationResponse)
       } catch (error) {
         if (!isAlthingError(error, 'compacted') && !isAlthingError(error, 'future-revision')) throw error

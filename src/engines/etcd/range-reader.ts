@@ -50,12 +50,8 @@ export class RangeReader {
 
   /** Returns the quorum's newest revision. Here and below, `key` is any key that the caller may read. */
   async newestRevision(key: ByteString, options: CallOptions): Promise<number> {
-    const response = await this.#calls.make({
-      repetition: 'read',
-      options,
-      attempt: unary(methods.range, { ...etcdRange({ key }), countOnly: true }),
-    })
-    return revisionOf(response)
+    const attempt = unary(methods.range, { ...etcdRange({ key }), countOnly: true })
+    return revisionOf(await this.#calls.read(attempt, options))
   }
 
   /** Finds the oldest readable revision by binary search, above the known `compacted` one. etcd does not report it. */
@@ -77,11 +73,10 @@ export class RangeReader {
   async wasCompacted(key: ByteString, options: CallOptions): Promise<boolean> {
     const read = { ...etcdRange({ key }), revision: -1, countOnly: true }
     try {
-      await this.#calls.make({
-        repetition: 'read',
+      await this.#calls.read(
+        unary(methods.txn, { compare: [], success: [{ range: read }], failure: [] }),
         options,
-        attempt: unary(methods.txn, { compare: [], success: [{ range: read }], failure: [] }),
-      })
+      )
       return false
     } catch (error) {
       if (isAlthingError(error, 'compacted')) return true
@@ -119,12 +114,8 @@ export class RangeReader {
 
   async #rangeAtOnce(request: RangeRequest, options: ReadOptions): Promise<RangeReply> {
     const isSerializable = readsOwnCopy(options)
-    const response = await this.#calls.make({
-      repetition: 'read',
-      needsLeader: !isSerializable,
-      options,
-      attempt: unary(methods.range, etcdRangeRequest(request, isSerializable)),
-    })
+    const attempt = unary(methods.range, etcdRangeRequest(request, isSerializable))
+    const response = await this.#calls.read(attempt, options, !isSerializable)
     const budget = { bytes: storeLimits.rangeReplyBytesMax }
     return { revision: revisionOf(response), ...rangeReplyOf(response, budget) }
   }
@@ -153,10 +144,7 @@ export class RangeReader {
 function rangeAfter(request: RangeRequest, last: KeyValue | undefined): KeyRange {
   if (last === undefined) return request
   if (request.order === 'descending') return { key: request.key, end: last.key }
-  return {
-    key: `${last.key}\u0000`,
-    ...(request.end === undefined ? {} : { end: request.end }),
-  }
+  return { key: `${last.key}\u0000`, end: request.end }
 }
 
 function bytesOf(kvs: readonly KeyValue[]): number {

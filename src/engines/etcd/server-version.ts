@@ -10,7 +10,7 @@ const oldest: ServerVersion = [3, 4, 0]
  * The oldest version that reports itself only to root, as 3.4.42 to 3.4.45, 3.5.28 to 3.5.31 and 3.6.0 to 3.6.11 do.
  * It is assumed after a denial, although that may also come from a proxy.
  */
-export const oldestSecretive: ServerVersion = [3, 4, 42]
+export const assumedWhenHidden: ServerVersion = [3, 4, 42]
 
 /** Throws `incompatible-peer` if the server is too old, or the text is not a version. */
 export function parseServerVersion(text: string): ServerVersion {
@@ -38,11 +38,11 @@ export function leavesLeasesToSuccessor(version: ServerVersion): boolean {
 }
 
 /** Whether a watch with an expired token is told so. An older server reports a missing permission instead. */
-export function tellsStaleTokens(version: ServerVersion): boolean {
+export function reportsStaleTokens(version: ServerVersion): boolean {
   return hasFix(version, [3, 4, 22], [3, 5, 6])
 }
 
-/** https://github.com/etcd-io/etcd/issues/20418 */
+/** Whether a stalled member may serve stale reads (https://github.com/etcd-io/etcd/issues/20418). */
 export function mayServeStaleReads(version: ServerVersion): boolean {
   const [, minor] = version
   if (minor === 4) return !isAtLeast(version, [3, 4, 42])

@@ -1,3 +1,4 @@
+import { InOrder } from '../../core/base/in-order.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import { ifError } from '../../core/contracts/errors.ts'
 import { replaceFile } from '../../core/contracts/replace-file.ts'
@@ -23,7 +24,7 @@ export class InheritedLeases {
   readonly #path: string
   /** The deadlines, in Unix milliseconds. */
   readonly #deadlines = new Map<LeaseId, number>()
-  #saved: Promise<void> = Promise.resolve()
+  readonly #saves = new InOrder()
 
   constructor(world: World, directory: string) {
     this.#world = world
@@ -60,8 +61,6 @@ export class InheritedLeases {
 
   #save(): Promise<void> {
     const bytes = jsonBytes(Object.fromEntries([...this.#deadlines].filter(([, ms]) => ms < Infinity)))
-    const write = () => replaceFile(this.#world.disk, this.#path, bytes)
-    this.#saved = this.#saved.then(write, write)
-    return this.#saved
+    return this.#saves.run(() => replaceFile(this.#world.disk, this.#path, bytes))
   }
 }

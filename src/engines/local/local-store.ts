@@ -1,3 +1,4 @@
+import { LazyPromise } from '../../core/base/lazy-promise.ts'
 import { InheritedLeases } from './inherited-leases.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { BurstTracker } from '../../core/admission/burst-tracker.ts'
@@ -172,12 +173,9 @@ export class LocalStore extends CommandStore implements Store {
   readonly openJobs?: () => Promise<JobStore>
   readonly #world: World
   readonly #release: () => Promise<void>
-  readonly #loadTopics: (() => Promise<LocalLogs>) | undefined
-  readonly #loadBlobs: (() => Promise<LocalBlobs>) | undefined
   readonly #streams = new Set<WatchStream>()
-  #topics: Promise<LocalLogs> | undefined
-  #blobs: Promise<LocalBlobs> | undefined
-  #jobs: Promise<() => JobStore> | undefined
+  readonly #topics: LazyPromise<LocalLogs> | undefined
+  readonly #blobs: LazyPromise<LocalBlobs> | undefined
   readonly #bursts: BurstTracker
   #inherited: InheritedLeases | undefined
   #closing: Promise<void> | undefined
@@ -197,16 +195,12 @@ export class LocalStore extends CommandStore implements Store {
     this.#bursts = new BurstTracker(world)
     this.host = host
     this.#release = release
-    this.#loadTopics = loadTopics
-    this.#loadBlobs = loadBlobs
-    if (loadJobs !== undefined)
-      this.openJobs = async () => {
-        this.#jobs ??= loadJobs(this, world).catch((error: unknown) => {
-          this.#jobs = undefined
-          throw error
-        })
-        return (await this.#jobs)()
-      }
+    this.#topics = loadTopics && new LazyPromise(loadTopics)
+    this.#blobs = loadBlobs && new LazyPromise(loadBlobs)
+    if (loadJobs !== undefined) {
+      const opener = new LazyPromise(() => loadJobs(this, world))
+      this.openJobs = async () => (await opener.get())()
+    }
     this.capabilities = localCapabilities(durability)
     this.broadcast = new LocalBroadcast(world, this.capabilities)
   }
@@ -215,10 +209,8 @@ export class LocalStore extends CommandStore implements Store {
   range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
     return this.#read<RangeReply>(
       options,
+      (done) => this.host.range(request, nodeConsistency(options), done),
       () => validateRange(request),
-      (done) => {
-        this.host.range(request, nodeConsistency(options), done)
-      },
     ).then((reply) => ({ ...reply, kvs: reply.kvs.map(ownKeyValue) }))
   }
 
@@ -231,8 +223,8 @@ export class LocalStore extends CommandStore implements Store {
   keepLeaseAlive(lease: LeaseId, options: CallOptions = {}): Promise<LeaseGrant> {
     const renewal = this.#read<LeaseGrant>(
       options,
-      () => validateLease(lease),
       (done) => this.host.keepLeaseAlive(lease, done),
+      () => validateLease(lease),
     )
     return this.#inherited?.renewing([lease], renewal) ?? renewal
   }
@@ -244,8 +236,8 @@ export class LocalStore extends CommandStore implements Store {
   ): Promise<readonly (LeaseGrant | AlthingError)[]> {
     const renewal = this.#read<readonly (LeaseGrant | AlthingError)[]>(
       options,
-      () => validateRenewals(leases),
       (done) => this.host.keepLeasesAlive(leases, done),
+      () => validateRenewals(leases),
     )
     return this.#inherited?.renewing(leases, renewal) ?? renewal
   }
@@ -269,12 +261,7 @@ export class LocalStore extends CommandStore implements Store {
   /** Lists the active leases. */
   leases(options: ReadOptions = {}, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     return allLeases(
-      (request) =>
-        this.#read(
-          options,
-          () => {},
-          (done) => this.host.leases(request, nodeConsistency(options), done),
-        ),
+      (request) => this.#read(options, (done) => this.host.leases(request, nodeConsistency(options), done)),
       ids,
     )
   }
@@ -313,13 +300,9 @@ export class LocalStore extends CommandStore implements Store {
   /** Opens the log that stores topics. */
   async openLog(): Promise<Log> {
     if (this.#closing !== undefined) throw closedError()
-    if (this.#loadTopics === undefined)
+    if (this.#topics === undefined)
       throw refusal('missing-guarantee', 'this store was opened without support for topics')
-    this.#topics ??= this.#loadTopics().catch((error: unknown) => {
-      this.#topics = undefined
-      throw error
-    })
-    const topics = await this.#topics
+    const topics = await this.#topics.get()
     await topics.start()
     return withSeal(topics.openLog(), ['append'], sealsIn(this.host.model.get(sealKey)).log)
   }
@@ -327,13 +310,9 @@ export class LocalStore extends CommandStore implements Store {
   /** Opens the blob store. */
   async openBlobs(): Promise<Blobs> {
     if (this.#closing !== undefined) throw closedError()
-    if (this.#loadBlobs === undefined)
+    if (this.#blobs === undefined)
       throw refusal('missing-guarantee', 'this store was opened without support for blobs')
-    this.#blobs ??= this.#loadBlobs().catch((error: unknown) => {
-      this.#blobs = undefined
-      throw error
-    })
-    const blobs = await (await this.#blobs).openBlobs()
+    const blobs = await (await this.#blobs.get()).openBlobs()
     return withSeal(blobs, ['put', 'beginUpload'], sealsIn(this.host.model.get(sealKey)).blobs)
   }
 
@@ -352,23 +331,13 @@ export class LocalStore extends CommandStore implements Store {
     for (const stream of this.#streams) stream.fail(closedError())
     this.broadcast.close()
     this.host.close()
-    await this.#topics?.then(
-      (topics) => topics.close(),
-      () => {},
-    )
-    await this.#blobs?.then(
-      (folder) => folder.close(),
-      () => {},
-    )
+    await this.#topics?.ifLoaded((topics) => topics.close())
+    await this.#blobs?.ifLoaded((folder) => folder.close())
     await this.#release()
   }
 
   protected override readSerializable(txn: TxnMutation, options: CallOptions): Promise<TxnReply> {
-    return this.#read(
-      options,
-      () => {},
-      (done) => this.host.readTxn(txn, 'serializable', done),
-    )
+    return this.#read(options, (done) => this.host.readTxn(txn, 'serializable', done))
   }
 
   protected override async mutate(mutation: StoreMutation, options: CallOptions): Promise<StoreReply> {
@@ -392,8 +361,12 @@ export class LocalStore extends CommandStore implements Store {
     })
   }
 
-  async #read<T>(options: CallOptions, validate: () => void, start: (done: Callback<T>) => void): Promise<T> {
-    validate()
+  async #read<T>(
+    options: CallOptions,
+    start: (done: Callback<T>) => void,
+    validate?: () => void,
+  ): Promise<T> {
+    validate?.()
     if (this.#closing !== undefined) throw closedError()
     const bound = {
       timeoutMs: options.timeoutMs ?? defaultTimeoutMs,

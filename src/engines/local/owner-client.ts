@@ -36,15 +36,7 @@ export async function connectToOwner(world: World, folder: string): Promise<Stor
     const { fields, methods } = await link.call<Description>('describe', [])
     const plain = Object.entries(plainMethods[target] as Record<string, number>)
       .filter(([name]) => methods.includes(name))
-      .map(([name, length]) => [
-        name,
-        (...args: unknown[]) =>
-          link.call(
-            name,
-            Array.from({ length }, (_, i) => args[i]),
-            args[length] as CallOptions,
-          ),
-      ])
+      .map(([name, length]) => [name, plainMethod(link, name, length)])
     links.add(link)
     const close = async (): Promise<void> => {
       for (const each of target === 'store' ? links : [link]) each.close()
@@ -60,6 +52,14 @@ export async function connectToOwner(world: World, folder: string): Promise<Stor
     openLog: () => open('log'),
     openBlobs: () => open('blobs', blobMethods),
   }))
+}
+
+/** Forwards a method that takes `length` arguments before its options. */
+function plainMethod(link: OwnerLink, name: string, length: number) {
+  return (...given: unknown[]) => {
+    const args = Array.from({ length }, (_, i) => given[i])
+    return link.call(name, args, given[length] as CallOptions)
+  }
 }
 
 function watchThrough(link: OwnerLink, request: WatchRequest): Watch {

@@ -1,6 +1,7 @@
 import { Slots } from '../../core/admission/slots.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
+import { InOrder } from '../../core/base/in-order.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { blobLimits } from '../../core/contracts/blobs.ts'
 import { AlthingError, isAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
@@ -29,7 +30,8 @@ export class OwnerLink {
   readonly #closing = sharedAbortController()
   readonly #slots: Slots
   #answeredMs = -Infinity
-  #dialing: Promise<unknown> = Promise.resolve()
+  /** Calls connect in the order in which they were made. */
+  readonly #dials = new InOrder()
 
   constructor(world: World, directory: string, target: Target) {
     this.#world = world
@@ -72,12 +74,8 @@ export class OwnerLink {
       (options.timeoutMs === undefined ? Math.max(madeMs, this.#answeredMs) : madeMs) + limitMs
     // A blob's write takes as long as its size demands, so it has no timeout.
     const isTimed = body === undefined && method !== 'completeUpload'
-    return this.#exchange(request, {
-      signal,
-      body,
-      isRead: readMethods.test(method),
-      untilMs: isTimed ? untilMs : undefined,
-    })
+    const isRead = readMethods.test(method)
+    return this.#exchange(request, { signal, body, isRead, untilMs: isTimed ? untilMs : undefined })
   }
 
   /** Passes notices to `hear` until `stop`, and resubscribes after a break. `ready` settles with the first attempt. */
@@ -113,6 +111,7 @@ export class OwnerLink {
     this.#closing.abort()
   }
 
+  /** Connects, sends the request and its body, and yields the owner's answers until the end or the first failure. */
   async *#exchange<T>(
     request: Uint8Array,
     { signal, body, isRead, untilMs }: Exchange,
@@ -136,15 +135,12 @@ export class OwnerLink {
     for (const each of signals) each?.addEventListener('abort', abort)
     try {
       if (signals.some((each) => each?.aborted)) abort()
-      else socket = await this.#dial()
+      else socket = await this.#dials.run(() => dialOwner(this.#directory))
       if (socket === undefined || failure !== undefined) throw new Error('it is not running')
       isSent = body === undefined
       await socket.send(request)
-      if (body !== undefined)
-        sendItems(
-          socket,
-          piecesOf(body, () => (isSent = true)),
-        ).catch(fail)
+      const pieces = body && piecesOf(body, () => (isSent = true))
+      if (pieces !== undefined) sendItems(socket, pieces).catch(fail)
       for await (const item of receiveItems(socket)) {
         if (failure !== undefined) throw failure
         timer?.cancel()
@@ -161,13 +157,6 @@ export class OwnerLink {
       for (const each of signals) each?.removeEventListener('abort', abort)
       socket?.close()
     }
-  }
-
-  /** Calls connect in the order in which they were made. */
-  #dial(): Promise<MessageSocket | undefined> {
-    const dialing = this.#dialing.then(() => dialOwner(this.#directory))
-    this.#dialing = dialing.catch(() => {})
-    return dialing
   }
 
   #error(code: 'timeout' | 'unavailable', what: string): AlthingError {

@@ -1,6 +1,7 @@
 // Calls to the process that owns a `file:` store. Each call has a connection of its own, and closing it cancels the
 // call. The client sends a request, then the items of a body if it has one. The owner answers with items.
 import { asBuffer } from '../../core/base/bytes.ts'
+import { mapValues } from '../../core/base/map-values.ts'
 import type { Blobs } from '../../core/contracts/blobs.ts'
 import { type ErrorJson, errorFromJson } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
@@ -95,7 +96,7 @@ function untagged(value: unknown): unknown {
 
 function withFields(value: unknown, change: (field: unknown) => unknown): unknown {
   if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, change(field)]))
+  return mapValues(value as Record<string, unknown>, change)
 }
 
 export async function sendItems(

@@ -88,6 +88,9 @@ export class OwnerServer {
     await Promise.allSettled([...this.#clients.values()].map(async (client) => await (await client)?.close()))
   }
 
+  /**
+   * Calls the method: through its handler if it has one, and else directly. `describe` lists what the target offers.
+   */
   async #answer([version, target, method, args, given]: OwnerRequest, socket: MessageSocket): Promise<Items> {
     const contract =
       version === ownerProtocol && Object.hasOwn(handlers, target) ? await this.#open(target) : undefined
@@ -124,18 +127,11 @@ async function* notices(
   listen: (hear: (notice: unknown) => void) => Promise<() => void>,
   signal: AbortSignal,
 ): AsyncGenerator<unknown> {
-  const heard = new Readable({ objectMode: true, highWaterMark: maxNotices, read: () => {}, signal }).on(
-    'error',
-    () => {},
-  )
+  const heard = new Readable({ objectMode: true, highWaterMark: maxNotices, read: () => {}, signal })
+  heard.on('error', () => {})
+  const tooSlow = `a client of the data folder's control socket reads too slowly, and is ${maxNotices} messages behind`
   const stop = await listen((notice) => {
-    if (!heard.push(notice))
-      heard.destroy(
-        refusal(
-          'overloaded',
-          `a client of the data folder's control socket reads too slowly, and is ${maxNotices} messages behind`,
-        ),
-      )
+    if (!heard.push(notice)) heard.destroy(refusal('overloaded', tooSlow))
   })
   try {
     yield true

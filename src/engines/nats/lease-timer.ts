@@ -32,6 +32,7 @@ export interface LeaseTimerOptions {
 export class LeaseTimer {
   readonly #options: LeaseTimerOptions
   readonly #world: World
+  /** Keeps each lease's deadline on this process's clock. */
   readonly #lessor = new Lessor()
   /** The latest gaps between timestamps that the log's clock did not follow in full. */
   readonly #gaps: { readonly sequence: number; readonly skippedMs: number }[] = []
@@ -54,28 +55,32 @@ export class LeaseTimer {
   /** Gives every lease its full TTL. */
   restart(): void {
     this.#movedMs = this.#nowMs()
-    this.#lessor.promote(leasesOf(this.#options.machine), this.#movedMs)
+    const leases = this.#options.machine.terms().map(([lease, { ttlMs }]) => ({ lease, ttlMs }))
+    this.#lessor.promote(leases, this.#movedMs)
     this.#arm()
   }
 
   /**
    * Returns the leases that have expired by the log's timestamps, for a client too short-lived to see a whole TTL
-   * pass. It ignores the two longest gaps, which may be jumps of the servers' clocks.
+   * pass. The log's clock skips long gaps between messages, so this adds the gaps since each lease's renewal, newest
+   * lease first. It leaves out the two longest, which may be jumps of the servers' clocks.
    */
   abandoned(): LeaseId[] {
     const { machine } = this.#options
-    let sumMs = 0
+    let skippedMs = 0
     let longestMs = 0
-    let secondMs = 0
-    let at = this.#gaps.length
+    let secondLongestMs = 0
+    const uncounted = [...this.#gaps]
     const expired: LeaseId[] = []
     for (const [lease, term] of machine.terms().toSorted(([, a], [, b]) => b.sequence - a.sequence)) {
-      for (let gap; (gap = this.#gaps[at - 1]) !== undefined && gap.sequence > term.sequence; at--) {
-        sumMs += gap.skippedMs
-        secondMs = Math.max(secondMs, Math.min(longestMs, gap.skippedMs))
+      for (let gap = uncounted.at(-1); gap && gap.sequence > term.sequence; gap = uncounted.at(-1)) {
+        uncounted.pop()
+        skippedMs += gap.skippedMs
+        secondLongestMs = Math.max(secondLongestMs, Math.min(longestMs, gap.skippedMs))
         longestMs = Math.max(longestMs, gap.skippedMs)
       }
-      const nowMs = machine.position.clockMs - 2 * maxClockStepMs + Math.max(0, sumMs - longestMs - secondMs)
+      const nowMs =
+        machine.position.clockMs - 2 * maxClockStepMs + Math.max(0, skippedMs - longestMs - secondLongestMs)
       if (term.clockMs + term.ttlMs < nowMs) expired.push(lease)
     }
     return expired.slice(-maxExpiriesPerItem)
@@ -85,7 +90,8 @@ export class LeaseTimer {
   moved({ sequence, timeMs }: LogMessage): void {
     const gapMs = timeMs - this.#options.machine.position.timeMs
     const skippedMs = gapMs < 0 ? gapMs : Math.max(0, gapMs - maxClockStepMs)
-    if (skippedMs !== 0 && this.#gaps.push({ sequence, skippedMs }) > maxGaps) this.#gaps.shift()
+    if (skippedMs !== 0) this.#gaps.push({ sequence, skippedMs })
+    if (this.#gaps.length > maxGaps) this.#gaps.shift()
     const hasStalled = this.#hasStalled()
     this.#movedMs = this.#nowMs()
     if (hasStalled) this.restart()
@@ -117,6 +123,7 @@ export class LeaseTimer {
     this.#lessor.demote()
   }
 
+  /** Schedules the next check, for a tick or for the first expiry, unless an earlier one is already scheduled. */
   #arm(): void {
     if (this.#isClosed || !this.#hasLeases()) return
     const { random, timers } = this.#world
@@ -161,6 +168,7 @@ export class LeaseTimer {
     }
   }
 
+  /** The expired leases, up to a limit on the work of one message. A lease with many keys counts several times. */
   #due(nowMs: number): readonly LeaseId[] {
     let weight = 0
     return this.#lessor.due(nowMs, (lease) => {
@@ -181,8 +189,4 @@ export class LeaseTimer {
   #nowMs(): number {
     return this.#world.clock.monotonicMs()
   }
-}
-
-function* leasesOf(machine: LogMachine): Generator<{ readonly lease: LeaseId; readonly ttlMs: number }> {
-  for (const [lease, { ttlMs }] of machine.terms()) yield { lease, ttlMs }
 }

@@ -39,7 +39,9 @@ export interface WriterMessage {
 }
 
 export function encodeMessage({ writer, number, items }: WriterMessage): Uint8Array {
-  const output = new BinaryWriter(messageOverheadBytes + bytesOf(items))
+  const output = new BinaryWriter(
+    messageOverheadBytes + items.reduce((sum, item) => sum + bytesOfItem(item), 0),
+  )
   for (const byte of magic) output.byte(byte)
   output.byte(
     items.some((item) => item.kind === 'command' && item.data[0] === skipFormat) ? skipFormat : format,
@@ -71,10 +73,4 @@ export function decodeMessage(data: Uint8Array): WriterMessage | undefined {
 export function bytesOfItem(item: LogItem): number {
   if (item.kind === 'command') return itemOverheadBytes + item.data.byteLength
   return itemOverheadBytes + ('leases' in item ? item.leases.length * 8 : 0)
-}
-
-function bytesOf(items: readonly LogItem[]): number {
-  let bytes = 0
-  for (const item of items) bytes += bytesOfItem(item)
-  return bytes
 }

@@ -50,7 +50,7 @@ export class LogReader {
   #isClosed = false
   /** The end of the log when it was first read. */
   #backlog: number | undefined
-  #mostChunks = 0
+  #maxChunksRead = 0
 
   constructor(world: World, log: SharedLog, observer: LogReaderObserver) {
     this.#world = world
@@ -66,7 +66,7 @@ export class LogReader {
 
   /** Grows while the first state is loaded. Newer messages and repeated attempts do not count, so it stops. */
   get loadProgress(): number {
-    return this.#mostChunks + Math.min(this.sequence, this.#backlog ?? 0)
+    return this.#maxChunksRead + Math.min(this.sequence, this.#backlog ?? 0)
   }
 
   /** True while the subscription is believed to work. */
@@ -138,10 +138,6 @@ export class LogReader {
         { details: { first } },
       )
     }
-    await this.#restore(manifest)
-  }
-
-  async #restore(manifest: SnapshotManifest): Promise<void> {
     const revisionBefore = this.machine.model.revision
     await restoreMachine(this.#world, this.machine, manifest, this.#chunksOf(manifest))
     this.#last = undefined
@@ -153,7 +149,7 @@ export class LogReader {
   async *#chunksOf(manifest: SnapshotManifest): AsyncIterable<Uint8Array> {
     let count = 0
     for await (const chunk of this.#log.readSnapshot(manifest)) {
-      this.#mostChunks = Math.max(this.#mostChunks, ++count)
+      this.#maxChunksRead = Math.max(this.#maxChunksRead, ++count)
       yield chunk
     }
   }
@@ -189,10 +185,7 @@ export class LogReader {
 
   #receive(message: LogMessage): void {
     const { sequence } = this
-    if (message.sequence > sequence + 1) {
-      this.#retryLater(this.#missing(sequence + 1))
-      return
-    }
+    if (message.sequence > sequence + 1) return this.#retryLater(this.#missing(sequence + 1))
     if (message.sequence === sequence + 1) this.#apply(message)
     else if (message.sequence === this.#last?.sequence) this.#compare(message, this.#last)
   }
@@ -237,10 +230,7 @@ export class LogReader {
     if (this.#isClosed) return
     this.#unfollow()
     this.#lastError = error
-    if (error.code === 'corrupt' || error.code === 'incompatible-peer') {
-      this.fail(error)
-      return
-    }
+    if (error.code === 'corrupt' || error.code === 'incompatible-peer') return this.fail(error)
     this.#timer?.cancel()
     this.#timer = this.#world.timers.after(this.#backoff.nextMs(), () => {
       if (!this.#isClosed) void this.#catchUp()

@@ -1,4 +1,5 @@
 import { Backoff } from '../../core/base/backoff.ts'
+import { randomId } from '../../core/block/names.ts'
 import {
   AlthingError,
   asAlthingError,
@@ -75,7 +76,7 @@ export class LogWriter {
   constructor(options: LogWriterOptions) {
     this.#options = options
     this.#world = options.world
-    this.id = Buffer.from(options.world.random.bytes(writerBytes)).toString('hex')
+    this.id = randomId(options.world, writerBytes)
   }
 
   /** The latest error since a message was last seen in the log. */
@@ -163,6 +164,7 @@ export class LogWriter {
     }
   }
 
+  /** Takes as many items from the queue as fit in one message, and drops the abandoned ones. */
   #take(): readonly QueuedItem[] {
     const goal = Math.min(messageBytesGoal, this.#options.log.messageBytesMax - messageOverheadBytes)
     const items: QueuedItem[] = []

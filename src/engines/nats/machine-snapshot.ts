@@ -64,45 +64,31 @@ export async function restoreMachine(
       `the snapshot has format ${manifest.format}, but this program reads format ${snapshotFormat}`,
     )
   }
-  const content = new Content()
   const reader = new SnapshotReader()
+  const terms: [LeaseId, LeaseTerm][] = []
+  let position: MachinePosition | undefined
   for await (const chunk of chunks) {
-    const modelChunk = content.add(chunk)
-    if (modelChunk !== undefined) await runInSlices(world, reader.add(modelChunk), always)
+    if (chunk[0] === modelKind) {
+      await runInSlices(world, reader.add(chunk.subarray(1)), () => true)
+      continue
+    }
+    const content = decode(chunkFormat, chunk, 'a snapshot')
+    if (content.kind === 'position') {
+      const { sequence, clockMs, timeMs } = content
+      position = { sequence, clockMs, timeMs, snapshotSequence: sequence, bytesSinceSnapshot: 0 }
+    } else for (const { lease, ...term } of content.page) terms.push([lease, term])
   }
-  const { position } = content
   if (position?.sequence !== manifest.sequence)
     throw corrupt(manifest, 'does not match its log sequence number')
-  await runInSlices(world, machine.model.adopting(reader), always)
-  machine.adopt(position, content.terms)
+  await runInSlices(world, machine.model.adopting(reader), () => true)
+  machine.adopt(position, terms)
   const { hash, sessionsHash } = machine.model.stateHash()
   if (hash !== manifest.hash || sessionsHash !== manifest.sessionsHash)
     throw corrupt(
       manifest,
       `has the hash ${hash}/${sessionsHash}, not ${manifest.hash}/${manifest.sessionsHash}`,
     )
-  if (content.terms.length !== machine.model.leaseCount)
-    throw corrupt(manifest, 'has leases without a timestamp')
-}
-
-class Content {
-  position: MachinePosition | undefined
-  readonly terms: (readonly [LeaseId, LeaseTerm])[] = []
-
-  /** Takes a chunk. If it belongs to the store model, returns its content instead. */
-  add(chunk: Uint8Array): Uint8Array | undefined {
-    if (chunk[0] === modelKind) return chunk.subarray(1)
-    const read = decode(chunkFormat, chunk, 'a snapshot')
-    if (read.kind === 'position') {
-      const { sequence, clockMs, timeMs } = read
-      this.position = { sequence, clockMs, timeMs, snapshotSequence: sequence, bytesSinceSnapshot: 0 }
-    } else for (const { lease, ...term } of read.page) this.terms.push([lease, term])
-    return undefined
-  }
-}
-
-function always(): boolean {
-  return true
+  if (terms.length !== machine.model.leaseCount) throw corrupt(manifest, 'has leases without a timestamp')
 }
 
 function corrupt(manifest: SnapshotManifest, why: string): AlthingError {

@@ -8,6 +8,8 @@ const heartbeatMs = 1_000
 /** After this much silence, the consumer or its connection counts as gone. */
 const maxSilenceMs = 2_500
 const nanoseconds = 1_000_000
+/** The status of a heartbeat or a flow-control request. */
+const controlStatus = 100
 
 export interface NatsConsumerOptions {
   readonly world: World
@@ -97,16 +99,10 @@ export class NatsConsumer {
   #receive(message: NatsMessage): void {
     this.#restartSilenceTimer()
     const { headers, reply, data } = message
-    if (headers !== undefined && headers.code === 100) {
-      this.#control(headers, reply)
-      return
-    }
+    if (headers?.code === controlStatus) return this.#control(headers, reply)
     const position = positionIn(reply)
     if (position === undefined) return
-    if (position.delivered !== this.#delivered + 1) {
-      this.end(lostMessage())
-      return
-    }
+    if (position.delivered !== this.#delivered + 1) return this.end(lostMessage())
     this.#delivered = position.delivered
     this.#options.handler.message({ sequence: position.sequence, timeMs: position.timeMs, data })
   }
@@ -151,6 +147,7 @@ function positionIn(
 ): { readonly sequence: number; readonly delivered: number; readonly timeMs: number } | undefined {
   const parts = subject?.split('.') ?? []
   if (parts[0] !== '$JS' || parts[1] !== 'ACK' || parts.length < 9) return undefined
+  // The index of `<sequence>`. Dropping three digits keeps the nanoseconds within a number's precision.
   const at = parts.length === 9 ? 5 : 7
   const timeMs = Math.floor(Number((parts[at + 2] ?? '').slice(0, -3)) / 1_000)
   const sequence = Number(parts[at])

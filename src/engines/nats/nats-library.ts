@@ -115,7 +115,7 @@ export async function loadTransport(): Promise<NatsTransport> {
     '@nats-io/transport-node',
     version,
     neededFor,
-    async () => (await import('@nats-io/transport-node')) as unknown as NatsTransport,
+    () => import('@nats-io/transport-node'),
   )
 }
 
@@ -124,6 +124,6 @@ export async function loadJetStream(): Promise<JetStreamLibrary> {
     '@nats-io/jetstream',
     version,
     neededFor,
-    async () => (await import('@nats-io/jetstream')) as unknown as JetStreamLibrary,
+    () => import('@nats-io/jetstream'),
   )
 }

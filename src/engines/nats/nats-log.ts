@@ -1,4 +1,5 @@
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { randomId } from '../../core/block/names.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -43,7 +44,7 @@ export class NatsLog implements SharedLog {
     this.#options = options
     this.#snapshots = new NatsSnapshots(options)
     const prefix = options.connection.options?.inboxPrefix ?? '_INBOX'
-    this.#inbox = `${prefix}.althing${Buffer.from(options.world.random.bytes(12)).toString('hex')}`
+    this.#inbox = `${prefix}.althing${randomId(options.world, 12)}`
     void this.#watchConnection()
   }
 
@@ -77,12 +78,8 @@ export class NatsLog implements SharedLog {
   append(data: Uint8Array, expect?: { readonly lastSequence: number }): Promise<number> {
     const { client, streams } = this.#options
     return this.attempt(async () => {
-      const { seq } = await client.publish(streams.logSubject, data, {
-        timeout: attemptMs,
-        retries: 1,
-        expect,
-      })
-      return seq
+      const options = { timeout: attemptMs, retries: 1, expect }
+      return (await client.publish(streams.logSubject, data, options)).seq
     })
   }
 

@@ -13,9 +13,7 @@ export interface NatsStoreOptions
   extends Partial<HistoryBounds>,
     Partial<WatchHubBounds>,
     Partial<SnapshotBounds> {
-  /**
-   * The server URL: `nats://user:password@host:port,host:port/store`, optionally with `replicas=3` and `sync=always`.
-   */
+  /** The server URL: `nats://user:password@host:port,host:port/store`, optionally with `replicas=3&sync=always`. */
   readonly url?: string
   /** Options for `connect` of `@nats-io/transport-node`, such as credentials and TLS. Can be combined with `url`. */
   readonly connect?: NatsConnectionOptions

@@ -65,14 +65,14 @@ export class NatsSnapshots {
     let isKept = false
     try {
       const { chunkSequences, bytes } = await this.#saveChunks(head.id, chunks)
-      const manifest: StoredManifest = {
+      const previous = newest?.sequence ?? 0
+      isKept = await this.#saveManifest({
         ...head,
         chunks: chunkSequences.length,
         bytes,
         chunkSequences,
-        previous: newest?.sequence ?? 0,
-      }
-      isKept = await this.#saveManifest(manifest)
+        previous,
+      })
     } finally {
       if (!isKept) await this.#forget(head.id).catch(() => undefined)
     }

@@ -21,6 +21,7 @@ import {
   type WatchRequest,
 } from '../../core/contracts/store.ts'
 import { readsOwnCopy } from '../../core/contracts/store.ts'
+import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { isReadOnly, withOwnConditions, type TxnMutation } from '../../core/model/txn.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
@@ -294,12 +295,7 @@ export class NatsStore extends CommandStore implements Store {
 
   /** Closes the session, if that takes almost no time. Calls in flight are given up at once. */
   #endSession(): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#world.timers.after(endSessionMs, resolve)
-      this.copy.endSession(() => {
-        timer.cancel()
-        resolve()
-      })
-    })
+    const ended = new Promise<void>((resolve) => this.copy.endSession(resolve))
+    return settledWithin(this.#world, ended, endSessionMs, false)
   }
 }

@@ -1,4 +1,10 @@
-import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import {
+  AlthingError,
+  ifError,
+  invalidArgument,
+  isAlthingError,
+  refusal,
+} from '../../core/contracts/errors.ts'
 import { natsError } from './nats-errors.ts'
 import type { JetStreamManager, StreamInfo } from './nats-library.ts'
 
@@ -74,14 +80,8 @@ async function prepare(
   )
 }
 
-async function infoOf(manager: JetStreamManager, name: string): Promise<StreamInfo | undefined> {
-  try {
-    return await manager.streams.info(name)
-  } catch (error) {
-    const failure = natsError(error)
-    if (failure.code === 'not-found') return undefined
-    throw failure
-  }
+function infoOf(manager: JetStreamManager, name: string): Promise<StreamInfo | undefined> {
+  return manager.streams.info(name).catch((error: unknown) => ifError('not-found')(natsError(error)))
 }
 
 async function createStream(

@@ -1,3 +1,4 @@
+import { LazyPromise } from '../../core/base/lazy-promise.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LeaseStore } from '../../core/leases/renewal/renewal-runner.ts'
 import { renewalThread } from '../renewal.ts'
@@ -15,19 +16,12 @@ export interface NatsRenewalEngine {
  * leases holds the store twice. The replica loads at the start, and after a failure at the next renewal.
  */
 function connectLeaseStore(world: World, { options }: NatsRenewalEngine): LeaseStore {
-  let store: Promise<NatsStore> | undefined
-  const opened = (): Promise<NatsStore> => {
-    store ??= openReplica(world, options).catch((error: unknown) => {
-      store = undefined
-      throw error
-    })
-    return store
-  }
+  const store = new LazyPromise(() => openReplica(world, options))
   // Start loading early. A failure is reported to the next renewal.
-  opened().catch(() => undefined)
+  store.get().catch(() => undefined)
   return {
-    keepLeaseAlive: async (lease, call) => (await opened()).keepLeaseAlive(lease, call),
-    keepLeasesAlive: async (leases, call) => (await opened()).keepLeasesAlive(leases, call),
+    keepLeaseAlive: async (lease, call) => (await store.get()).keepLeaseAlive(lease, call),
+    keepLeasesAlive: async (leases, call) => (await store.get()).keepLeasesAlive(leases, call),
   }
 }
 

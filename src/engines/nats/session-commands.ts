@@ -23,8 +23,8 @@ interface Submission {
 }
 
 /**
- * Numbers this process's commands within a session of the store model, so that a duplicate in the log applies once.
- * If the store has evicted the session, it opens a new one.
+ * Numbers this process's commands within a session of the store model, so that a duplicate in the log applies once. A
+ * command's "stamp" is its session and that number. If the store has evicted the session, this opens a new one.
  */
 export class SessionCommands {
   readonly #writer: LogWriter
@@ -105,10 +105,7 @@ export class SessionCommands {
 
   #send(submission: Submission): void {
     const stamps = this.#stamps
-    if (stamps === undefined) {
-      this.#waitForSession(submission)
-      return
-    }
+    if (stamps === undefined) return this.#waitForSession(submission)
     const stamp = stamps.take()
     submission.stamp = stamp
     submission.data = encodeMutation(decodeCommand(submission.data) as StoreMutation, stamp)

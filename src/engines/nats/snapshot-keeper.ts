@@ -1,4 +1,5 @@
 import { withDefaults } from '../../core/base/with-defaults.ts'
+import { randomId } from '../../core/block/names.ts'
 import { asAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LogMachine } from './log-machine.ts'
@@ -16,7 +17,6 @@ const snapshotBounds: SnapshotBounds = { snapshotMessages: 10_000, snapshotBytes
 
 /** This many messages stay after a snapshot, so that a replica that is slightly behind needs none. */
 const keptMessages = 1_000
-const idBytes = 8
 
 export interface SnapshotKeeperOptions {
   readonly world: World
@@ -63,11 +63,11 @@ export class SnapshotKeeper {
     this.#isClosed = true
   }
 
-  #run(kept: number): Promise<boolean> {
-    if (this.#running !== undefined && kept > 0) return this.#running
+  #run(keptCount: number): Promise<boolean> {
+    if (this.#running !== undefined && keptCount > 0) return this.#running
     const before = this.#running ?? Promise.resolve(false)
     const running: Promise<boolean> = before
-      .then(() => this.#save(kept))
+      .then(() => this.#save(keptCount))
       .catch((error: unknown) => {
         const { code, message } = asAlthingError(error)
         this.#options.world.logger.log(
@@ -84,7 +84,7 @@ export class SnapshotKeeper {
     return running
   }
 
-  async #save(kept: number): Promise<boolean> {
+  async #save(keptCount: number): Promise<boolean> {
     if (this.#isClosed) return false
     const { world, log, machine, announce } = this.#options
     const { first } = await log.state()
@@ -93,7 +93,7 @@ export class SnapshotKeeper {
     if (sequence > newest) {
       const { position, state, chunks } = freezeMachine(machine)
       sequence = position.sequence
-      const id = Buffer.from(world.random.bytes(idBytes)).toString('hex')
+      const id = randomId(world)
       const { hash, sessionsHash } = state
       const isNewest = await log.saveSnapshot(
         { format: snapshotFormat, id, sequence, hash, sessionsHash },
@@ -102,7 +102,7 @@ export class SnapshotKeeper {
       if (!isNewest || this.#isClosed) return false
       announce(sequence)
     } else sequence = newest
-    const upTo = sequence - kept
+    const upTo = sequence - keptCount
     if (upTo < first) return false
     await log.purge(upTo)
     return true

@@ -1,4 +1,5 @@
 import { withDefaults } from '../../core/base/with-defaults.ts'
+import { randomId } from '../../core/block/names.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { LeaseGrant, LeaseId, LeaseStatus } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -80,9 +81,7 @@ export class StoreCopy {
       wentBack: (sequence) => this.#reader.wentBack(sequence),
       makeRoom: () => this.#snapshots.makeRoom(),
     })
-    this.#commands = new SessionCommands(this.#writer, () =>
-      Buffer.from(world.random.bytes(16)).toString('hex'),
-    )
+    this.#commands = new SessionCommands(this.#writer, () => randomId(world, 16))
     this.#leases = new LeaseTimer({
       world,
       machine,
@@ -152,7 +151,9 @@ export class StoreCopy {
       this.#isStarted = error === undefined
       const finish = (): void => done(error ?? this.#failure)
       // After a failure, the next client or this one's timer ends the leases.
-      if (!this.#isStarted || this.#endAbandoned()?.then(finish, finish) === undefined) finish()
+      const ending = this.#isStarted ? this.#endAbandoned() : undefined
+      if (ending === undefined) finish()
+      else void ending.then(finish, finish)
     })
   }
 

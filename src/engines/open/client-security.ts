@@ -1,4 +1,5 @@
 import type { Credentials } from '../../cluster/access/access-control.ts'
+import { mapValues } from '../../core/base/map-values.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { readPlainFile } from '../../world/input-file.ts'
 import type { CertificateTls, TlsOptions } from '../../world/tls-options.ts'
@@ -26,23 +27,15 @@ export interface ClientSecurity {
 const fields = { token: 'token', user: 'user', password: 'password' }
 const variables = { token: 'ALTHING_TOKEN', user: 'ALTHING_USER', password: 'ALTHING_PASSWORD' }
 
-type Environment = Readonly<Record<string, string | undefined>>
+export type Environment = Readonly<Record<string, string | undefined>>
 
 /** Returns the login from the options or else the environment, if any. Throws `invalid-argument`. */
 export function credentialsOf(
   options: ClientSecurity,
   env: Environment = process.env,
 ): Credentials | undefined {
-  const given = credentialsIn(options)
-  if (given !== undefined) return given
-  return credentialsIn(
-    {
-      ...fieldIfGiven('token', env[variables.token]),
-      ...fieldIfGiven('user', env[variables.user]),
-      ...fieldIfGiven('password', env[variables.password]),
-    },
-    variables,
-  )
+  const fromEnvironment = mapValues(variables, (variable) => env[variable] || undefined)
+  return credentialsIn(options) ?? credentialsIn(fromEnvironment, variables)
 }
 
 /** Returns the TLS settings from the options or else the environment, if any. Throws `invalid-argument`. */

@@ -1,9 +1,13 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { EtcdStoreOptions } from '../etcd/etcd-store.ts'
 import { isSecretTls } from '../../world/tls-options.ts'
-import { type ClientSecurity, credentialsOf, tlsOf, pemContentsOf } from './client-security.ts'
-
-type Environment = Readonly<Record<string, string | undefined>>
+import {
+  type ClientSecurity,
+  credentialsOf,
+  type Environment,
+  pemContentsOf,
+  tlsOf,
+} from './client-security.ts'
 
 /** Reads etcd's login and TLS settings from a cluster client's options and variables. Throws `invalid-argument`. */
 export function etcdSecurityOf(

@@ -93,6 +93,7 @@ export class HomeStores {
     await Promise.all([...this.#stores.values()].map(disconnect))
   }
 
+  /** Finds a home's URL and login. A home on the main store's cluster inherits its login, unless it has its own. */
   async #placeOf(name: string): Promise<HomePlace> {
     const { homes = {}, url: mainUrl = '', token, user, password, secret, tls } = this.#settings
     const given =

@@ -1,8 +1,12 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { isSecretTls } from '../../world/tls-options.ts'
-import { type ClientSecurity, credentialsOf, tlsOf, pemContentsOf } from './client-security.ts'
-
-type Environment = Readonly<Record<string, string | undefined>>
+import {
+  type ClientSecurity,
+  credentialsOf,
+  type Environment,
+  pemContentsOf,
+  tlsOf,
+} from './client-security.ts'
 
 /**
  * Converts a cluster client's login and TLS options, or their variables, to those of NATS's `connect`. Credentials in
@@ -17,18 +21,10 @@ export function natsSecurityOf(
   // A secret in the environment is meant for an Althing cluster, so ignore it.
   const natsEnv = { ...env, ALTHING_SECRET: undefined, ALTHING_SECRET_FILE: undefined }
   const tls = tlsOf(options, natsEnv)
-  return {
-    ...(/^nats:\/\/[^/?#]*@/.test(url) ? {} : loginOf(options, natsEnv)),
-    ...(tls === undefined || isSecretTls(tls)
-      ? {}
-      : {
-          tls: {
-            ...pemContentsOf(tls),
-            files: tls,
-            ...(tls.serverName !== undefined && { servername: tls.serverName }),
-          },
-        }),
-  }
+  const login = /^nats:\/\/[^/?#]*@/.test(url) ? {} : loginOf(options, natsEnv)
+  if (tls === undefined || isSecretTls(tls)) return login
+  const name = tls.serverName === undefined ? {} : { servername: tls.serverName }
+  return { ...login, tls: { ...pemContentsOf(tls), files: tls, ...name } }
 }
 
 function loginOf(options: ClientSecurity, env: Environment): Readonly<Record<string, string>> {

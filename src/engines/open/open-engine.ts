@@ -162,10 +162,8 @@ function externalEngine(
     schemes,
     async open(url, options, adapters) {
       const world = serverWorld(options)
-      return {
-        world,
-        store: await openStore(world, { url, timeoutMs: timeoutMsOf(options) }, options, adapters),
-      }
+      const server = { url, timeoutMs: timeoutMsOf(options) }
+      return { world, store: await openStore(world, server, options, adapters) }
     },
   }
 }
@@ -231,10 +229,8 @@ async function openLocal(url: string, options: EngineOptions, adapters: EngineAd
     await (await import('../local/share-store.ts')).shareStore(store, world, folderOf(url))
   // Another world's disk need not be a folder of this machine.
   const isShared = url !== 'memory:' && options.world === undefined
-  return {
-    store: await startLocalStore({ ...place, cacheBytes }, adapters, isShared ? share : undefined),
-    world,
-  }
+  const store = await startLocalStore({ ...place, cacheBytes }, adapters, isShared ? share : undefined)
+  return { store, world }
 }
 
 export async function openCluster(
@@ -245,20 +241,11 @@ export async function openCluster(
   const { endpoints, group, shards, region = options.region } = parseClusterUrl(url)
   const world = worldOf(options)
   const credentials = credentialsOf(options)
-  const cluster = {
-    endpoints,
-    clusterId: options.clusterId,
-    region,
-    timeoutMs: timeoutMsOf(options),
-    credentials,
-  }
+  const { clusterId, mustExist } = options
+  const cluster = { endpoints, clusterId, region, timeoutMs: timeoutMsOf(options), credentials }
   if (shards !== undefined) {
     if (options.awaitStore === false) throw invalidArgument('awaitStore', false, 'true for a sharded store')
-    const opening = adapters.shardedStore?.(
-      world,
-      { ...cluster, shards, mustExist: options.mustExist },
-      adapters,
-    )
+    const opening = adapters.shardedStore?.(world, { ...cluster, shards, mustExist }, adapters)
     return { store: await (opening ?? noAdapter('shards')), world }
   }
   const { connectCluster } = await lateModule(() => import('../cluster/cluster-store.ts'))

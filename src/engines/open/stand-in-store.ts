@@ -35,6 +35,7 @@ const everyEngine = [
   'leases',
   'compact',
 ] as const
+/** The further methods that each engine's store and its `control` have. */
 const features: Readonly<Record<string, { store: (keyof Store)[]; control: (keyof EngineControl)[] }>> = {
   postgresql: {
     store: ['openLog', 'openJobs', 'openBlobs', 'incarnation'],
@@ -131,7 +132,7 @@ function laterWatch({ opened, closing }: Opening, request: WatchRequest): Watch 
     close: () => (watch === undefined ? ended.abort() : watch.close()),
     async *[Symbol.asyncIterator]() {
       const limit = new WaitLimit().endWith(request.signal).endWith(ended.signal).endWith(closing.signal)
-      const store = await untilAborted(opened.promise, limit.signal).catch(() => undefined)
+      const store = await limit.race(opened.promise).catch(() => undefined)
       limit.dispose()
       if (closing.signal.aborted) throw closedError()
       if (store !== undefined && !ended.signal.aborted) yield* (watch ??= store.watch(request))

@@ -230,17 +230,11 @@ function requestsOf<Request, Reply>({ entries }: Batch<Request, Reply>): readonl
   return entries.map(({ request }) => request)
 }
 
-interface AnyBatch {
-  readonly entries: readonly { readonly isOver: boolean }[]
-  readonly attempt: Attempt | undefined
-  readonly wait: Timer | undefined
-}
-
-function isWanted(batch: AnyBatch): boolean {
+function isWanted(batch: Batch<unknown, unknown>): boolean {
   return batch.entries.some((entry) => !entry.isOver)
 }
 
-function giveUp(batch: AnyBatch): void {
+function giveUp(batch: Batch<unknown, unknown>): void {
   batch.attempt?.abandon()
   batch.wait?.cancel()
 }

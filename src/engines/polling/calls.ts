@@ -113,14 +113,8 @@ export class Calls<Call, Answer> {
     let hasWaited = false
     const lastError = () => last ?? (hasWaited ? this.#lastError : undefined)
     const { health } = this
-    const bound = {
-      timeoutMs,
-      health,
-      bursts: this.#bursts,
-      outcome: () => undefined,
-      lastError,
-      abandoned: end,
-    }
+    const bursts = this.#bursts
+    const bound = { timeoutMs, health, bursts, outcome: () => undefined, lastError, abandoned: end }
     let close: (() => void) | undefined
     const result = withDeadline<T>(this.world, options, bound, (settle) => {
       close = () => {

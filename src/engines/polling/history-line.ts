@@ -45,7 +45,7 @@ export class HistoryLine {
    * If `revision` lies in a lost part of the history, returns the last revision before that part. A watch that
    * resumes at `revision` must then resync. This is needless but harmless if it got that revision from the new epoch.
    */
-  believedBefore(revision: number): number | undefined {
+  lastIntactBefore(revision: number): number | undefined {
     const gap = this.#gaps.find(({ after, to }) => revision > after && revision <= to)
     return gap?.after
   }

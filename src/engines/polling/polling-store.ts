@@ -32,7 +32,7 @@ import type { Calls } from './calls.ts'
 import type { ChangeNotices } from './change-notices.ts'
 import { HistoryLine } from './history-line.ts'
 import { LeaseCalls } from './lease-calls.ts'
-import type { ServerCommands, ServerConnection } from './server.ts'
+import type { ServerCommands, ServerConnection, ServerMutation } from './server.ts'
 import { ServerBroadcast } from './server-broadcast.ts'
 import { Upkeep } from './upkeep.ts'
 import { WatchFeed } from './watch-feed.ts'
@@ -91,7 +91,17 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
 
   constructor(options: PollingStoreOptions<Call, Answer, Command, Reply>) {
     super({ ...options.control, healthSlot: options.connection })
-    const { calls, connection, commands, capabilities, history, epoch = '', renewal, openLog } = options
+    const {
+      calls,
+      connection,
+      commands,
+      notices,
+      capabilities,
+      history,
+      epoch = '',
+      renewal,
+      openLog,
+    } = options
     this.capabilities = capabilities
     if (renewal !== undefined) this.renewal = renewal
     this.serverHosts = options.serverHosts
@@ -107,21 +117,10 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     this.#writes = new BatchQueue(calls, commands.writes, { isMutation: true, maxSent: 1 })
     this.#gets = new BatchQueue(calls, commands.gets, { isMutation: false, maxSent: 2 })
     this.#leases = options.leases ?? new LeaseCalls(calls, commands)
-    this.#feed = new WatchFeed({
-      calls,
-      connection,
-      commands,
-      notices: options.notices,
-      line: this.#seenHistory,
-    })
+    this.#feed = new WatchFeed({ calls, connection, commands, notices, seenHistory: this.#seenHistory })
     const { broadcasts } = commands
-    this.broadcast = new ServerBroadcast({
-      calls,
-      connection,
-      broadcasts,
-      capabilities,
-      scope: options.broadcastScope,
-    })
+    const scope = options.broadcastScope
+    this.broadcast = new ServerBroadcast({ calls, connection, broadcasts, capabilities, scope })
     this.#dropHistoryAtMs = history.keepRevisions === 0 && history.keepMs === 0 ? Infinity : -Infinity
     this.#upkeep = new Upkeep(calls, commands, history)
     if (calls.world.isServerless === true) this.#upkeep.runOnlyWhile(() => this.#feed.isWatching)
@@ -222,11 +221,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     return reply
   }
 
-  async #write<T>(
-    mutation: Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>,
-    options: CallOptions,
-    read: (reply: Reply) => T,
-  ): Promise<T> {
+  async #write<T>(mutation: ServerMutation, options: CallOptions, read: (reply: Reply) => T): Promise<T> {
     try {
       return read(await this.#writes.submit(this.#commands.commandOf(mutation), options))
     } catch (error) {
@@ -270,10 +265,8 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
   /** Returns a `too-large` error if a bound of the range exceeds this server's limit on keys. */
   #tooLong(range: KeyRange, field: string): AlthingError | undefined {
     const limit = limitsOf(this.capabilities).keyBytesMax
-    for (const [name, bytes] of [
-      ['key', range.key],
-      ['end', range.end],
-    ] as const) {
+    for (const name of ['key', 'end'] as const) {
+      const bytes = range[name]
       if (typeof bytes !== 'string' || bytes.length <= limit) continue
       if (field === 'range' && range.end !== undefined && withinLimit(bytes, limit) !== bytes) continue
       return refusal(

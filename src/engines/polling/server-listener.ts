@@ -41,6 +41,13 @@ export class ServerListener {
     this.#stop = () => undefined
   }
 
+  #reportFailure(cause: unknown): void {
+    const problem = "the subscription to the database's change notifications failed"
+    const message =
+      'could not subscribe to change notifications from the database; watches poll until it succeeds'
+    reportFailure(this.#world, message, new AlthingError('unavailable', problem, { cause }))
+  }
+
   #listen(): void {
     let isOver = false
     let hasListened = false
@@ -56,16 +63,7 @@ export class ServerListener {
       },
       broken: (cause) => {
         if (isOver) return
-        if (!hasListened)
-          reportFailure(
-            this.#world,
-            'could not subscribe to change notifications from the database; watches poll until it succeeds',
-            new AlthingError(
-              'unavailable',
-              "the subscription to the database's change notifications failed",
-              { cause },
-            ),
-          )
+        if (!hasListened) this.#reportFailure(cause)
         this.distrust()
         this.#events.broken()
       },

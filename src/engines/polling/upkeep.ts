@@ -123,12 +123,8 @@ export class Upkeep {
       return result
     } catch (cause) {
       if (isUnanswered(cause)) this.#calls.health?.asked(true, () => cause)
-      if (!this.#isClosed)
-        reportFailure(
-          this.#world,
-          'could not delete expired leases or old revisions; trying again at the next interval',
-          cause,
-        )
+      const message = 'could not delete expired leases or old revisions; trying again at the next interval'
+      if (!this.#isClosed) reportFailure(this.#world, message, cause)
       return undefined
     }
   }

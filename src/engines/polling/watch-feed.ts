@@ -24,8 +24,8 @@ const maxUnannouncedReads = 3
 /** How long a read waits for the server to register new ranges. */
 const followMs = 100
 /**
- * Each notice on the common channel prompts a read. After `readings` empty reads in a row, the feed pauses after each
- * read, for `restFactor` times its duration.
+ * Each notice on the channel that all clients share prompts a read, even if the change concerns others. After
+ * `readings` empty reads in a row, the feed pauses after each read, for `restFactor` times its duration.
  */
 const idle = { readings: 8, restFactor: 10, maxRestMs: 20 }
 /**
@@ -39,7 +39,7 @@ export interface WatchFeedParts {
   readonly connection: ServerConnection<never, unknown>
   readonly commands: Pick<ServerCommands<never, never, never, never>, 'history' | 'range'>
   readonly notices?: ChangeNotices | undefined
-  readonly line: HistoryLine
+  readonly seenHistory: HistoryLine
 }
 
 /**
@@ -76,11 +76,11 @@ export class WatchFeed {
   #failures = 0
   #isClosed = false
 
-  constructor({ calls, connection, commands, notices, line }: WatchFeedParts) {
+  constructor({ calls, connection, commands, notices, seenHistory }: WatchFeedParts) {
     this.#world = calls.world
     this.#calls = calls
     this.#commands = commands
-    this.#seenHistory = line
+    this.#seenHistory = seenHistory
     this.#storeName = connection.name
     this.#notices = notices
     const listen = (events: ListenerEvents) => notices?.listen(events) ?? connection.listen('changes', events)
@@ -118,7 +118,7 @@ export class WatchFeed {
     this.#watches.add(watch)
     if (request.fromRevision !== undefined) {
       this.#created(watch, request.fromRevision - 1, 'behind')
-      const lastIntact = this.#seenHistory.believedBefore(request.fromRevision - 1)
+      const lastIntact = this.#seenHistory.lastIntactBefore(request.fromRevision - 1)
       if (lastIntact !== undefined) watch.historyLost(lastIntact)
     }
     this.#listener.start()
@@ -182,12 +182,8 @@ export class WatchFeed {
     } catch (cause) {
       const error = asAlthingError(cause)
       if (!mayPass(error) && error.code !== 'timeout' && error.code !== 'internal') this.#failAll(error)
-      if (!this.#isClosed)
-        reportFailure(
-          this.#world,
-          "could not read the store's changes for its watches; retrying if the error is temporary",
-          error,
-        )
+      const message = "could not read the store's changes for its watches; retrying if the error is temporary"
+      if (!this.#isClosed) reportFailure(this.#world, message, error)
       pauseMs = this.#calls.retryMs(this.#failures++)
     }
     this.#isRunning = false
@@ -206,6 +202,7 @@ export class WatchFeed {
     return isMuted
   }
 
+  /** Pauses in proportion to the duration of the last read. A wake-up other than a notification ends the pause. */
   #pause(readingMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#world.timers.after(Math.min(idle.maxRestMs, idle.restFactor * readingMs), resolve)
@@ -216,6 +213,7 @@ export class WatchFeed {
     })
   }
 
+  /** One round: registers the ranges, starts new watches, lets others catch up, and then does the shared read. */
   async #round(): Promise<void> {
     if (this.#world.clock.monotonicMs() >= this.#followAtMs && !this.#isFollowing) await this.#follow()
     await this.#startNewWatches()
@@ -234,12 +232,8 @@ export class WatchFeed {
     this.#isFollowing = true
     const answered = following
       .catch((error: unknown) => {
-        if (!this.#isClosed)
-          reportFailure(
-            this.#world,
-            'could not ask for change notifications; watches poll until it succeeds',
-            error,
-          )
+        const message = 'could not ask for change notifications; watches poll until it succeeds'
+        if (!this.#isClosed) reportFailure(this.#world, message, error)
       })
       .finally(() => {
         this.#isFollowing = false
@@ -291,11 +285,8 @@ export class WatchFeed {
   async #resync(watch: PolledWatch, fromRevision: number, reason?: 'slow' | 'compacted'): Promise<void> {
     const { key, end } = watch.request
     const range = end === undefined ? { key } : { key, end }
-    const { revision, kvs } = await this.#commands.range(
-      range,
-      this.#calls.attempt(attemptMs),
-      Number.MAX_SAFE_INTEGER,
-    )
+    const attempt = this.#calls.attempt(attemptMs)
+    const { revision, kvs } = await this.#commands.range(range, attempt, Number.MAX_SAFE_INTEGER)
     watch.lostFrom = undefined
     watch.isNew = false
     watch.nextRevision = revision + 1
@@ -347,10 +338,8 @@ export class WatchFeed {
   /** Reads a page of the history. If the page reveals lost writes, the affected watches are marked for a resync. */
   async #readPage(ranges: readonly WatchRequest[], after: number, previous: boolean): Promise<HistoryPage> {
     const { epoch } = this.#seenHistory
-    const page = await this.#commands.history(
-      { epoch, after, ranges, previous },
-      this.#calls.attempt(attemptMs),
-    )
+    const attempt = this.#calls.attempt(attemptMs)
+    const page = await this.#commands.history({ epoch, after, ranges, previous }, attempt)
     if (page.epoch !== undefined && page.epoch !== epoch) this.#movedTo(page.epoch, page.lostAfter)
     for (const [from, to] of page.gaps ?? [])
       for (const watch of this.#watches) if (watch.nextRevision <= to) watch.historyLost(from)

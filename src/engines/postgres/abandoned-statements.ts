@@ -68,7 +68,10 @@ export class AbandonedStatements {
     if (this.#held.delete(client)) this.#discard(client)
   }
 
-  /** Whether this statement would stall too. Holding it back saves connections for reads and the application. */
+  /**
+   * Whether this statement would wait for a missing standby, as a held one does. Holding it back saves connections
+   * for reads and the application. `reserved` counts the pool's connections that are used for something else.
+   */
   wouldStall({ text, commitsMidway }: Sent, reserved: number): boolean {
     if (this.#held.size === 0) return false
     // Once half of the pool is held, the other half is reserved for statements that are sure to end.
@@ -87,6 +90,7 @@ export class AbandonedStatements {
     for (const client of this.#held.keys()) this.end(client)
   }
 
+  /** Looks the held statements up in the server until none is left: soon after each new one, and then every second. */
   async #watch(): Promise<void> {
     const { clock } = this.#world
     this.#isWatching = true
@@ -128,6 +132,7 @@ export class AbandonedStatements {
     this.end(write[0])
   }
 
+  /** Closes all held connections once one has not been seen in the server for too long. See `firstUnknownMs`. */
   #giveUpUnknown(nowMs: number): void {
     if (nowMs - this.#unknownAtMs > firstUnknownMs) this.#maxUnknownMs = firstUnknownMs
     this.#unknownAtMs = nowMs

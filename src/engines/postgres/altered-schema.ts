@@ -1,10 +1,11 @@
 import { refusal } from '../../core/contracts/errors.ts'
 import { type PostgresClient, types } from './library.ts'
 import type { Place } from './place.ts'
-import { isOfServer } from './postgres-errors.ts'
+import { isServerError } from './postgres-errors.ts'
 
 /**
- * The end of a query for our views and `security definer` functions whose owner may not use the tables. It includes
+ * The `from` and `where` of a query for "orphans": our views and `security definer` functions whose owner may not use
+ * the tables. Each row has `object`, `owner`, `id` and `acl`, and `k` is the table `keys`. The query includes
  * `raise_format_level`, and the functions which that one replaces.
  */
 const orphans = ({ name, schema }: Place): string => `
@@ -22,8 +23,9 @@ const orphans = ({ name, schema }: Place): string => `
 const handOver = `format('alter %s owner to %s', object, k.relowner::regrole)`
 
 /**
- * The schema's owner may drop another role's objects, but not alter them. So it recreates them, with grants and
- * triggers.
+ * Recreates the orphans with their grants and triggers, since the schema's owner may drop another role's objects but
+ * not alter them. The numbers order the statements: drop triggers (0), views (1) and functions (2); create functions
+ * (3) and views (4); change the owner (5); restore grants (6) and triggers (7, 8).
  */
 const recreation = (place: Place): string => `do $do$ begin
   perform pg_advisory_xact_lock(hashtextextended('${place.schema}_patch', 0)), set_config('lock_timeout', '2s', true),
@@ -43,6 +45,7 @@ const recreation = (place: Place): string => `do $do$ begin
     ) steps(place, sql) order by place), '; ');
 end $do$`
 
+/** Returns `firstName`, the schema that our functions name, and `repair`, the SQL that hands the orphans over. */
 export function alterationsQuery(place: Place): string {
   const { schema } = place
   return `select substring(prosrc from '"([a-z0-9_]+)"[.]epoch') as "firstName", array_to_string(array(select ${handOver} ${orphans(place)}), '; ') as repair
@@ -77,8 +80,8 @@ export async function checkAlteredSchema(
     try {
       return void (await client.query({ text: sql, types }))
     } catch (error) {
-      // The application's own objects may depend on ours, and then only an administrator can help.
-      if (!isOfServer(error) || !['42501', '2BP01'].includes(error.code)) throw error
+      // The role lacks a privilege, or the application's objects depend on ours. Only an administrator can help.
+      if (!isServerError(error) || !['42501', '2BP01'].includes(error.code)) throw error
     }
   }
   throw denied

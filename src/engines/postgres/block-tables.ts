@@ -14,7 +14,9 @@ export interface BlockSchema extends MigrationSeries {
   readonly contents: string
   /** An option of `open` that stores these contents elsewhere. */
   readonly alternative: string
-  /** A function or procedure that older schemas lack. Writes need it to share disk syncs (`sql/shared-syncs.ts`). */
+  /**
+   * A routine that only updated ("patched") schemas have. Writes need it to share disk syncs (`sql/shared-syncs.ts`).
+   */
   readonly patchMark?: string
 }
 
@@ -42,6 +44,7 @@ export class BlockTables {
     return this.#prepared?.isPatched === true
   }
 
+  /** Whether the tables exist. If so, it also applies their due migrations. */
   async exist(): Promise<boolean> {
     if (this.identity !== undefined) return true
     const [row] = await this.run({

@@ -4,7 +4,7 @@ import { refusal } from '../../core/contracts/errors.ts'
 import { type PostgresClient, types } from './library.ts'
 import type { CheckedOptions } from './options.ts'
 import { defaultSchema, type Place, placeOf } from './place.ts'
-import { isOfServer } from './postgres-errors.ts'
+import { isServerError } from './postgres-errors.ts'
 import { ownClient } from './sql/timeline.ts'
 
 const hasTable = (schema: string, names: string): string =>
@@ -14,15 +14,18 @@ const hasStore = (schema: string): string => `${hasTable(schema, "'meta', 'keys'
 const schemasQuery = `select ${hasStore('$1')} as "hasNamed", ${hasStore(`'${defaultSchema}'`)} as "hasDefault",
   ${hasTable('$1', "'_prisma_migrations'")} > 0 as "isPrismas"`
 
-/** The default store records the schemas that its pools name, so that the same URL never begins a second store. */
+/**
+ * The default store lists in `poolSchemas` the schemas that its pools' URLs name. A client that opens such a URL
+ * itself is refused, and so never begins a second store. The list is in the store's own row of `sessions`.
+ */
 const unlisted = `client = ${ownClient} and (reply->'poolSchemas' ? $1) is not true`
 const listSchema = `update ${defaultSchema}.sessions set reply = reply ||
   jsonb_build_object('poolSchemas', coalesce(reply->'poolSchemas', '[]') || to_jsonb($1::text)) where ${unlisted}`
 const listedQuery = `select from ${defaultSchema}.sessions where client = ${ownClient} and reply->'poolSchemas' ? $1`
 
 /**
- * Resolves the `schema` parameter of a URL, which Prisma uses for the application's own tables. An existing store
- * always stays in use. Rejects with `conflict` if the choice would be a guess.
+ * Resolves the `schema` parameter of a URL, which Prisma uses for the application's own tables. `isOfPool` says that
+ * the URL is a pool's. An existing store always stays in use. Rejects with `conflict` if the choice would be a guess.
  */
 export async function chooseSchema(
   client: PostgresClient,
@@ -42,10 +45,10 @@ export async function chooseSchema(
   if (found?.hasNamed === true) return placeOf(name)
   if (name === 'public') return placeOf(defaultSchema)
   if (found?.hasDefault === true) {
-    const asking = client.query({ text: isOfPool ? listSchema : listedQuery, values: [name], types })
-    const listed = await asking.catch((error: unknown) => {
+    const query = client.query({ text: isOfPool ? listSchema : listedQuery, values: [name], types })
+    const listed = await query.catch((error: unknown) => {
       // The role may be read-only, or the default store may be another application's.
-      if (!isOfServer(error)) throw error
+      if (!isServerError(error)) throw error
     })
     if (isOfPool) return placeOf(defaultSchema)
     if (listed?.rows.length === 1)

@@ -23,6 +23,7 @@ export function commandBatches(
   const session = new ClientSession(random)
   /** Returns a builder for calls of `routine`. `parameters` follow the client's id and the batch's number. */
   const callBuilder = (label: string, routine: string, parameters: string) => {
+    // The parameter after the id, the number and `parameters` is the client's former id.
     const retired = `$${parameters.split(',').length + 3}`
     const name = `althing_${label}${sharesSyncs ? '+' : '_'}${schema}`
     const text = sharesSyncs
@@ -43,12 +44,11 @@ export function commandBatches(
       session.sending()
       const only = commands.length === 1 ? commands[0] : undefined
       if (only !== undefined && isPut(only)) return putOne(number, only.key, only.value)
-      if (commands.every(isPut))
-        return putMany(
-          number,
-          commands.map(({ key }) => key),
-          commands.map(({ value }) => value),
-        )
+      if (commands.every(isPut)) {
+        const keys = commands.map(({ key }) => key)
+        const values = commands.map(({ value }) => value)
+        return putMany(number, keys, values)
+      }
       const plain = hasPlainTxn && !isRepeat && typeof only === 'object' ? plainTxnValues(only) : undefined
       if (plain !== undefined) return applyPlain(number, ...plain)
       return apply(number, `[${commands.map(jsonOf).join(',')}]`, storeLimits.rangeReplyBytesMax)

@@ -1,8 +1,8 @@
 // Encodes the store's commands as the JSON that the functions in `sql/` take, and decodes their replies.
-import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
+import { asBuffer, type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
 import type { Compare, KeyValue, Operation, OperationReply, TxnReply } from '../../core/contracts/store.ts'
 import type { TxnMutation } from '../../core/model/txn.ts'
-import type { StoreMutation } from '../../core/model/types.ts'
+import type { ServerMutation } from '../polling/server.ts'
 import { boundsOf, bufferOf } from './key-bounds.ts'
 
 /** An encoded command: JSON text, a simple put, or another transaction. It shares no buffer with the caller. */
@@ -31,9 +31,7 @@ export interface OperationJson {
   readonly [option: string]: unknown
 }
 
-type CommandMutation = Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>
-
-export function commandOf(mutation: CommandMutation): Command {
+export function commandOf(mutation: ServerMutation): Command {
   if (mutation.type !== 'txn') return JSON.stringify(mutation)
   const put = lonePut(mutation)
   return put === undefined ? txnJson(mutation) : { key: bufferOf(put.key), value: Buffer.from(put.value) }
@@ -171,5 +169,5 @@ export function hexOf(bytes: ByteString): string {
 }
 
 function hexOfBytes(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')
+  return asBuffer(bytes).toString('hex')
 }

@@ -45,7 +45,11 @@ export function spansOf(ranges: readonly KeyRange[]): readonly Span[] {
     : [{ from: (spans[0] as Span).from, end: (spans.at(-1) as Span).end }]
 }
 
-/** Reads the spans' events after `after`, by revision and key. With `only`, it reads all events of that revision. */
+/**
+ * Reads the spans' events after `after`, by revision and key. With `only`, it reads all events of that revision. The
+ * parameters are the revision ($1), the spans' bounds ($2), the most events ($3) and the most bytes ($4). Each row
+ * also has the store's revisions, and `available`: how many events matched before the limit on bytes.
+ */
 export function historyStatement(
   { schema }: Place,
   spans: readonly Span[],
@@ -57,7 +61,7 @@ export function historyStatement(
   // Without an upper bound the planner may expect a third of the table, and scan all of it.
   const which = only === undefined ? 'h.revision > $1 and h.revision <= m.revision' : 'h.revision = $1'
   const bounds = only === undefined ? [maxEvents + 1, maxBytes] : [null, Number.MAX_SAFE_INTEGER]
-  const before = previous
+  const previousJoin = previous
     ? `left join lateral (
   select o.value as old_value, o.create_revision as old_create, o.revision as old_mod, o.version as old_version, o.lease as old_lease
   from ${schema}.history o where o.key = e.key and o.revision < e.revision order by o.revision desc limit 1
@@ -75,7 +79,7 @@ left join lateral (
     ) f
   ) measured where before < $4
 ) e on true
-${before}
+${previousJoin}
 order by e.revision, e.key`,
     values: [only ?? after, edges, ...bounds, ...shared],
   }
@@ -88,13 +92,13 @@ export function readHistoryStatement(
   { after, previous, isFlushed }: HistoryOptions,
 ): Statement {
   const { array, edges, shared } = spanArguments(spans, '$4')
-  const moment = isFlushed
+  const metaSource = isFlushed
     ? `(select case when m.revision = n then n else ${schema}.await_flush(m.revision, n, ${array}) end as revision, m.compact_revision
 from ${metaRow(schema, true)}, ${schema}.newest_revision() n) m`
     : metaRow(schema, false)
   return {
     name: `althing_log${shared.length}${isFlushed ? '+' : '-'}${schema}`,
-    text: `select ${revisionColumns(schema)}, e.* from ${moment}
+    text: `select ${revisionColumns(schema)}, e.* from ${metaSource}
 left join ${schema}.read_history($1, ${array}, ${maxEvents + 1}, ${maxBytes}, $3) e on e.revision <= m.revision order by e.revision, e.key`,
     values: [after, edges, previous, ...shared],
   }
@@ -125,15 +129,15 @@ export function historyPageOf(
   rows: readonly Row[],
 ): { readonly page: HistoryPage } | { readonly cutRevision: number } {
   const first = rows[0] as Row
-  const moment = revisionsOf(first)
+  const revisions = revisionsOf(first)
   const found = rows.filter((row) => Buffer.isBuffer(row.key))
   const available = found.length === 0 ? 0 : Number(first.available ?? rows.length)
   const isCut = found.length > maxEvents || found.length < available
-  if (!isCut) return { page: { ...moment, upTo: moment.newest, events: found.map(eventOf) } }
+  if (!isCut) return { page: { ...revisions, upTo: revisions.newest, events: found.map(eventOf) } }
   const cutRevision = Number(found.at(-1)?.revision)
   const whole = found.filter((row) => Number(row.revision) < cutRevision)
   if (whole.length === 0) return { cutRevision }
-  return { page: { ...moment, upTo: cutRevision - 1, events: whole.map(eventOf) } }
+  return { page: { ...revisions, upTo: cutRevision - 1, events: whole.map(eventOf) } }
 }
 
 /** Decodes the rows of a statement with `only`. */

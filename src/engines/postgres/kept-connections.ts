@@ -36,6 +36,7 @@ export class KeptConnections {
 
   /** Takes a connection, and listens for its errors until it is released. An unheard error would end the process. */
   async take(connect: () => Promise<PostgresClient>, series?: object): Promise<PostgresClient> {
+    // Prefer a connection that last ran this series of statements. Otherwise -1 takes the top of the stack.
     const at = series === undefined ? -1 : this.#idle.findLastIndex((each) => each.series === series)
     const [idle] = this.#idle.splice(at, 1)
     if (idle !== undefined) {
@@ -55,15 +56,9 @@ export class KeptConnections {
     const kept = this.#taken.get(client)
     if (kept === undefined) return
     this.#taken.delete(client)
-    if (error !== undefined) {
-      client.release(error)
-      return
-    }
+    if (error !== undefined) return client.release(error)
     const mayKeep = !this.#isClosed && this.#pool.waitingCount === 0 && !('isLent' in client)
-    if (!mayKeep) {
-      this.#giveBack(kept)
-      return
-    }
+    if (!mayKeep) return this.#giveBack(kept)
     kept.idleSinceMs = this.#world.clock.monotonicMs()
     this.#idle.push(kept)
     this.#sweep ??= this.#world.timers.after(keptMs, () => this.#giveBackOld())
@@ -112,7 +107,7 @@ export class KeptConnections {
  * idle, or before its caller has received it. Returns a function that removes the listeners.
  */
 export function outliveBrokenConnections(pool: PostgresPool, onBroken: (error: Error) => void): () => void {
-  const onConnect = (client: PostgresClient): void => void client.on('error', ignore)
+  const onConnect = (client: PostgresClient): void => void client.on('error', () => {})
   pool.on('error', onBroken)
   pool.on('connect', onConnect)
   return () => {
@@ -130,5 +125,3 @@ export function noConnection({ waitingCount = 0, options }: PostgresPool, waited
     : "; set the pool's connectionTimeoutMillis to free connection attempts that hang"
   return `no connection within ${Math.round(waitedMs)} ms${cause}${hint}`
 }
-
-function ignore(): void {}

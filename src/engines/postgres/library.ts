@@ -64,18 +64,14 @@ interface Library {
 
 /** Loads `pg`. Rejects with `not-found` and installation advice if it is missing. */
 export async function loadPostgresLibrary(): Promise<Library> {
-  return await loadOptionalPackage<Library>(
-    'pg',
-    '8.23.1',
-    'the PostgreSQL engine',
-    async () => (await import('pg')) as unknown as Library,
-  )
+  return await loadOptionalPackage<Library>('pg', '8.23.1', 'the PostgreSQL engine', () => import('pg'))
 }
 
 export function processIdOf(client: PostgresClient): number | undefined {
   return (client as { readonly processID?: number }).processID
 }
 
+// PostgreSQL's type ids (OIDs).
 const boolean = 16
 const bytes = 17
 const integers: readonly number[] = [20, 21, 23]

@@ -27,7 +27,9 @@ export class ListeningConnection {
   readonly #subscribers = new Set<Subscriber>()
   #client: PostgresClient | undefined
   #connecting: Timer | undefined
+  /** The end of the queue in which `listen`, `unlisten` and loans take turns on the connection. */
   #queueTail: Promise<void>
+  /** The callers that wait to borrow this connection for a statement, because the pool is full. */
   readonly #borrowers = new Set<(client: PostgresClient) => void>()
   #lent: LentClient | undefined
   #endLoan: (() => void) | undefined

@@ -1,11 +1,11 @@
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Logger } from '../../core/contracts/world.ts'
-import { type PostgresClient, types } from './library.ts'
+import { type PostgresClient, type Row, types } from './library.ts'
 import { beginCreation, levelVersionBase, type MigrationSeries, transactionsOf } from './migration-sql.ts'
 import { storeSchema } from './migrations.ts'
 import type { CheckedOptions } from './options.ts'
 import type { Place } from './place.ts'
-import { isOfServer } from './postgres-errors.ts'
+import { isServerError } from './postgres-errors.ts'
 import { hasSharedSyncs } from './sql/shared-syncs.ts'
 import { newestFormatLevel } from '../../core/contracts/format-level.ts'
 
@@ -15,17 +15,21 @@ const duplicates: readonly unknown[] = ['42P07', '42710', '42723']
 /** The SQLSTATEs of a lock timeout and a deadlock. */
 const lockFailures: readonly unknown[] = ['55P03', '40P01']
 const updateAttempts = 2
+/** Our tables of migrations have `version`, `name` and `applied_at`. */
+const ownColumnCount = 3
 
 interface TableState {
   readonly hasTable: boolean
+  /** Whether the store has the update that adds flush marks (`sql/flush-marks.ts`). */
   readonly hasMarks: boolean
 }
 
 type Options = Pick<CheckedOptions, 'place' | 'mayMigrate' | 'migration'> & { readonly logger: Logger }
 
 /**
- * Applies the due migrations. Any number of processes may do so at once. Rejects with `incompatible-peer` if the
- * tables belong to a newer Althing, or are missing and may not be created.
+ * Applies the due migrations: first those that create tables, and then the optional updates. Any number of processes
+ * may do so at once. Rejects with `incompatible-peer` if the tables belong to a newer Althing, or are missing and may
+ * not be created.
  */
 export async function migrate(
   client: PostgresClient,
@@ -45,8 +49,9 @@ export async function migrate(
   try {
     if (version < newest) await create(client, series, place)
   } catch (error) {
-    if (isOfServer(error) && duplicates.includes(error.code)) throw nameTaken(place, error.message)
-    if (isUsable && isOfServer(error) && [insufficientPrivilege, ...lockFailures].includes(error.code)) return
+    if (isServerError(error) && duplicates.includes(error.code)) throw nameTaken(place, error.message)
+    if (isUsable && isServerError(error) && [insufficientPrivilege, ...lockFailures].includes(error.code))
+      return
     throw error
   }
   // A new table stops a logical subscriber that lacks it, which also stops replicating the application's tables.
@@ -77,6 +82,7 @@ export async function pendingCreation(
   return version < newest ? beginCreation(place, series.table) + transactions.join('\n') : ''
 }
 
+/** A query for the recorded version, and for one column per migration that says whether it is applied. */
 export function planQuery(place: Place, { table, migrations }: MigrationSeries, hasTable: boolean): string {
   const all = migrations(place)
   const columns = all.map(({ isApplied }, i) => `${isApplied ?? `${i} < recorded`} as "${i}"`)
@@ -123,10 +129,8 @@ async function update(
 ): Promise<void> {
   const { place, migration, logger } = options
   const isOwner = `(select pg_has_role(relowner, 'usage') from pg_class where oid = '${place.schema}.${series.table}'::regclass)`
-  if (
-    !(await holds(client, `${isOwner} and current_setting('transaction_read_only') = 'off' and ${condition}`))
-  )
-    return
+  const mayUpdate = `${isOwner} and current_setting('transaction_read_only') = 'off' and ${condition}`
+  if ((await run(client, `select ${mayUpdate} as holds`))[0]?.holds !== true) return
   // A missing standby must not block readers. The next write waits for these commits too.
   const settings = `set local statement_timeout = 0; set local lock_timeout = '10s'; set local synchronous_commit = local;`
   for (let attempt = 0; attempt < updateAttempts; attempt++) {
@@ -135,7 +139,7 @@ async function update(
         await run(client, settings + text)
       return
     } catch (error) {
-      if (!isOfServer(error)) throw error
+      if (!isServerError(error)) throw error
       if (lockFailures.includes(error.code)) continue
       const advice = 'give all its tables one owner, and run `migratePostgres` as an administrator'
       return logger.log('warn', `could not update the schema ${place.name}`, { error: error.message, advice })
@@ -143,9 +147,6 @@ async function update(
   }
   if (migration !== undefined) migration.wasBlocked = true
 }
-
-const holds = async (client: PostgresClient, condition: string): Promise<boolean> =>
-  (await run(client, `select ${condition} as holds`))[0]?.holds === true
 
 export function tableQuery(place: Place, table: string): string {
   return `select ${hasSharedSyncs(place.schema)} as marks, count(*) as columns, count(*) filter (
@@ -157,14 +158,12 @@ export function tableQuery(place: Place, table: string): string {
 async function inspectTable(client: PostgresClient, place: Place, table: string): Promise<TableState> {
   const [row] = await run(client, tableQuery(place, table))
   const hasTable = row?.columns !== 0
-  if (hasTable && row?.ours !== 3) throw nameTaken(place, `the table ${table} belongs to another program`)
+  if (hasTable && row?.ours !== ownColumnCount)
+    throw nameTaken(place, `the table ${table} belongs to another program`)
   return { hasTable, hasMarks: row?.marks === true }
 }
 
-async function run(
-  client: PostgresClient,
-  text: string,
-): Promise<readonly Readonly<Record<string, unknown>>[]> {
+async function run(client: PostgresClient, text: string): Promise<readonly Row[]> {
   const { rows } = await client.query({ text, types })
   // A text with several statements gives a list of results, which has no `rows`.
   return rows ?? []

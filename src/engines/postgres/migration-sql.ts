@@ -12,10 +12,7 @@ export const levelVersionBase = 1_000
 export interface Migration {
   readonly name: string
   readonly sql: string
-  /**
-   * A SQL condition that detects the migration. Only those without one are recorded, as clients refuse unknown
-   * versions.
-   */
+  /** A SQL condition that detects the migration. It is then not recorded, since clients refuse unknown versions. */
   readonly isApplied?: string
   /** Set if running clients must not see this migration without the next one. */
   readonly commitsWithNext?: true
@@ -72,6 +69,7 @@ export function transactionsOf(
   const transactions: string[] = []
   const isNew = isDue[0] === true
   let text = ''
+  // True while `text` changes tables, and must wait for the migration that installs their functions.
   let lacksFunctions = false
   for (const [i, migration] of migrations.entries()) {
     const { name, sql, isApplied, installsFunctions, commitsWithNext } = migration

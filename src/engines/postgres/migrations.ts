@@ -18,7 +18,10 @@ import { viewGrants } from './sql/view-grants.ts'
 import { watchedSpans } from './sql/watched-spans.ts'
 import { writing } from './sql/writing.ts'
 
-/** Once the job tables exist, the queues define these three functions: see their `store-keys.ts`. */
+/**
+ * Installs the three functions that the queues redefine once their tables exist (see their `store-keys.ts`). In that
+ * case, it only updates the store's own part, `apply_commands`.
+ */
 const unlessJobs = (schema: string, channel: string): string => `
 if ${hasFunction(schema, 'apply_commands')} then ${applying(schema, channel, 'apply_commands')}
 else ${applying(schema, channel, 'apply_batch')}${comparesHold(schema)}${rangeReply(schema)}

@@ -13,18 +13,14 @@ const maxPartBytes = 5_900
  * - `0.0 TWVzc2FnZSAw` is the first part of the first message.
  * - `0.1!IGFuZCBpdHMgZW5k` is its last part.
  */
-export function notifyingBatches({
-  broadcasts,
-}: Place): Batches<Outgoing, unknown, Statement, readonly Row[]> {
+export function notifyingBatches(place: Place): Batches<Outgoing, unknown, Statement, readonly Row[]> {
   return {
     bytesOf: ({ bytes }) => bytes.length,
     callOf: (messages) => {
-      const rows = messages.flatMap(({ bytes, to }, number) =>
-        partsOf(bytes, number).map((part) => ({
-          channel: to === undefined ? broadcasts : channelOf(to),
-          part,
-        })),
-      )
+      const rows = messages.flatMap(({ bytes, to }, number) => {
+        const channel = to === undefined ? place.broadcasts : channelOf(to)
+        return partsOf(bytes, number).map((part) => ({ channel, part }))
+      })
       return {
         text: 'select pg_notify(channel, part) from unnest($1::text[], $2::text[]) as sent (channel, part)',
         values: [rows.map(({ channel }) => channel), rows.map(({ part }) => part)],

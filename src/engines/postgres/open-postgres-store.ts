@@ -3,7 +3,7 @@ import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Store } from '../../core/contracts/store.ts'
-import { settledWithin, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
+import { settledWithin, WaitLimit } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import { closedError } from '../../cluster/store/command-store.ts'
@@ -29,7 +29,7 @@ import {
 import type { Place } from './place.ts'
 import { PostgresCommands } from './postgres-commands.ts'
 import { PostgresConnection } from './postgres-connection.ts'
-import { isOfPooler, postgresError, standbyError } from './postgres-errors.ts'
+import { isPoolerRefusal, postgresError, standbyError } from './postgres-errors.ts'
 import { postgresRenewal } from './renewal-thread.ts'
 import { asynchronousStandby, capabilitiesOf, replicationQuery, settingsQuery } from './server-settings.ts'
 import { warnOfSettings } from './setting-warnings.ts'
@@ -219,9 +219,7 @@ function formatControl(
   return { runFormat, beginAtNewestLevel: async () => await (await runFormat()).beginIfNew() }
 }
 
-/**
- * Creates the blocks' tables now, as the application's transactions may later hold every connection. Ignores errors.
- */
+/** Creates the blocks' tables now, as the application's transactions may later fill the pool. Ignores errors. */
 async function prepareBlocks(
   openers: readonly (() => Promise<{ close(): Promise<void> }> | undefined)[],
 ): Promise<void> {
@@ -281,7 +279,7 @@ async function withPoolerFallback<T>(
   try {
     return await open(checkOptions(options))
   } catch (error) {
-    if (options.pool !== undefined || !isOfPooler(error)) throw error
+    if (options.pool !== undefined || !isPoolerRefusal(error)) throw error
     return await open(checkOptions(options, true))
   }
 }
@@ -357,7 +355,7 @@ async function connectWithin(
     refusal('overloaded', noConnection(pool, limitMs)),
   )
   try {
-    return await untilAborted(connecting, limit.signal, ({ reason }) => reason)
+    return await limit.race(connecting)
   } catch (error) {
     connecting.then((late) => late.release()).catch(() => {})
     throw error
@@ -366,6 +364,7 @@ async function connectWithin(
   }
 }
 
+/** Runs `work` on one pooled connection, after checking that it leads to a live primary. */
 async function withClient<T>(
   world: World,
   pool: PostgresPool,
@@ -385,7 +384,7 @@ async function withClient<T>(
   client.on('error', broken)
   try {
     // A migration may take long, but this first query finds a connection that died in the pool.
-    const settings = await untilAborted(settingsOf(client), limit.signal, ({ reason }) => reason)
+    const settings = await limit.race(settingsOf(client))
     return await work(client, settings, checked.place)
   } catch (error) {
     problem = error

@@ -26,9 +26,7 @@ export interface PostgresStoreOptions extends PollingOptions {
    * Default: the `schema` in the URL or `connectionString`, unless that is `public`; otherwise `althing`.
    */
   readonly schema?: string
-  /**
-   * Whether to create or upgrade the tables on opening. If false, run `migratePostgres` first. Default: true.
-   */
+  /** Whether to create or upgrade the tables on opening. If false, run `migratePostgres` first. Default: true. */
   readonly migrate?: boolean
   /**
    * The most connections to use, from 3 to 100. Lease renewals count too. The URL can also set it.

@@ -174,16 +174,14 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     return wholeRevisionOf(await this.#run(attempt, statement), only)
   }
 
+  /** Sweeps expired leases, unless a shared poll has just found nothing to do. */
   async endLeases(attempt: Attempt): Promise<number | undefined> {
     if (this.#features.poll?.isQuiet === true) return undefined
     if (this.#sharesSyncs) {
       const { schema } = this.#place
       const text = `call ${schema}.late_sweep(${leasesPerSweep}, $1, null)`
-      const [row] = await this.#run(attempt, {
-        name: `althing_sweep_${schema}`,
-        text,
-        values: [this.#sweptAt],
-      })
+      const name = `althing_sweep_${schema}`
+      const [row] = await this.#run(attempt, { name, text, values: [this.#sweptAt] })
       const [nextMs, newest] = JSON.parse(row?.reply as string) as [number | null, number]
       this.#sweptAt = newest
       return nextMs ?? undefined

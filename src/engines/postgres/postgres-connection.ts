@@ -9,7 +9,7 @@ import { type PostgresClient, type PostgresPool, type Row, types } from './libra
 import { ListeningConnection } from './listening-connection.ts'
 import { channelOf, MessageReader } from './notified-messages.ts'
 import type { Place } from './place.ts'
-import { isOfNames, isOfServer, postgresError, standbyError } from './postgres-errors.ts'
+import { isPreparedStatementError, isServerError, postgresError, standbyError } from './postgres-errors.ts'
 import { Timeline } from './timeline.ts'
 import type { StoreHealth } from '../../core/contracts/store-health.ts'
 
@@ -49,7 +49,10 @@ interface Progress {
   isAbandoned: boolean
 }
 
-/** A placeholder for the statement of `Timeline.adopt`. It matches no text in the server, so it is never cancelled. */
+/**
+ * Stands for the statement of `Timeline.adopt`, which records a failover. No text in the server matches it, so it is
+ * never cancelled.
+ */
 const adoption: Statement = { text: 'the adoption of a timeline' }
 
 const defaultPoolSize = 10
@@ -104,9 +107,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
       : pool.connect()
   }
 
-  /**
-   * Runs a statement on a pooled connection. Waiting for a connection counts towards the attempt's timeout.
-   */
+  /** Runs a statement on a pooled connection. Waiting for a connection counts towards the attempt's timeout. */
   async run(compose: () => Statement, attempt: Attempt): Promise<readonly Row[]> {
     const { limitMs } = attempt
     const progress: Progress = { hasTimedOut: false, isAbandoned: false }
@@ -120,18 +121,17 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
       )
     })
     try {
-      return await this.#runOn(
-        await this.#kept.take(this.connect, attempt.series),
-        compose,
-        attempt,
-        progress,
-      )
+      const client = await this.#kept.take(this.connect, attempt.series)
+      return await this.#runOn(client, compose, attempt, progress)
     } finally {
       timer.cancel()
     }
   }
 
-  /** Rejects with `unavailable` if the server is a standby, whose answer may be stale. */
+  /**
+   * Runs the statement on this connection, and then returns that to the pool. If the statement may still be running,
+   * `AbandonedStatements` holds the connection instead. Rejects with `unavailable` if the server is a standby.
+   */
   async #runOn(
     client: PostgresClient,
     compose: () => Statement,
@@ -139,6 +139,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     progress: Progress,
   ): Promise<readonly Row[]> {
     const sentMs = this.#options.world.clock.monotonicMs()
+    // Set if the connection must be closed instead of reused.
     let problem: Error | undefined
     let statement = adoption
     let isStillRunning = false
@@ -148,16 +149,17 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     }
     try {
       if (this.timeline.isDue && !progress.isAbandoned)
-        await uninstrumented(() => this.timeline.adopt(client)).catch((error: Error) =>
-          Promise.reject((problem = error)),
-        )
+        await uninstrumented(() => this.timeline.adopt(client)).catch((error: Error) => {
+          problem = error
+          throw error
+        })
       statement = attempt.send(() => this.#unlessStalled(compose()))
       return await uninstrumented(() => this.#query(client, statement))
     } catch (error) {
-      if (isOfNames(error)) this.#usesNames = false
+      if (isPreparedStatementError(error)) this.#usesNames = false
       isStillRunning = isQueryTimeout(error)
       if (statement !== adoption && !progress.isAbandoned)
-        problem = isOfServer(error) ? await probeAfterError(client, attempt, error) : (error as Error)
+        problem = isServerError(error) ? await probeAfterError(client, attempt, error) : (error as Error)
       const { commitsMidway = false } = statement
       if (commitsMidway === true || (commitsMidway && commitsMidway(error))) attempt.wasSent = true
       throw problem ?? error
@@ -171,6 +173,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     }
   }
 
+  /** Throws if an abandoned write still waits for the standby, and this statement would only queue behind it. */
   #unlessStalled(statement: Statement): Statement {
     // In the store's own small pool, a listener for broadcasts takes up one connection.
     const reserved = this.#options.hasBudget === true && this.#broadcasts?.isOver === false ? 1 : 0
@@ -190,10 +193,8 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     }
     client.on('notice', onNotice)
     try {
-      const rows = await this.timeline.query(
-        client,
-        this.#usesNames ? statement : { ...statement, name: undefined },
-      )
+      const sent = this.#usesNames ? statement : { ...statement, name: undefined }
+      const rows = await this.timeline.query(client, sent)
       if (isReplicated) return rows
     } finally {
       client.removeListener('notice', onNotice)

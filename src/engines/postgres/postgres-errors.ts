@@ -14,7 +14,7 @@ const codes: Readonly<Record<string, ErrorCode>> = {
   // idle_in_transaction_session_timeout and transaction_timeout end the session.
   '25P03': 'unavailable',
   '25P04': 'unavailable',
-  // See `isOfNames`.
+  // See `isPreparedStatementError`.
   '26000': 'unavailable',
   '42P05': 'unavailable',
   // `pg_restore` has not built the indexes yet.
@@ -43,17 +43,17 @@ const codesByText: readonly (readonly [RegExp, ErrorCode])[] = [
 ]
 
 /** Whether the failover check that `Timeline` adds to a statement has failed. */
-export function isOfOtherServer(error: unknown): boolean {
-  return isOfServer(error) && error.message.includes(otherServer)
+export function isFailoverGuardError(error: unknown): boolean {
+  return isServerError(error) && error.message.includes(otherServer)
 }
 
-export function isOfMissingTable(error: unknown): boolean {
-  return isOfServer(error) && codes[error.code] === 'not-found'
+export function isMissingTableError(error: unknown): boolean {
+  return isServerError(error) && codes[error.code] === 'not-found'
 }
 
 export function postgresError(error: unknown): AlthingError {
   const message = withCertificateHint(errorText(error), 'postgres')
-  if (!isOfServer(error))
+  if (!isServerError(error))
     return new AlthingError('unavailable', `PostgreSQL cannot be reached: ${message}`, { cause: error })
   const { code: state } = error
   const byText = codesByText.find(([pattern]) => pattern.test(message))?.[1]
@@ -70,25 +70,19 @@ export function postgresError(error: unknown): AlthingError {
  * The proxies of Neon and Supabase refuse with `XX000` while they are full or a server starts. PostgreSQL's own
  * internal errors have that code too, but they name the routine that raised them.
  */
-function proxyCode({
-  code,
-  routine,
-}: {
-  readonly code: string
-  readonly routine?: string
-}): ErrorCode | undefined {
+function proxyCode({ code, routine }: { code: string; routine?: string }): ErrorCode | undefined {
   return code === 'XX000' && routine === undefined ? 'unavailable' : undefined
 }
 
 /** Whether the error came from the server, and not from `pg` or the system. The text of `severity` is localized. */
-export function isOfServer(error: unknown): error is Error & { readonly code: string } {
+export function isServerError(error: unknown): error is Error & { readonly code: string } {
   const { code, severity } = error as { readonly code?: unknown; readonly severity?: unknown }
   return typeof code === 'string' && typeof severity === 'string'
 }
 
 /** Whether a procedure may have failed after its first commit. The error's context names the running functions. */
 export function mayHaveCommitted(error: unknown): boolean {
-  if (!isOfServer(error)) return true
+  if (!isServerError(error)) return true
   const { where } = error as { readonly where?: string }
   // Without a context, only errors in the call itself are known to precede it.
   if (where === undefined) return !/^(22|26|3F|42)/.test(error.code)
@@ -96,7 +90,7 @@ export function mayHaveCommitted(error: unknown): boolean {
 }
 
 /** Whether PgBouncer (`08P01`) or Amazon's RDS Proxy (`0A000`) has refused a connection's settings. */
-export function isOfPooler(error: unknown): boolean {
+export function isPoolerRefusal(error: unknown): boolean {
   return (
     isAlthingError(error, 'incompatible-peer') &&
     ['08P01', '0A000'].includes(String(error.details?.['sqlState']))
@@ -104,8 +98,8 @@ export function isOfPooler(error: unknown): boolean {
 }
 
 /** Whether a prepared statement is missing or already exists, because a pooler switches sessions. */
-export function isOfNames(error: unknown): boolean {
-  return isOfServer(error) && ['26000', '42P05'].includes(error.code)
+export function isPreparedStatementError(error: unknown): boolean {
+  return isServerError(error) && ['26000', '42P05'].includes(error.code)
 }
 
 /** The error for a standby, or a former primary that is now read-only. Its data may be stale. */

@@ -30,6 +30,7 @@ export class PostgresNotices implements ChangeNotices {
   }
 
   listen(events: ListenerEvents): () => void {
+    // The caller is told `listening` once both channels are subscribed, and again when the common one is unmuted.
     let mute: ((isMuted: boolean) => void) | undefined
     const stopCommon = this.#connection.listen('changes', {
       listening: (given) => {
@@ -58,25 +59,26 @@ export class PostgresNotices implements ChangeNotices {
   follow(ranges: readonly KeyRange[]): Promise<void> | undefined {
     const nowMs = this.#calls.world.clock.monotonicMs()
     if (nowMs >= this.#renewAtMs) this.#spans.clear()
-    const isWhole = this.#spans.isEmpty
+    const replacesAll = this.#spans.isEmpty
     const change = this.#spans.update(ranges.flatMap(spanLiterals), nowMs)
     if (change === undefined) return undefined
-    if (isWhole) this.#renewAtMs = nowMs + spanTtlMs / 2
+    if (replacesAll) this.#renewAtMs = nowMs + spanTtlMs / 2
     const { schema } = this.#place
     const statement = {
       name: `althing_spans_${schema}`,
       text: `select ${schema}.watch_spans($1, $2, $3)`,
-      values: [this.#channel, change.added, isWhole ? null : change.dropped],
+      values: [this.#channel, change.added, replacesAll ? null : change.dropped],
     }
-    return this.#calls
-      .run(() => statement, this.#calls.attempt())
-      .then(
-        () => {},
-        (error: unknown) => {
-          this.#spans.clear()
-          throw error
-        },
-      )
+    return this.#register(statement)
+  }
+
+  async #register(statement: Statement): Promise<void> {
+    try {
+      await this.#calls.run(() => statement, this.#calls.attempt())
+    } catch (error) {
+      this.#spans.clear()
+      throw error
+    }
   }
 }
 

@@ -8,7 +8,7 @@ import { planQuery, tableQuery } from './migrate.ts'
 import { storeSchema } from './migrations.ts'
 import { grantsQuery } from './missing-grants.ts'
 import type { Place } from './place.ts'
-import { isOfServer } from './postgres-errors.ts'
+import { isServerError } from './postgres-errors.ts'
 import { featuresQuery } from './schema-features.ts'
 import { replicationQuery } from './server-settings.ts'
 
@@ -39,7 +39,7 @@ export async function prefetchChecks(client: PostgresClient, place: Place): Prom
   try {
     row = (await client.query({ text, types })).rows[0] as Row
   } catch (error) {
-    if (isOfServer(error)) return { client }
+    if (isServerError(error)) return { client }
     throw error
   }
   const known = new Map(queries.map((each, i) => [each, row[i] as Row[]]))

@@ -14,7 +14,10 @@ import { metaRow } from './sql/tables.ts'
 const head = 'm.revision as newest, m.compact_revision as compacted'
 const columns = 'key, value, create_revision, mod_revision, version, lease'
 
-/** Reads a range's keys, their count and the revision. `maxBytes` limits the keys and values of the reply. */
+/**
+ * Reads a range's keys, their count and the revision. `maxBytes` limits the keys and values of the reply. It uses the
+ * best function that the schema has, and else plain SQL. `isFlushed` reads only up to the newest durable revision.
+ */
 export function rangeStatement(
   { schema }: Place,
   request: RangeRequest,
@@ -61,6 +64,7 @@ function olderKeys(schema: string): string {
   ) newest_then where version > 0`
 }
 
+/** The query for a page of `source`. The limits on keys and bytes are the two parameters after the first `bound`. */
 function shownKeys(meta: string, source: string, request: RangeRequest, bound: number): string {
   const order = request.order === 'descending' ? 'key desc' : 'key'
   const value = request.keysOnly === true ? `''::bytea` : 'value'

@@ -28,10 +28,7 @@ async function connectLeaseStore(
 ): Promise<LeaseCalls> {
   const { source, place, timeoutMs, usesNames } = engine
   Object.assign((await loadPostgresLibrary()).defaults, engine.defaults)
-  const pool = await openPool({
-    ...source,
-    config: { ...source.config, max: 1 },
-  })
+  const pool = await openPool({ ...source, config: { ...source.config, max: 1 } })
   outliveBrokenConnections(pool, () => {})
   const connection = new PostgresConnection({ world, pool, place, usesNames, release: () => pool.end() })
   const calls = new Calls(world, connection, timeoutMs)

@@ -35,13 +35,15 @@ export class SharedPoll {
     return wantedMs < tickMs ? wantedMs : untilTickMs(this.#calls.world.clock, tickMs)
   }
 
-  /** Calls a read-only function, in one attempt. */
+  /** Calls a read-only function, in one attempt. Each call becomes a column, and the first sends the statement. */
   async call(name: string, values: readonly unknown[]): Promise<unknown> {
     const next = (this.#next ??= { columns: [], values: [], rows: createDeferred() })
-    const at = next.columns.length
-    next.columns.push(`${name}(${values.map((value) => `$${next.values.push(value)}`).join()}) as "${at}"`)
+    const column = next.columns.length
+    const parameters = values.map((_, i) => `$${next.values.length + i + 1}`)
+    next.values.push(...values)
+    next.columns.push(`${name}(${parameters.join()}) as "${column}"`)
     const { timers, clock } = this.#calls.world
-    if (at === 0)
+    if (column === 0)
       timers.after(gatherMs, () => {
         this.#next = undefined
         const statement = { text: `select ${next.columns.join()}, ${this.#isQuiet}`, values: next.values }
@@ -50,6 +52,6 @@ export class SharedPoll {
     const askedMs = clock.monotonicMs()
     const [row] = await next.rows.promise
     this.#quietUntilMs = row?.quiet === true ? askedMs + 1.5 * tickMs : -Infinity
-    return row?.[at]
+    return row?.[column]
   }
 }

@@ -2,11 +2,12 @@ import type { World } from '../../core/contracts/world.ts'
 import { backendMarker } from './inspect-backends.ts'
 import { type PostgresClient, processIdOf, type QueryConfig, type Row, types } from './library.ts'
 import type { Place } from './place.ts'
-import { isOfMissingTable, isOfOtherServer, otherServer } from './postgres-errors.ts'
+import { isMissingTableError, isFailoverGuardError, otherServer } from './postgres-errors.ts'
 import { adoptTimeline, currentTimeline, tableOid } from './sql/timeline.ts'
 
 /** How often the timeline is adopted again, since replication settings change without a restart. */
 const recheckMs = 30_000
+const maxRuns = 8
 const replaced =
   "the store's tables were restored or created again while this process ran: writes may be lost, and fencing tokens may have repeated"
 /** A SQL expression whose value changes when the server restarts, or the tables are replaced. */
@@ -33,7 +34,7 @@ export class Timeline {
   #server = ''
   /** Connections that need no further check. Absent behind a pooler. */
   #checked: WeakSet<PostgresClient> | undefined
-  #seen = 0
+  #seenRevision = 0
   #dueMs = -Infinity
 
   constructor(world: World, place: Place) {
@@ -56,7 +57,7 @@ export class Timeline {
 
   /** Records a revision that the server has acknowledged. */
   see(revision: number): void {
-    if (revision > this.#seen) this.#seen = revision
+    if (revision > this.#seenRevision) this.#seenRevision = revision
   }
 
   /**
@@ -64,14 +65,15 @@ export class Timeline {
    * again. This is one transaction, which completes even if the caller gives up.
    */
   async adopt(client: PostgresClient): Promise<void> {
-    const text = `set local statement_timeout = 0; ${adoptTimeline(this.#place.schema, this.#seen)};
+    const text = `set local statement_timeout = 0; ${adoptTimeline(this.#place.schema, this.#seenRevision)};
 select coalesce(current_setting('althing.timeline', true), '') as timeline, ${instanceOf(this.#place)} as instance, pg_backend_pid() as pid`
-    const results = (await client.query({ text, types })) as unknown as [unknown, unknown, { rows: [Row] }]
-    const { timeline, instance, pid } = results[2].rows[0] as {
-      timeline: string
-      instance: string
-      pid: number
-    }
+    type Results = [
+      set: unknown,
+      adopt: unknown,
+      select: { rows: [{ timeline: string; instance: string; pid: number }] },
+    ]
+    const [, , { rows }] = (await client.query({ text, types })) as unknown as Results
+    const { timeline, instance, pid } = rows[0]
     if (this.#timeline !== '' && timeline !== '' && timeline !== this.#timeline)
       this.#world.logger.log(
         'warn',
@@ -81,13 +83,14 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${in
     const [run, table] = instance.split('/') as [string, string]
     if (this.#server !== '' && !this.#server.endsWith(`/${table}`))
       this.#world.logger.log('error', replaced, { store: this.#place.name })
-    if (run !== this.runs.at(-1)) this.runs = [...this.runs.slice(-7), run]
+    if (run !== this.runs.at(-1)) this.runs = [...this.runs, run].slice(-maxRuns)
     this.#timeline = timeline
     this.#server = timeline + instance
     this.#checked = isDirect(client, pid) ? new WeakSet() : undefined
     this.#dueMs = this.#world.clock.monotonicMs() + recheckMs
   }
 
+  /** Runs a statement, guarded if need be. If it has reached another server, it adopts that one and retries once. */
   async query(client: PostgresClient, config: QueryConfig): Promise<readonly Row[]> {
     const checked = this.#checked
     try {
@@ -97,13 +100,14 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${in
       return rows
     } catch (error) {
       // A dump may be about to replace the schema under the open connections.
-      if (isOfMissingTable(error)) this.#dueMs = -Infinity
-      if (!isOfOtherServer(error)) throw error
+      if (isMissingTableError(error)) this.#dueMs = -Infinity
+      if (!isFailoverGuardError(error)) throw error
       await this.adopt(client)
       return (await client.query(this.#guarded(client, config))).rows
     }
   }
 
+  /** Wraps a statement so that it fails, before it does anything, unless the server is the adopted one. */
   #guarded(client: PostgresClient, { text, values = [], name }: QueryConfig): QueryConfig {
     const isKnown = this.#timeline !== ''
     const marker = backendMarker(`$${values.length + 2}`)
@@ -117,6 +121,7 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${in
         ? `${text.slice(0, -'null)'.length)}${guard}::text)`
         : `${text.slice(0, at)}select * from (${text.slice(at)}) guarded where (select ${guard} is null)`,
       values: [...values, this.#server, processIdOf(client) ?? 0],
+      // The two guarded texts need prepared statements of their own.
       name: name && `${name}${isKnown ? 3 : 2}`,
       types,
     }

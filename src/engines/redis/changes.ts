@@ -4,6 +4,7 @@ import type { KeyRange } from '../../core/contracts/store.ts'
 import { compacted, eventKey } from '../../core/model/key-space.ts'
 import type { Attempt } from '../polling/calls.ts'
 import type { HistoryEvent, HistoryPage, HistoryQuery } from '../polling/server.ts'
+import { flag } from './command-args.ts'
 import { versionOf } from './key-values.ts'
 import type { RunScript } from './redis-commands.ts'
 import { scripts } from './script.ts'
@@ -22,6 +23,7 @@ interface RawPage {
   readonly changes: readonly RawChange[]
 }
 
+/** `before` is the key's previous mod revision. `record` and `previous` are stored versions: see `key-values.ts`. */
 type RawChange = readonly [
   revision: number,
   isPut: number,
@@ -29,6 +31,20 @@ type RawChange = readonly [
   before: number,
   record: Buffer,
   previous: Buffer,
+]
+
+/** The reply of the script in `scripts/following.ts`. */
+type RawReply = [
+  Buffer,
+  Buffer,
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  RawChange[],
+  HistoryPage['gaps'],
 ]
 
 /** Reads the store's change log in Redis, for watches and for reads at older revisions. */
@@ -94,36 +110,19 @@ export class ChangesReader {
       String(from.position),
       String(maxEvents),
       String(maxBytes),
-      from.withValues ? '1' : '0',
-      previous ? '1' : '0',
+      flag(from.withValues),
+      flag(previous),
       ...spanArgs(ranges),
     ])
-    const [name, run, lost, newest, compactRevision, purgedRevision, upTo, cut, changes, gaps] = reply as [
-      Buffer,
-      Buffer,
-      number,
-      number,
-      number,
-      number,
-      number,
-      number,
-      RawChange[],
-      HistoryPage['gaps'],
-    ]
+    const [pageEpoch, run, lost, newest, compactRevision, purgedRevision, upTo, cut, changes, gaps] =
+      reply as RawReply
+    const lostAfter = lost === -1 ? undefined : lost
+    const revisions = { lostAfter, upTo, newest, compactRevision, purgedRevision, gaps }
     return {
       cut,
       changes,
       run: run.toString(),
-      page: {
-        epoch: name.toString(),
-        lostAfter: lost === -1 ? undefined : lost,
-        upTo,
-        newest,
-        compactRevision,
-        purgedRevision,
-        gaps,
-        events: [],
-      },
+      page: { epoch: pageEpoch.toString(), ...revisions, events: [] },
     }
   }
 }

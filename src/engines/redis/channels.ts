@@ -56,12 +56,9 @@ export class Channels {
       await link.command(command, channels)
     } catch (error) {
       // The readers' own calls report an outage.
-      if (!redisError(error).retryable)
-        reportFailure(
-          this.#world,
-          'could not subscribe to a Redis channel, so readers poll',
-          redisError(error),
-        )
+      const failure = redisError(error)
+      if (!failure.retryable)
+        reportFailure(this.#world, 'could not subscribe to a Redis channel, so readers poll', failure)
       this.#broken(link)
     }
     for (const channel of channels) this.#notify(channel)

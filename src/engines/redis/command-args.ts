@@ -2,14 +2,12 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { Compare, KeyRange, Operation, OperationReply, TxnReply } from '../../core/contracts/store.ts'
 import type { TxnMutation } from '../../core/model/txn.ts'
-import type { StoreMutation } from '../../core/model/types.ts'
+import type { ServerMutation } from '../polling/server.ts'
 import { keyValueOf, type RawKeyValue } from './key-values.ts'
 import type { RedisArgument } from './library.ts'
 
 /** Returns a flat list of arguments, with numbers as decimal text. It shares no buffer with the caller. */
-export function commandArgs(
-  mutation: Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>,
-): RedisArgument[] {
+export function commandArgs(mutation: ServerMutation): RedisArgument[] {
   switch (mutation.type) {
     case 'grantLease':
       return ['G', String(mutation.ttlMs)]
@@ -38,13 +36,8 @@ function compareArgs(compare: Compare): RedisArgument[] {
 function operationArgs(operation: Operation): RedisArgument[] {
   if (operation.op === 'put') {
     const lease = operation.lease === 'keep' ? -1 : (operation.lease ?? 0)
-    return [
-      'p',
-      bufferOf(operation.key),
-      Buffer.from(operation.value),
-      String(lease),
-      flag(operation.previous),
-    ]
+    const { key, value, previous } = operation
+    return ['p', bufferOf(key), Buffer.from(value), String(lease), flag(previous)]
   }
   const bounds = boundArgs(operation)
   if (operation.op === 'delete') return ['d', ...bounds, flag(operation.previous)]
@@ -60,7 +53,7 @@ function operationArgs(operation: Operation): RedisArgument[] {
   ]
 }
 
-/** The range's two bounds, as `ZRANGEBYLEX` takes them. */
+/** The range's two bounds, as `ZRANGEBYLEX` takes them: `[` includes a key, `(` excludes it, and `+` is no end. */
 export function boundArgs({ key, end }: KeyRange): [low: RedisArgument, high: RedisArgument] {
   if (end === null) return [argumentOf(`[${key}`), '+']
   return [argumentOf(`[${key}`), end === undefined ? argumentOf(`[${key}`) : argumentOf(`(${end}`)]

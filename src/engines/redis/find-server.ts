@@ -2,7 +2,7 @@ import { type AlthingError, invalidArgument } from '../../core/contracts/errors.
 import type { World } from '../../core/contracts/world.ts'
 import { untilReady } from '../until-ready.ts'
 import { type ClientFactory, factoryOfClient, factoryOfOptions, type RedisOptions } from './library.ts'
-import { Link } from './link.ts'
+import { withLink } from './link.ts'
 import type { CheckedOptions } from './options.ts'
 import { redisError } from './redis-errors.ts'
 import { assertFit, type KnownSetUp, readSettings, type ServerSettings } from './server-settings.ts'
@@ -22,7 +22,7 @@ export async function findServer(world: World, options: CheckedOptions): Promise
   const connectMs = Math.max(100, Math.round(timeoutMs / 2))
   const primaryOf = (factory: ClientFactory): Promise<FoundServer> =>
     untilReady(world, timeoutMs, redisError, async () => {
-      const settings = await settingsOf(world, factory, connectMs)
+      const settings = await withLink(world, factory(), connectMs, readSettings)
       assertFit(settings)
       return { factory, settings, mayFailOver, statedSyncedAlone }
     })
@@ -40,17 +40,10 @@ export async function findServer(world: World, options: CheckedOptions): Promise
     ),
   )
   if (settings.mode === 'sentinel') {
-    const { tls } = config
-    // The primary's certificate does not have the Sentinel's name.
-    const tlsForAnyHost = options.seeds === undefined ? tls : {}
     const name = primaryName(options.master, settings.monitored ?? [])
-    const secured = tls !== undefined && {
-      enableTLSForSentinelMode: true,
-      sentinelTLS: tls,
-      tls: tlsForAnyHost,
-    }
-    const watched = { ...config, ...login, ...secured, sentinels: seeds, name, followsSentinels: true }
-    return { ...(await connectWith(watched)), mayFailOver: true }
+    const tls = sentinelTls(config['tls'], options.seeds !== undefined)
+    const sentinelConfig = { ...config, ...login, ...tls, sentinels: seeds, name, followsSentinels: true }
+    return { ...(await connectWith(sentinelConfig)), mayFailOver: true }
   }
   if (options.master !== undefined)
     throw invalidArgument('master', options.master, 'absent: this server is not a Sentinel')
@@ -59,10 +52,7 @@ export async function findServer(world: World, options: CheckedOptions): Promise
       throw invalidArgument('database', config['db'], '0 on a Redis Cluster')
     // The other nodes may be forbidden or out of reach. A store on this node works without them.
     return await connectWith({ ...config, clusterNodes: seeds }).catch(
-      async (clusterError: AlthingError) => ({
-        ...(await connectWith(config)),
-        clusterError,
-      }),
+      async (clusterError: AlthingError) => ({ ...(await connectWith(config)), clusterError }),
     )
   }
   if (seeds.length > 1)
@@ -72,31 +62,26 @@ export async function findServer(world: World, options: CheckedOptions): Promise
 
 /** Reads a server's settings. It also tries without a login, as Sentinels often lack their primary's password. */
 async function probe(world: World, config: RedisOptions, connectMs: number) {
-  const ask = async (given: RedisOptions) =>
-    await settingsOf(world, await factoryOfOptions(given, connectMs), connectMs)
+  const readFrom = async (given: RedisOptions) =>
+    await withLink(world, (await factoryOfOptions(given, connectMs))(), connectMs, readSettings)
   const { username, password, ...anonymous } = config
   try {
-    return { settings: await ask(config), login: { sentinelUsername: username, sentinelPassword: password } }
+    return {
+      settings: await readFrom(config),
+      login: { sentinelUsername: username, sentinelPassword: password },
+    }
   } catch (error) {
     if (redisError(error).code !== 'unauthenticated') throw error
-    const settings = await ask(anonymous).catch(() => undefined)
+    const settings = await readFrom(anonymous).catch(() => undefined)
     if (settings?.mode !== 'sentinel') throw error
     return { settings, login: {} }
   }
 }
 
-async function settingsOf(
-  world: World,
-  factory: ClientFactory,
-  maxSilentMs: number,
-): Promise<ServerSettings> {
-  const link = new Link(world, factory(), maxSilentMs)
-  try {
-    await link.connect()
-    return await readSettings(link)
-  } finally {
-    link.abandon(new Error('the connection to Redis was closed'))
-  }
+/** The TLS options behind Sentinels. Those from a URL name the Sentinel's host, which the primary's certificate lacks. */
+function sentinelTls(tls: unknown, isFromUrl: boolean): RedisOptions {
+  if (tls === undefined) return {}
+  return { enableTLSForSentinelMode: true, sentinelTLS: tls, tls: isFromUrl ? {} : tls }
 }
 
 function primaryName(wanted: string | undefined, monitored: readonly string[]): string {

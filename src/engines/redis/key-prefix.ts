@@ -6,7 +6,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { untilReady } from '../until-ready.ts'
 import type { FoundServer } from './find-server.ts'
 import type { RedisClient, RedisOptions } from './library.ts'
-import { Link } from './link.ts'
+import { type Link, withLink } from './link.ts'
 import type { CheckedOptions } from './options.ts'
 import { defaultName, type Place, placeOf } from './place.ts'
 import { isOutOfReach } from './other-stores.ts'
@@ -28,18 +28,16 @@ export async function choosePlace(
 ): Promise<Place> {
   const { keyPrefix, urlPrefix, selected } = settingsOf(options)
   if (keyPrefix === '' && (urlPrefix ?? selected) === undefined) return options.place
-  return await untilReady(world, options.timeoutMs, redisError, async () => {
-    const link = new Link(world, factory(), options.timeoutMs / 2)
-    try {
-      await link.connect()
-      let place = keyPrefix === '' ? options.place : await byKeyPrefix(world, link, options, keyPrefix)
-      if (urlPrefix !== undefined) place = await byUrlPrefix(world, link, place, placeOf(urlPrefix))
-      if (selected !== undefined) await checkSelected(world, link, place, selected)
-      return place
-    } finally {
-      link.abandon(new Error('the connection to Redis was closed'))
-    }
-  })
+  const choose = async (link: Link): Promise<Place> => {
+    let place = keyPrefix === '' ? options.place : await byKeyPrefix(world, link, options, keyPrefix)
+    if (urlPrefix !== undefined) place = await byUrlPrefix(world, link, place, placeOf(urlPrefix))
+    if (selected !== undefined) await checkSelected(world, link, place, selected)
+    return place
+  }
+  const { timeoutMs } = options
+  return await untilReady(world, timeoutMs, redisError, () =>
+    withLink(world, factory(), timeoutMs / 2, choose),
+  )
 }
 
 /** Applies the choice. A store that the client's own URL names counts as chosen by name. */
@@ -63,20 +61,20 @@ async function byKeyPrefix(
   { place, isNamed }: CheckedOptions,
   keyPrefix: string,
 ): Promise<Place> {
-  const own = placeOf(storeNameOf(keyPrefix))
-  const advice = `set Althing's prefix option to '${own.name}' to keep this client's data separate, or to '${place.name}' to share it`
+  const ownStore = placeOf(storeNameOf(keyPrefix))
+  const advice = `set Althing's prefix option to '${ownStore.name}' to keep this client's data separate, or to '${place.name}' to share it`
   const ignoring = (reason: string): Place => {
     const message = `the Redis client's keyPrefix is ignored because ${reason}, so it shares Althing's data with other clients`
     logger.log('warn', message, { keyPrefix, store: place.name, advice })
     return place
   }
   if (isNamed)
-    return place.name === own.name || place.name.includes(keyPrefix.replace(/:$/, ''))
+    return place.name === ownStore.name || place.name.includes(keyPrefix.replace(/:$/, ''))
       ? place
       : ignoring("Althing's own prefix option is set")
-  const [ownPresence, defaultPresence] = await Promise.all([lookUp(link, own), lookUp(link, place)])
-  if (ownPresence === 'forbidden') return ignoring(`this client may not use the store '${own.name}'`)
-  if (ownPresence === 'present' || defaultPresence !== 'present') return own
+  const [ownPresence, defaultPresence] = await Promise.all([lookUp(link, ownStore), lookUp(link, place)])
+  if (ownPresence === 'forbidden') return ignoring(`this client may not use the store '${ownStore.name}'`)
+  if (ownPresence === 'present' || defaultPresence !== 'present') return ownStore
   const meta = place.keys[0] as string
   await link.command('hsetnx', [meta, 'keyPrefix', keyPrefix]).catch((error: unknown) => {
     // A full or read-only server can still be opened.
@@ -111,6 +109,7 @@ function conflict(problem: string, advice: string): AlthingError {
   return refusal('conflict', `${problem}; ${advice}`, { field: 'prefix' })
 }
 
+/** Reads the client's settings that name a store or database. `selected` is set only if it differs from `db`. */
 function settingsOf({ source, isNamed }: CheckedOptions) {
   const client = 'client' in source ? (source.client as SelectingClient) : undefined
   const given = 'client' in source ? source.client.options : source.config

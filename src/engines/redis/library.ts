@@ -33,12 +33,7 @@ interface Library {
 
 /** Rejects with `not-found` and installation advice if the package is missing. */
 export async function loadRedisLibrary(): Promise<Library> {
-  return await loadOptionalPackage<Library>(
-    'ioredis',
-    '6.0.0',
-    'the Redis engine',
-    async () => (await import('ioredis')) as unknown as Library,
-  )
+  return await loadOptionalPackage<Library>('ioredis', '6.0.0', 'the Redis engine', () => import('ioredis'))
 }
 
 /** Creates a Redis client that is not connected yet. */

@@ -1,6 +1,6 @@
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { RedisArgument, RedisClient } from './library.ts'
-import { isOfWrongServer, replyCodeOf } from './redis-errors.ts'
+import { isWrongServerError, replyCodeOf } from './redis-errors.ts'
 import type { Script } from './script.ts'
 
 /**
@@ -108,7 +108,7 @@ export class Link {
         (error: unknown) => {
           this.#heard()
           fail(error as Error)
-          if (isOfWrongServer(error)) this.abandon(error as Error)
+          if (isWrongServerError(error)) this.abandon(error as Error)
         },
       )
     })
@@ -118,6 +118,7 @@ export class Link {
     this.#heardMs = this.#world.clock.monotonicMs()
   }
 
+  /** Closes the connection if commands are waiting, and no byte has arrived for `maxSilentMs`. */
   #watch(): void {
     if (this.#watchdog !== undefined) return
     this.#watchdog = this.#world.timers.after(this.#maxSilentMs / 4, () => {
@@ -130,6 +131,22 @@ export class Link {
       if (silentMs < this.#maxSilentMs) this.#watch()
       else this.abandon(new Error(`no answer within ${Math.round(silentMs)} ms`))
     })
+  }
+}
+
+/** Runs `work` on a connection of its own, and then closes it. */
+export async function withLink<T>(
+  world: World,
+  client: RedisClient,
+  maxSilentMs: number,
+  work: (link: Link) => Promise<T>,
+): Promise<T> {
+  const link = new Link(world, client, maxSilentMs)
+  try {
+    await link.connect()
+    return await work(link)
+  } finally {
+    link.abandon(new Error('the connection to Redis was closed'))
   }
 }
 

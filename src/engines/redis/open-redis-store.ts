@@ -47,6 +47,7 @@ export async function connectRedis(
   const { place, timeoutMs, plainKeys } = checked
   const { factory, settings, clusterError } = server
   const partitionCount = settings.mode === 'cluster' && clusterError === undefined ? clusterPartitions : 1
+  // The layout for a store that does not exist yet. A guarded store notices when the server evicts a part of it.
   const founding = {
     partitions: plainKeys === false ? 0 : partitionCount,
     isGuarded: evictedKeys(settings) === 'all',
@@ -94,7 +95,7 @@ async function watchForSplit(
     return undefined
   }
   const split = new SplitWatch(world.logger, options.place.name)
-  await split.look(connection)
+  await split.check(connection)
   return split
 }
 
@@ -179,12 +180,14 @@ function controlOf(
   }
 }
 
+/** Returns a function that lists the ids of the last eight server processes that this client has seen. */
 function runsOf(calls: Calls<ScriptCall, unknown>): () => Promise<readonly string[]> {
   let runs: readonly string[] = []
   const call = () => ({ script: scripts.run, args: [] })
   return async () => {
     const run = String(await calls.repeat({}, (attempt) => calls.run(call, attempt)))
-    return run === runs.at(-1) ? runs : (runs = [...runs.slice(-7), run])
+    if (run !== runs.at(-1)) runs = [...runs, run].slice(-8)
+    return runs
   }
 }
 
@@ -195,13 +198,8 @@ async function logOn(opening: Opening): Promise<Log> {
   if (adapters.redisLog === undefined) return noAdapter('topics')
   const { durability: storeDurability } = capabilitiesOf(settings, server)
   const durability = storeDurability === 'memory' && settings.keepsLog ? 'buffered' : storeDurability
-  const connection = new RedisConnection({
-    world,
-    factory,
-    place,
-    maxSilentMs: timeoutMs / 2,
-    mayRecreate: false,
-  })
+  const maxSilentMs = timeoutMs / 2
+  const connection = new RedisConnection({ world, factory, place, maxSilentMs, mayRecreate: false })
   const log = await adapters.redisLog({ world, factory, connection, timeoutMs, durability, healthSlot })
   if (evictedKeys(settings) === 'none') return log
   return decorated(log, {
@@ -221,14 +219,16 @@ async function recheckServer(
   { world, checked, server, connection, split }: Opening,
   partitions: number,
 ): Promise<void> {
-  await split?.look(connection)
+  await split?.check(connection)
   const store = connection.name
   try {
     const link = await connection.link()
     const settings = await readSettings(link)
     const isWeaker =
       weaknessesOf(server.settings, server).length === 0 && weaknessesOf(settings, server).length > 0
-    if (isWeaker || !['none', evictedKeys(server.settings)].includes(evictedKeys(settings)))
+    const evicted = evictedKeys(settings)
+    const evictsDifferently = evicted !== 'none' && evicted !== evictedKeys(server.settings)
+    if (isWeaker || evictsDifferently)
       world.logger.log(
         'error',
         'the Redis server is less durable than when the store was opened: acknowledged writes may be lost',

@@ -65,12 +65,7 @@ export interface CheckedOptions extends CheckedPollingOptions {
   readonly statedSyncedAlone: boolean
 }
 
-const schemes: Readonly<Record<string, { readonly tls: boolean }>> = {
-  'redis:': { tls: false },
-  'rediss:': { tls: true },
-  'valkey:': { tls: false },
-  'valkeys:': { tls: true },
-}
+const schemes = ['redis:', 'rediss:', 'valkey:', 'valkeys:']
 
 /** Applies the defaults, or throws `invalid-argument`. `more` adds `ioredis` options to those of the URL. */
 export function checkOptions(options: RedisStoreOptions & { readonly more?: RedisOptions }): CheckedOptions {
@@ -91,8 +86,7 @@ export function checkOptions(options: RedisStoreOptions & { readonly more?: Redi
     ...checkPollingOptions(options),
     seeds: url?.seeds,
     master: url?.master,
-    keepBytes:
-      keepBytes === undefined ? undefined : wholeNumber('keepBytes', keepBytes, 0, Number.MAX_SAFE_INTEGER),
+    keepBytes: keepBytes === undefined ? undefined : wholeNumber('keepBytes', keepBytes, 0),
     plainKeys: plainKeys === undefined ? undefined : String(plainKeys) === 'true',
     place: placeOf(options.prefix ?? url?.prefix ?? defaultName),
     isNamed: (options.prefix ?? url?.prefix) !== undefined,
@@ -123,11 +117,10 @@ function parseUrl(text: string) {
   } catch {
     throw refused
   }
-  const scheme = schemes[url.protocol]
   const database = /^\/?(\d*)\/?$/.exec(url.pathname)?.[1]
   const lacksHost = urls.some(({ hostname }) => hostname === '')
-  if (scheme === undefined || lacksHost || database === undefined || url.hash !== '') throw refused
-  const { tls = scheme.tls, ...more } = optionsInQuery(url.searchParams)
+  if (!schemes.includes(url.protocol) || lacksHost || database === undefined || url.hash !== '') throw refused
+  const { tls = /^(rediss|valkeys):/.test(url.protocol), ...more } = optionsInQuery(url.searchParams)
   const { host, port } = addressOf(url)
   return {
     seeds: urls.map(addressOf),
@@ -139,8 +132,8 @@ function parseUrl(text: string) {
       port,
       ...more,
       db: Number(database || (more['db'] ?? 0)),
-      ...(username === '' ? {} : { username: username }),
-      ...(password === '' ? {} : { password: password }),
+      ...(username === '' ? {} : { username }),
+      ...(password === '' ? {} : { password }),
       // Node.js 26 refuses an IP address as the server name. Without one it checks the host.
       ...(tls ? { tls: isIpAddress(host) || urls.length > 1 ? {} : { servername: host } } : {}),
     },

@@ -41,7 +41,7 @@ export class SplitWatch {
   }
 
   /** Registers this store, and checks for others. Never rejects. */
-  async look(connection: { link(): Promise<Link> }): Promise<void> {
+  async check(connection: { link(): Promise<Link> }): Promise<void> {
     if (this.#isOver) return
     const store = this.#store
     try {

@@ -78,7 +78,7 @@ export class RangeReader {
       return await this.#readAt(attempt, { ...request, revision: at }, bounds, first)
     } catch (error) {
       // The caller asked for the newest revision, so a retry at a newer one is just as good.
-      if (isOlder || !isAlthingError(error) || error.code !== 'compacted') throw error
+      if (isOlder || !isAlthingError(error, 'compacted')) throw error
       throw new AlthingError(
         'unavailable',
         'the revision was compacted while it was being read; retry the read',
@@ -98,19 +98,19 @@ export class RangeReader {
     const knownCount = at === first.revision ? first.count : undefined
     const mustCount = knownCount === undefined && (request.skipCount !== true || request.countOnly === true)
     // One key beyond the limit shows that there are more.
-    const enough = mustCount
+    const scanBounds = mustCount
       ? { limit: Infinity, bytesMax: Infinity }
       : { ...bounds, limit: bounds.limit + 1 }
-    const current = await this.#currentAt(attempt, request, enough, first.run)
-    const before = await this.#changes.before(attempt, current.span, at, current.newest, first.run)
-    const all: KeyVersion[] = current.shown.filter(({ key }) => !before.has(key))
-    for (const [key, modRevision] of before) if (modRevision > 0) all.push({ key, modRevision })
+    const current = await this.#currentAt(attempt, request, scanBounds, first.run)
+    const oldModRevisions = await this.#changes.before(attempt, current.span, at, current.newest, first.run)
+    const all: KeyVersion[] = current.versions.filter(({ key }) => !oldModRevisions.has(key))
+    for (const [key, modRevision] of oldModRevisions) if (modRevision > 0) all.push({ key, modRevision })
     all.sort((a, b) => (a.key < b.key ? -1 : 1))
     if (request.order === 'descending') all.reverse()
     const count = knownCount ?? all.length
     if (request.countOnly === true) return { revision: first.revision, count, kvs: [], more: false }
-    const shown = bounds.limit < all.length ? all.slice(0, bounds.limit) : all
-    const kvs = await this.#versions(attempt, shown, request, bounds.bytesMax, first.run)
+    const versions = all.slice(0, bounds.limit)
+    const kvs = await this.#versions(attempt, versions, request, bounds.bytesMax, first.run)
     return { revision: first.revision, count, kvs, more: kvs.length < count }
   }
 
@@ -118,14 +118,14 @@ export class RangeReader {
   async #currentAt(
     attempt: Attempt,
     request: RangeRequest & { readonly revision: number },
-    enough: Bounds,
+    scanBounds: Bounds,
     run: string,
-  ): Promise<{ readonly shown: KeyVersion[]; readonly span: KeyRange; readonly newest: number }> {
-    const shown: KeyVersion[] = []
+  ): Promise<{ readonly versions: KeyVersion[]; readonly span: KeyRange; readonly newest: number }> {
+    const versions: KeyVersion[] = []
     let bytes = 0
     let newest = request.revision
     let rest: KeyRange = request
-    for (let wanted = enough.limit; ; wanted *= 4) {
+    for (let wanted = scanBounds.limit; ; wanted *= 4) {
       const maxKeys = Math.min(wanted, maxPageKeys)
       const page = await this.#page(attempt, { ...request, ...rest, keysOnly: true }, maxKeys)
       assertSameRun(run, page.run)
@@ -133,16 +133,16 @@ export class RangeReader {
       for (const kv of page.kvs) {
         if (kv.modRevision > request.revision) continue
         bytes += keyValueBytes(kv)
-        shown.push({ key: kv.key, modRevision: kv.modRevision, head: kv })
+        versions.push({ key: kv.key, modRevision: kv.modRevision, head: kv })
       }
       const last = page.kvs.at(-1)?.key
-      if (!page.more || last === undefined) return { shown, span: request, newest }
+      if (!page.more || last === undefined) return { versions, span: request, newest }
       const isDescending = request.order === 'descending'
       rest = isDescending ? { key: request.key, end: last } : { end: request.end, key: `${last}\u0000` }
-      if (shown.length < enough.limit && bytes <= enough.bytesMax) continue
+      if (versions.length < scanBounds.limit && bytes <= scanBounds.bytesMax) continue
       // The result is complete up to the last key that was read.
       return {
-        shown,
+        versions,
         newest,
         span: isDescending ? { end: request.end, key: last } : { key: request.key, end: `${last}\u0000` },
       }
@@ -168,9 +168,10 @@ export class RangeReader {
     }
   }
 
+  /** Fetches the values of these versions, until the reply would exceed `maxBytes`. */
   async #versions(
     attempt: Attempt,
-    shown: readonly KeyVersion[],
+    versions: readonly KeyVersion[],
     request: RangeRequest & { readonly revision: number },
     maxBytes: number,
     run: string,
@@ -181,8 +182,8 @@ export class RangeReader {
       bytes += keyValueBytes(kv)
       return bytes <= maxBytes
     }
-    for (let next = 0; next < shown.length; ) {
-      const wanted = shown.slice(next, next + maxVersions)
+    for (let next = 0; next < versions.length; ) {
+      const wanted = versions.slice(next, next + maxVersions)
       const heads = wanted.map(({ head }) => head).filter((head) => head !== undefined)
       if (request.keysOnly === true && heads.length === wanted.length) {
         for (const head of heads)

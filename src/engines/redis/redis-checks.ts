@@ -2,7 +2,7 @@
 import type { World } from '../../core/contracts/world.ts'
 import type { CheckServer, ServerCheck } from '../server-checks.ts'
 import { findServer, type FoundServer } from './find-server.ts'
-import { Link } from './link.ts'
+import { withLink } from './link.ts'
 import { connectRedis } from './open-redis-store.ts'
 import { type CheckedOptions, checkOptions } from './options.ts'
 import { findOtherStores, splitWarning } from './other-stores.ts'
@@ -53,24 +53,14 @@ async function otherStores(
   { factory, settings }: FoundServer,
   isThorough: boolean,
 ): Promise<ServerCheck[]> {
-  const link = new Link(world, factory(), timeoutMs / 2)
-  try {
-    await link.connect()
-    const { others, isRegistered } = await findOtherStores(
-      link,
-      place.name,
-      isThorough && settings.mode !== 'cluster',
-    )
-    if (others.length === 0) return []
-    const { message, advice } = splitWarning(place.name, others)
-    return [
-      isNamed && !isRegistered
-        ? { severity: 'ok', message }
-        : { severity: 'warning', message, advice, isAdvisory: true },
-    ]
-  } catch (error) {
-    throw redisError(error)
-  } finally {
-    link.abandon(new Error('the connection to Redis was closed'))
-  }
+  const mayScan = isThorough && settings.mode !== 'cluster'
+  const finding = withLink(world, factory(), timeoutMs / 2, (link) =>
+    findOtherStores(link, place.name, mayScan),
+  )
+  const { others, isRegistered } = await finding.catch((error: unknown) => Promise.reject(redisError(error)))
+  if (others.length === 0) return []
+  const { message, advice } = splitWarning(place.name, others)
+  // A client that names its store has chosen to be separate, unless others reach that store by their `keyPrefix`.
+  if (isNamed && !isRegistered) return [{ severity: 'ok', message }]
+  return [{ severity: 'warning', message, advice, isAdvisory: true }]
 }

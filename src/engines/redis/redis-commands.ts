@@ -1,4 +1,4 @@
-import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
+import { asBuffer, type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { type ReserveShare, reserveShares, withoutBlocks } from '../../core/contracts/store-reserve.ts'
 import {
@@ -23,7 +23,15 @@ import type {
   ServerMutation,
 } from '../polling/server.ts'
 import { ChangesReader } from './changes.ts'
-import { bufferOf, bytesOf, commandArgs, type RawTxnReply, txnArgs, txnReplyOf } from './command-args.ts'
+import {
+  bufferOf,
+  bytesOf,
+  commandArgs,
+  flag,
+  type RawTxnReply,
+  txnArgs,
+  txnReplyOf,
+} from './command-args.ts'
 import { headedOf } from './key-values.ts'
 import type { RedisArgument } from './library.ts'
 import type { Place } from './place.ts'
@@ -174,14 +182,15 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
     return nextMs
   }
 
-  /** Once everything is purged, this also checks the server's settings. */
+  /** Compacts and purges one step. Once everything is purged, it also checks the server's settings. */
   async shortenHistory({ keepRevisions, keepMs }: HistoryBounds, attempt: Attempt): Promise<boolean> {
     await this.#run(attempt, scripts.mark, [String(keepRevisions), String(keepMs)])
     const waitMs = this.isFull ? graceWhenFullMs : graceMs
-    const purged = await this.#run(attempt, scripts.purge, [String(purgedPerStep), String(waitMs)])
-    this.isFull &&= purged === 1
-    if (purged !== 1) await this.#inspect()
-    return purged === 1
+    const hasMore = (await this.#run(attempt, scripts.purge, [String(purgedPerStep), String(waitMs)])) === 1
+    if (hasMore) return true
+    this.isFull = false
+    await this.#inspect()
+    return false
   }
 }
 
@@ -196,8 +205,8 @@ function writeBatches(place: Place, random: Random, keepBytes: string): RedisCom
       args: [
         place.channel,
         String(number),
-        isRepeat ? '1' : '0',
-        commands.some(({ grows }) => grows) ? '1' : '0',
+        flag(isRepeat),
+        flag(commands.some(({ grows }) => grows)),
         String(storeLimits.rangeReplyBytesMax),
         String(commands.length),
         ...commands.flatMap(({ args }) => args),
@@ -233,7 +242,7 @@ function broadcastBatches({ broadcasts }: Place): RedisCommands['broadcasts'] {
         broadcasts,
         ...messages.flatMap(({ bytes, to }) => [
           to === undefined ? broadcasts : `${broadcasts}:${to}`,
-          Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
+          asBuffer(bytes),
         ]),
       ],
     }),

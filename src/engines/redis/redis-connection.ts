@@ -1,5 +1,6 @@
 import { backoffMs } from '../../core/base/backoff.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { randomId } from '../../core/block/names.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -73,7 +74,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   #link: Link | undefined
   #opening: Promise<Link> | undefined
   #failures = 0
-  /** The connection that has passed that check. Queue scripts cannot detect a restart of the server by themselves. */
+  /** The connection that has passed the check for lost writes. Queue scripts cannot detect a restart by themselves. */
   #protectedLink: Link | undefined
   #protecting: Promise<void> | undefined
 
@@ -112,6 +113,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     return await this.#opening
   }
 
+  /** Sends one call. On a new connection, the check for lost writes runs first, if `protectsTokens` is set. */
   async run(compose: () => ScriptCall | LinkCall, attempt: Attempt): Promise<unknown> {
     const link = this.#ready ?? (await this.link())
     if (this.protectsTokens && this.#protectedLink !== link)
@@ -167,12 +169,12 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   ): Promise<{ layout: number; epoch: string; revision: number; founding: Founding }> {
     const link = await this.link()
     const { world, place } = this.#options
-    const candidate = Buffer.from(world.random.bytes(16)).toString('hex')
+    const idIfNew = randomId(world, 16)
     const keys = [...place.keys, place.tried, place.tried]
     const { partitions: wanted, isGuarded } = this.#founding
     // A store that is lost under running clients may have been shared with a `keyPrefix`.
     const isUnshared = place.name === defaultName && this.#identity === ''
-    const args = [candidate, wanted, converts, isGuarded, isUnshared].map(String)
+    const args = [idIfNew, wanted, converts, isGuarded, isUnshared].map(String)
     const reply = await link.run(scripts.found, keys, args)
     const [identity, layout, epoch, revision, partitions] = reply as [Buffer, number, Buffer, number, number]
     // If the store is lost later, it is recreated with the layout that its clients already use.
@@ -205,7 +207,10 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     this.#protectedLink = link
   }
 
-  /** Prepares for the next attempt, and resolves with the error for the caller. */
+  /**
+   * Reacts to our scripts' errors, which say that the server has changed (`ALTHINGMOVED`), or that the store is
+   * missing (`ALTHINGGONE`) or another (`ALTHINGOTHER`). Resolves with the error for the caller.
+   */
   async #recover(error: unknown): Promise<unknown> {
     const word = replyCodeOf(error)
     if (word === 'ALTHINGMOVED') {

@@ -85,6 +85,6 @@ function codeByPhrase(message: string, among: Readonly<Record<string, ErrorCode>
 }
 
 /** Whether the reply shows that the connection does not lead to a usable primary. */
-export function isOfWrongServer(error: unknown): boolean {
+export function isWrongServerError(error: unknown): boolean {
   return ['READONLY', 'REDIRECT', 'MASTERDOWN', 'LOADING'].includes(replyCodeOf(error) ?? '')
 }

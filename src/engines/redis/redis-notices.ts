@@ -69,6 +69,7 @@ export class RedisNotices implements ChangeNotices {
       .catch((error: Error) => link.abandon(error))
   }
 
+  /** Whether a notice may concern a watched range. It lists keys, each after its length in four bytes, or else none. */
   #concerns(notice: Buffer): boolean {
     if (notice[0] !== keysFollow) return true
     for (let at = 1; at + 4 <= notice.length; ) {

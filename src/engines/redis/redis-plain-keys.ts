@@ -53,7 +53,10 @@ interface Partition {
   readonly writes: BatchQueue<Write, PlainReply, LinkCall, unknown>
 }
 
-/** The letter of each step in the write script. A step with a capital letter has no key. */
+/**
+ * The letter of each step in the write script. A capital means that the step has no key. There are two more: `F`
+ * checks a fence, and `G` refuses the write if the server is full.
+ */
 const letters = {
   expect: 'e',
   expectMember: 'm',
@@ -65,6 +68,8 @@ const letters = {
   notify: 'N',
   nextToken: 'T',
 } as const
+const revisionBytes = 8
+const takeModes = { all: 1, force: 2 } as const
 /** What a write's reply has in place of a revision. Any other negative number means that the server is full. */
 const statuses = { conditionFailed: 0, staleFence: -2 } as const
 
@@ -78,7 +83,7 @@ export class RedisPlainKeys implements PlainKeys {
   readonly #parts: RedisPlainKeysParts
   readonly #calls: Calls<LinkCall, unknown>
   readonly #channel: string
-  readonly #all: readonly Partition[]
+  readonly #partitions: readonly Partition[]
 
   constructor(parts: RedisPlainKeysParts) {
     const { world, connection, partitions } = parts
@@ -87,9 +92,10 @@ export class RedisPlainKeys implements PlainKeys {
     this.#parts = parts
     this.#calls = new Calls<LinkCall, unknown>(world, connection, parts.timeoutMs)
     this.#channel = `{${connection.name}}:notices:${parts.database}`
-    this.#all = Array.from({ length: partitions }, (_, partition) => this.#open(partition))
+    this.#partitions = Array.from({ length: partitions }, (_, partition) => this.#open(partition))
     connection.closing.addEventListener('abort', () => {
-      for (const queue of this.#all.flatMap(({ gets, takes, writes }) => [gets, takes, writes])) queue.close()
+      for (const queue of this.#partitions.flatMap(({ gets, takes, writes }) => [gets, takes, writes]))
+        queue.close()
       this.#calls.close()
     })
   }
@@ -101,8 +107,8 @@ export class RedisPlainKeys implements PlainKeys {
   async get(partition: number, key: string, options: CallOptions = {}): Promise<PlainValue | undefined> {
     const { prefix, gets } = this.#at(partition)
     const found = await gets.submit(prefix + key, options)
-    if (found === null || found.length < 8) return undefined
-    return { revision: found.readDoubleBE(0), value: found.toString('utf8', 8) }
+    if (found === null || found.length < revisionBytes) return undefined
+    return { revision: found.readDoubleBE(0), value: found.toString('utf8', revisionBytes) }
   }
 
   async write(
@@ -135,7 +141,7 @@ export class RedisPlainKeys implements PlainKeys {
     const { prefix, takes } = this.#at(this.partitionOf(key))
     const everyUs = Math.round(everyMs * 1_000)
     const numbers = [calls, everyUs, wanted, unused, unused === 0 ? 0 : request.state]
-    if (request.mode !== undefined) numbers.push(request.mode === 'all' ? 1 : 2)
+    if (request.mode !== undefined) numbers.push(takeModes[request.mode])
     const [taken, debtUs, state] = await takes.submit([prefix + key, numbers], options)
     return { taken, left: (calls * (everyUs - debtUs)) / everyUs, state }
   }
@@ -155,10 +161,11 @@ export class RedisPlainKeys implements PlainKeys {
     return (await this.#read((link) => link.read('zscore', args), options)) !== null
   }
 
+  /** Scans each server once, although several partitions may be on it. `node` is the id of the server's process. */
   async *scan(start: string, options?: CallOptions, onMore?: () => void): AsyncIterable<PlainPage> {
     const pattern = `${this.#prefixOf('*')}${start.replace(/[*?[\\]/g, '\\$&')}*`
     const scanned = new Set<string>()
-    for (const { prefix } of this.#all) {
+    for (const { prefix } of this.#partitions) {
       for (let [node, cursor] = ['', '0']; !scanned.has(node); ) {
         const call: LinkCall = (link) => link.run(scanScript, [`${prefix}head`], [cursor, pattern])
         const [run, [next, keys]] = await this.#read<[Buffer, [Buffer, Buffer[]]]>(call, options)
@@ -173,9 +180,10 @@ export class RedisPlainKeys implements PlainKeys {
     }
   }
 
+  /** Reads each partition's head: three doubles, which are its revision, its last notice and its last token. */
   heads(options: CallOptions = {}): ReturnType<PlainKeys['heads']> {
     return Promise.all(
-      this.#all.map(async ({ prefix, gets }) => {
+      this.#partitions.map(async ({ prefix, gets }) => {
         const key = `${prefix}head`
         const head =
           (await gets.submit(key, options)) ??
@@ -197,7 +205,7 @@ export class RedisPlainKeys implements PlainKeys {
   #at(partition: number): Partition {
     // A store that is not open yet gives this partition. See `standInPlainKeys`.
     if (partition === -1) throw refusal('unavailable', 'the store was not open yet when this call began')
-    return this.#all[partition] as Partition
+    return this.#partitions[partition] as Partition
   }
 
   #prefixOf(partition: number | '*'): string {
@@ -214,12 +222,11 @@ export class RedisPlainKeys implements PlainKeys {
     }
     const takes: Batches<Take, Taken, LinkCall, unknown> = {
       bytesOf: ([key]) => key.length,
-      callOf: (batch) => (link) =>
-        link.run(
-          takeScript,
-          batch.map(([key]) => key),
-          [JSON.stringify(batch.map(([, request]) => request))],
-        ),
+      callOf: (batch) => {
+        const keys = batch.map(([key]) => key)
+        const requests = batch.map(([, request]) => request)
+        return (link) => link.run(takeScript, keys, [JSON.stringify(requests)])
+      },
       repliesOf: (answer) => answer as Taken[],
     }
     const writes: Batches<Write, PlainReply, LinkCall, unknown> = {
@@ -256,6 +263,7 @@ function* pagesOf(found: readonly string[]): Iterable<PlainPage> {
     yield { partition: Number(tag.split('/')[1] ?? 0), keys: keys.map((key) => key.slice(tag.length + 2)) }
 }
 
+/** Parses a message of lines. The first is `PARTITION AFTER`, and each further one is `REVISION TEXT`. */
 function noticesIn(message: string): PlainNotices {
   const [first, ...notices] = message.split('\n').map((line) => {
     const at = line.indexOf(' ')

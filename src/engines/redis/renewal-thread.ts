@@ -22,11 +22,8 @@ async function connectLeaseStore(world: World, engine: RenewalEngine): Promise<L
   const maxSilentMs = timeoutMs / 2
   const factory = await factoryOfOptions(config, maxSilentMs)
   const place = placeOf(name)
-  const calls = new Calls<ScriptCall, unknown>(
-    world,
-    new RedisConnection({ world, factory, place, maxSilentMs, ...rest }),
-    timeoutMs,
-  )
+  const connection = new RedisConnection({ world, factory, place, maxSilentMs, ...rest })
+  const calls = new Calls<ScriptCall, unknown>(world, connection, timeoutMs)
   return new LeaseCalls(calls, new RedisCommands({ calls, place }))
 }
 

@@ -7,7 +7,7 @@
  * - An acknowledged batch is on disk, even if the role or the database has `synchronous_commit = off`.
  *
  * `p_commands` is a JSON array of `{type: 'txn', compare, then, else}`, `{type: 'grantLease', ttlMs}` and
- * `{type: 'revokeLease', lease}`. The function returns their replies in the same order.
+ * `{type: 'revokeLease', lease}`. The function returns their replies in the same order, each within `p_budget` bytes.
  */
 export function applying(schema: string, channel: string, name: string): string {
   return `

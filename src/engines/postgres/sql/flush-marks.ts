@@ -3,7 +3,7 @@
 import { commitDurably, entrySettings, oftenVacuumed } from './block-terms.ts'
 import { ownTablesOnly } from './commit-triggers.ts'
 
-/** The name of a transaction's setting: `store` or `log` if it commits without a flush, and empty otherwise. */
+/** The name of a transaction's setting. It is `store` or `log` in a late write, and empty in any other. */
 export const lateWrite = `'althing.late_write'`
 export const isLate = `coalesce(current_setting(${lateWrite}, true), '') <> ''`
 
@@ -15,7 +15,10 @@ export const byIndex = 'set enable_seqscan = off set jit = off'
 /** The same settings for the rest of a transaction, as a list of expressions. */
 export const byIndexHere = `set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true)`
 export const cachedPlans = `${byIndex} set enable_bitmapscan = off set plan_cache_mode = force_generic_plan`
-/** Reserves revisions in the table itself, which is cheaper than going through its view. */
+/**
+ * SQL that reserves `count` revisions in `store_head`, the table behind the view `meta`. That is cheaper than going
+ * through the view. The row's key, `era`, changes every 64 revisions: see `shared-syncs.ts`.
+ */
 export const takeRevisions = (schema: string, count: string): string =>
   `update ${schema}.store_head set revision = revision + ${count}, era = greatest(era, revision / 64)
     where era >= (select era from ${schema}.store_head order by era desc limit 1)`
@@ -41,6 +44,7 @@ const awaitFlush = `
     -- A cancelled wait for the standby is reported only as a warning.
     return set_config('client_min_messages', 'warning', true) is not null;`
 
+/** Creates the functions that read marks, set them, and delete those that a newer mark has superseded. */
 export const flushMarks = (schema: string): string => `
   -- A snapshot from before the table sees no marks, and needs none.
   create function flushed_revision() returns bigint language plpgsql stable ${byIndex} as $$
@@ -93,6 +97,10 @@ ${viewFunctions(schema)}
     where era >= (select era from store_head order by era desc limit 1) and (${isLate} or flush_seen(revision));
   create view leases as select * from store_leases where (select ${isLate} or flush_seen(newest_revision()));`
 
+/**
+ * The functions behind those views. `flush_seen` handles a reader that has seen an unflushed revision: it inserts a
+ * placeholder mark at position 0, whose trigger `mark_at_commit` sets the real one. A read-only reader waits.
+ */
 export const viewFunctions = (schema: string): string => `
   create or replace function newest_revision() returns bigint language plpgsql stable ${byIndex} as $$
   begin return (select revision from ${schema}.store_head order by era desc limit 1); end $$;

@@ -1,4 +1,8 @@
 // SQL functions that read the store as of its flush mark: the newest revision that is known to be durable.
+// `keys` has the current rows, `history` each version (0 is a deletion), and `store_head` the newest revision in its
+// row with the highest `era`. Each key of a reply uses its size plus 32 bytes of the budget `p_bytes`.
+
+// SQL functions that read the store as of its flush mark: the newest revision that is known to be durable.
 import { entrySettings } from './block-terms.ts'
 import { byIndex, cachedPlans } from './flush-marks.ts'
 import { isInSpans } from './read-history.ts'
@@ -13,10 +17,11 @@ export const versionAt = (schema: string, key: string, revision: string): string
         where o.key >= ${key} and (o.key, o.revision) <= (${key}, ${revision}) order by o.key desc, o.revision desc limit 1
       ) v where v.version > 0`
 
+/** Like `versionAt`, but takes the current row if it has not changed since that revision. */
 const keyAt = (schema: string, key: string, revision: string): string =>
   `select * from ${schema}.keys n where n.key = ${key} and n.mod_revision <= ${revision} union all ${versionAt(schema, key, revision)} limit 1`
 
-/** These reads take keys that have changed since the mark from the history, so they wait for no writer. */
+/** Creates the functions. A key that has changed since the mark is read from the history, so no read waits. */
 export const flushedReads = (schema: string): string => `
   create function flushed_meta(out id smallint, out revision bigint, out compact_revision bigint, out next_lease bigint)
   language plpgsql stable ${byIndex} as $$

@@ -1,5 +1,6 @@
 import { hexOf } from '../command-json.ts'
 
+/** The prefix of the queues' keys, in hexadecimal. Some of them are rows of the job tables, and not of `keys`. */
 export const queueKeys = hexOf('/althing/queues/')
 
 /** SQL that evaluates the conditions into `v_held`. Only `compares_hold` can find the keys of queues' own tables. */
@@ -22,10 +23,13 @@ const compares = (schema: string): string => `
   end loop;`
 
 /**
- * The SQL function that applies one transaction. It returns `{revision, succeeded, replies}` or `{refused, ...}`. The
- * revision rises by one if a key changed. The common cases are inline: equal revisions or values, and puts and
- * deletes without a lease or `previous`. Calls of general functions are slow, because PL/pgSQL sets up each
- * expression again in every transaction.
+ * Creates `apply_txn`, which applies one transaction `{compare, then, else}` in the JSON of `command-json.ts`.
+ * `p_meta` has the store's revisions, and `p_budget` is the most bytes of reply. It returns `{revision, succeeded,
+ * replies}` or `{refused, ...}`. The revision rises by one if a key changed.
+ *
+ * The common cases are inline: equal revisions or values, and "plain" branches, which only put and delete, without a
+ * lease or `previous`. Calls of general functions are slow, because PL/pgSQL sets up each expression again in every
+ * transaction.
  */
 export const applyTxn = (schema: string): string => `
 drop function if exists apply_txn(jsonb, meta, bigint), apply_txn(jsonb, store_head, bigint);

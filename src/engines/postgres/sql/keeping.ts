@@ -1,7 +1,16 @@
 // The SQL functions for the store's upkeep: they renew and expire leases, and compact and purge the history.
+//
+// `tables.ts` describes the tables. `leases` and `meta` are views of `store_leases` and `store_head`. `epoch` has the
+// server's start time, unless the server has restarted since the last sweep. The row `ownClient` of `sessions` has
+// the WAL timeline in `sequence`, and facts about restarts in `reply` (see `timeline.ts`).
+
+// The SQL functions for the store's upkeep: they renew and expire leases, and compact and purge the history.
 import { ownClient } from './timeline.ts'
 
-/** When a restart last extended the leases, if that is tracked. After a promotion, later renewals may be missing. */
+/**
+ * When a restart last extended the leases, if the row tracks that. It does not count after a promotion, since later
+ * renewals may be missing.
+ */
 const extendedAt = `case when reply#>'{extended,timeline}' = to_jsonb(sequence) then (reply#>>'{extended,at}')::timestamptz end`
 const renewedAt = `expires_at - ttl_ms * interval '1 millisecond'`
 
@@ -17,8 +26,9 @@ export function keeping(schema: string, channel: string): string {
 }
 
 /**
- * Renews the leases that have not expired by the server's clock, and returns them. It rarely needs a disk sync,
- * because a crash restarts every lease. It locks rows in the order of their ids, so two calls cannot deadlock.
+ * Renews the leases that have not expired by the server's clock, and returns them. `v_anew` means that the server has
+ * restarted, and no sweep has extended the leases yet: then none counts as expired. A renewal rarely needs a disk
+ * sync, because a crash restarts every lease. Rows are locked in the order of their ids, so calls cannot deadlock.
  */
 function keepAlive(schema: string): string {
   return `
@@ -68,7 +78,8 @@ end $$;
 
 /**
  * Ends at most `p_max` expired leases, at one revision. Any client may call it, and only one sweeps at a time. It
- * skips a lease that is being renewed. Returns the milliseconds until the next expiry, or null without leases.
+ * skips a lease that is being renewed. Returns the milliseconds until the next sweep is due, or null without leases:
+ * the time to the next expiry, or a short pause if another client is sweeping or more leases may be due.
  */
 function sweepLeases(schema: string, channel: string): string {
   return `

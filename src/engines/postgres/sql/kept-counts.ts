@@ -16,6 +16,11 @@ export const keyCountsTable = `
   ) with (fillfactor = 50);
   ${grantLikeKeys('key_counts')}`
 
+/**
+ * `flushed_count` counts the keys of a range at the revision `p_at`. It starts from the stored count if that is
+ * usable, and otherwise counts the rows. In the history, version 1 is a create and 0 a delete. `keep_count` stores a
+ * count.
+ */
 export const keptCounts = `
   -- One reader writes for all. It waits for no standby, and a reader that may not write still gets its count.
   create function keep_count(p_kept key_counts, p_compacted bigint) returns void language plpgsql as $$

@@ -9,9 +9,10 @@ const inRange = 'key >= p_from and key < p_end'
 export const pagedReads = (schema: string): string => readPage(schema) + pageReply(schema)
 
 /**
- * Returns the keys of a page, and then one row without a key, which has `count` and `more`. It reads at the revision
- * `p_at` if that is set. Otherwise it reads at the flush mark (the newest durable revision) if `p_is_flushed`, or
- * else what the transaction sees. A `p_limit` of 0 only counts, and null means no limit.
+ * Creates `read_page`, which returns the keys of a page, and then one row without a key that has `count` and `more`.
+ * It reads at the revision `p_at` if that is set. Otherwise it reads at the flush mark (the newest durable revision)
+ * if `p_is_flushed`, or else what the transaction sees. A `p_limit` of 0 only counts, and null means no limit. Each
+ * key uses its size plus 32 bytes of the budget `p_bytes`. `guard` is SQL that runs first.
  */
 export const readPage = (schema: string, guard = ''): string => `
   create function read_page(
@@ -49,6 +50,7 @@ export const readPage = (schema: string, guard = ''): string => `
     return next;
   end $$;`
 
+/** The loop that returns a page's rows, from one of three sources: the history, the flush mark or the current keys. */
 function pageRows(schema: string, direction: 'asc' | 'desc'): string {
   const order = `order by key ${direction}`
   const show = (rows: string): string => `

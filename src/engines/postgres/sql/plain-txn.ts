@@ -9,8 +9,13 @@ export const plainTxnTypes =
 export const plainTxnFunction = `apply_plain_txn(uuid, bigint, ${plainTxnTypes})`
 
 /**
- * A faster `apply_batch` for a lone transaction that writes single keys: it has fewer statements and no JSON to
- * parse. A null value deletes its key. It records the same reply, so `apply_batch` can answer a retry.
+ * Creates `apply_plain_txn`: a faster `apply_batch` for a lone transaction that writes single keys. It has fewer
+ * statements and no JSON to parse. It records the same reply in `sessions`, so `apply_batch` can answer a retry.
+ *
+ * Condition i says that the key `p_compared[i]` has the mod revision `p_modified[i]`, the create revision
+ * `p_created[i]` or the value `p_expected[i]`; the other two are null. Write i puts `p_values[i]` under `p_keys[i]`
+ * on `p_leases[i]`, and a null value deletes the key. `p_else` is the other branch as JSON. The function reserves a
+ * revision first, which takes the store's lock, and returns it if nothing changed.
  */
 export const plainTxn = (schema: string, channel: string): string => `
   create function ${schema}.apply_plain_txn(

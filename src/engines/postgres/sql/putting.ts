@@ -1,9 +1,10 @@
 import { takeRevisions } from './flush-marks.ts'
 
 /**
- * The SQL function for a batch of simple puts, without conditions or leases. These are the most common writes, and
- * they need no JSON and cannot be refused. Locking, batch numbers and durability are as in `apply_batch`. It returns
- * the revision of the first put, and each further put has the next revision.
+ * Creates `apply_puts`, which applies a batch of simple puts, without conditions or leases. These are the most common
+ * writes, and they need no JSON and cannot be refused. It returns the revision of the first put, and each further put
+ * has the next revision. As in `apply_batch`, the client's row in `sessions` has its last batch number: a retry of
+ * that batch gets the stored reply, and an older batch is refused.
  */
 export function putting(schema: string, channel: string): string {
   return `

@@ -53,7 +53,10 @@ end $$;
 `
 }
 
-/** Reads one range `{from, end, at?, limit?, descending?, keysOnly?, countOnly?}` as `{kvs, count, more, bytes}`. */
+/**
+ * Reads one range `{from, end, at?, limit?, descending?, keysOnly?, countOnly?}` as `{kvs, count, more, bytes}`.
+ * Each key uses its size plus 32 bytes of `p_budget`. With `at`, the keys come from the history.
+ */
 export function rangeReply(schema: string, otherKeys = '', isFlushed = false): string {
   const isVisible = isFlushed ? ` and k.mod_revision <= (select ${schema}.flushed_revision())` : ''
   return `

@@ -44,12 +44,15 @@ end $$;
 do $do$ begin ${tables.map(guard).join('')} end $do$;`
 }
 
-/** Unlike a composite type, columns pass large batches by reference. The server then streams them without copies. */
+/**
+ * The result type of `log_read`. Unlike a composite type, columns let the server stream large batches without copies.
+ */
 export const logRows = 'table (low bigint, high bigint, time_ms bigint, data bytea, next_offset bigint)'
 
 /**
- * A sealed log refuses an offset outside it. A group would reset that offset, although it now counts in the new log.
- * An SQL comment marks the check, so that it can be found when the seal is lifted.
+ * Creates `log_read`, which reads a topic's partition. With `refusal`, the log is sealed, and refuses an offset
+ * outside it: a consumer group would otherwise reset an offset that is valid in the new log. An SQL comment marks
+ * that check, so that it can be found when the seal is lifted.
  */
 export function logRead(refusal?: string): string {
   const isOutside =

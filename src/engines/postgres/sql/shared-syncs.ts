@@ -28,20 +28,27 @@ const renameTables = `
   alter table store_head drop constraint meta_pkey, drop constraint meta_id_check,
     add era bigint not null default 0 primary key, replica identity full;`
 
-/** The end of a procedure that has set `v_from` by `begin_late_write`, and declares `v_to` and `v_done`. */
+/**
+ * The end of a procedure that writes late: it commits, notifies the watchers, and then waits for the disk. The
+ * procedure must have set `v_from` by `begin_late_write`, and must declare `v_to` and `v_done`.
+ */
 export const endLateWrite = (schema: string): string => `
     v_to := ${schema}.end_late_write();
     commit;
     if ${schema}.announce(v_from, v_to) then commit; end if;
     v_done := ${schema}.mark_flushed(v_to);`
 
-/** Waiters for a row lock all wake at each commit. An advisory lock wakes them one by one. */
-const takeTurn = (schema: string): string =>
+/**
+ * A declaration that marks the transaction as late, and takes the write lock. That is an advisory lock, which wakes
+ * its waiters one by one; those of a row lock all wake at each commit. `v_void` only discards results.
+ */
+const declareWriteLock = (schema: string): string =>
   `v_void text := concat(set_config(${lateWrite}, 'store', true), ${byIndexHere}, pg_advisory_xact_lock(hashtextextended('${schema}_write', 0)));`
 
+/** Creates the functions that begin and end a late write. Both return the newest revision. */
 export const lateWrites = (schema: string): string => `
   create function begin_late_write() returns bigint language plpgsql as $$
-  declare ${takeTurn(schema)}
+  declare ${declareWriteLock(schema)}
   begin return (select revision from ${schema}.store_head order by era desc limit 1); end $$;
 
   create function end_late_write() returns bigint language plpgsql as $$
@@ -54,8 +61,9 @@ export const lateWrites = (schema: string): string => `
 ${lateProcedures(schema)}`
 
 /**
- * `late_NAME` runs `apply_NAME`. `p_retired` is a former id of the client, whose session is no longer needed.
- * The common writes know their keys and revisions, and so need fewer statements than `endLateWrite`.
+ * The procedure `late_NAME` runs the function `apply_NAME` as a late write, with the same first parameters.
+ * `p_retired` is a former id of the client, whose session is no longer needed. Puts and plain transactions know their
+ * keys (`$3` and `$7`) and revisions, and so need fewer statements than `endLateWrite`. `$11` is the `else` branch.
  */
 function lateProcedures(schema: string): string {
   const retire = `if p_retired is not null then delete from ${schema}.sessions where client = p_retired; end if;`
@@ -75,7 +83,7 @@ function lateProcedures(schema: string): string {
   end $$;
 
   create procedure late_puts(uuid, bigint, bytea[], bytea[], p_retired uuid, inout reply text) language plpgsql as $$
-  declare ${takeTurn(schema)} v_done boolean;
+  declare ${declareWriteLock(schema)} v_done boolean;
   begin
     reply := ${schema}.apply_puts($1, $2, $3, $4)::text;
     ${commit}${announce('$3')}
@@ -83,7 +91,7 @@ function lateProcedures(schema: string): string {
   end $$;
 
   create procedure late_plain_txn(uuid, bigint, ${plainTxnTypes}, p_retired uuid, inout reply text) language plpgsql as $$
-  declare ${takeTurn(schema)} v_done boolean;
+  declare ${declareWriteLock(schema)} v_done boolean;
     v_reply jsonb := ${schema}.apply_plain_txn($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11);
     v_to bigint := (v_reply->0->'revision')::bigint;
   begin
@@ -98,9 +106,10 @@ function lateProcedures(schema: string): string {
 }
 
 /**
- * The sweeps of leases, which every client runs several times a second. A call of `sweep_leases` reveals an older
- * client without flush marks. `late_sweep` sets the mark for a writer that died. `p_seen` is the newest revision at
- * the client's previous sweep.
+ * The sweeps of leases, which every client runs several times a second. Only an older client without flush marks
+ * calls `sweep_leases`, so that function registers the common channel as a watcher of all keys. `late_sweep` also
+ * sets the mark for a writer that died: one whose revision is still unflushed a sweep later. `p_seen` is the newest
+ * revision at the client's previous sweep.
  */
 export const lateSweeps = (schema: string, channel: string): string => `
   create function sweep_leases(p_max int) returns double precision language plpgsql as $$

@@ -1,7 +1,14 @@
 // The SQL that detects a failover, restart or restore of PostgreSQL, each of which may lose writes. Revisions and
 // lease ids then skip ahead, so that no fencing token repeats. See `docs/decisions/0056-postgres-timelines.md`.
+//
+// The state is one row of `sessions`, read as `v_known`. Its `sequence` is the WAL timeline, and its `reply` has:
+// - `origin`, `since`: the ids of the table, database and cluster, and when the row's main facts last changed.
+// - `run`: the server's start time, and a revision with the time at which it was the newest.
+// - `isSynchronous`: whether a standby had each commit before it was acknowledged.
+// - `skipped`, `lost`, `lostBefore`: the revisions that the last jump left out, without and with a loss.
+// - `copy`: a random id that each restore of a dump gets.
 
-/** The id of a row of `sessions` that holds the WAL timeline. Using that table needs no migration or privilege. */
+/** The id of a special row of `sessions`, which holds the state above. That table needs no migration or privilege. */
 export const ownClient = `'00000000-0000-0000-0000-000000000000'`
 
 /** The revisions to skip: more than a failover is expected to lose, as with etcd's `--bump-revision`. */
@@ -10,14 +17,20 @@ const bump = 1_000_000_000
 /** More revisions than a store can use in a second. */
 const maxRate = 50_000
 
-/** A dump may predate some failovers, and be restored twice. So its step is larger, and grows with its age. */
+/**
+ * The step for restored tables. A dump may predate some failovers, and be restored twice. So this step is larger, and
+ * grows with the dump's age.
+ */
 const bumpOfCopy = (schema: string): string =>
   `${20 * bump} + ${maxRate} * greatest(0, date_part('epoch', now() - greatest((select max(at) from ${schema}.marks), (v_known.reply->>'since')::timestamptz)))::bigint`
 
 /** Dumps and logical replication give a table a new OID. Standbys, `vacuum full` and `pg_upgrade` keep it. */
 export const tableOid = (schema: string): string => `'${schema}.sessions'::regclass::oid`
 
-/** Sets `v_origin` and `v_is_copy`. An OID can recur in another database or cluster, so their ids count too. */
+/**
+ * Sets `v_origin`, the ids of the table, database and cluster. `v_is_moved` says that one differs from the record.
+ * `v_is_copy` says that the tables were restored, and not only taken through `pg_upgrade`.
+ */
 const compareOrigin = (schema: string): string => `
     v_origin := jsonb_strip_nulls(jsonb_build_object(
       'table', ${tableOid(schema)}, 'database', v_database,
@@ -29,6 +42,7 @@ const compareOrigin = (schema: string): string => `
     -- A role that cannot see some of the ids keeps them.
     if not v_is_moved then v_origin := coalesce(v_known.reply->'origin', '{}') || v_origin; end if;`
 
+/** Reads which copy of the data this is, and whether it may have lost writes. */
 export const incarnationQuery = (schema: string): string =>
   `select reply->>'copy' as copy, reply->>'lostBefore' as "lostBefore", reply ?| '{copy,lostBefore}' as "mayHaveLostWrites" from ${schema}.sessions where client = ${ownClient}`
 
@@ -52,8 +66,9 @@ export const lossQuery = (schema: string): string =>
   `select from ${schema}.sessions where client = ${ownClient} and $1::bigint <@ (reply->>'lost')::int8range`
 
 /**
- * Moves the store to the server's timeline, or into a copy of its tables, once for all clients. Counters always skip
- * ahead. Writes count as lost unless replication was synchronous, and also if the server lacks the revision that this
+ * Moves the store to the server's timeline, or into a copy of its tables, once for all clients. It detects a failover
+ * (`v_is_new`), a restore (`v_is_copy`) and a restart, and then skips the counters ahead. Writes count as lost
+ * (`v_is_lost`) after a failover without synchronous replication, and if the server lacks the revision that this
  * client has `seen`. Sets `althing.timeline` for the transaction, if the server reveals it.
  */
 export const adoptTimeline = (schema: string, seen: number): string => `do $$

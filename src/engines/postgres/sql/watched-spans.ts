@@ -28,6 +28,7 @@ export const watchedSpansTable = `
   create index watched_spans_by_key on watched_spans using gist (span);
   create index watched_spans_by_channel on watched_spans (channel, span);`
 
+/** Creates the functions that register a client's spans, and notify the clients whose spans a write has touched. */
 export const watchedSpans = (schema: string): string => `
   -- Null for p_dropped drops all others.
   create function watch_spans(p_channel text, p_added key_span[], p_dropped key_span[]) returns void

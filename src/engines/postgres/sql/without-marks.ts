@@ -2,7 +2,7 @@
 import type { Migration } from '../migration-sql.ts'
 import { hasFunction } from './catalog.ts'
 
-/** The SQL with which a block's functions use the store's flush marks. */
+/** The SQL expressions for a store with flush marks, which record up to which revision writes are durable. */
 export const withMarks = (schema: string) => ({
   newestRevision: `${schema}.newest_revision()`,
   isStoreAhead: `(select revision from ${schema}.store_head order by era desc limit 1)
@@ -43,8 +43,8 @@ export const usingMarks =
     String.raw({ raw: texts }, ...values.map((value) => (typeof value === 'function' ? value(marks) : value)))
 
 /**
- * A block's first functions in a store that cannot get flush marks yet. They stay correct
- * when it does. They have no version, so the owner's next client then replaces them.
+ * A block's first functions in a store that cannot get flush marks yet. They stay correct when it does. They have no
+ * version, so the owner's next client then replaces them. `bearer` is the function whose existence shows this.
  */
 export const functionsWithoutMarks = (
   schema: string,

@@ -4,11 +4,12 @@ export const keysFollow = 0
 export const maxDepth = 8
 
 /**
- * The Lua that notifies the watchers of `changedKeys`. Each key, and each folder above it, has a channel
- * `COMMON:NAME`.
+ * The Lua that notifies the watchers of `changedKeys`. The store has one common channel. Each key, and each folder
+ * above it, also has a channel `COMMON:NAME`, which `announceToEach` uses.
  *
- * Clients that subscribe to such channels also subscribe to `COMMON+`. If the common channel has other subscribers,
- * whose ACL may forbid those channels, the notice goes to the common one. So does the notice of a very large change.
+ * Clients that subscribe to such channels also subscribe to `COMMON+`. So if `COMMON` has more subscribers
+ * (`counts[2]`) than `COMMON+` (`counts[4]`), some cannot use them, as when an ACL forbids it. The notice then goes
+ * to the common channel. So does the notice of a very large change.
  */
 export const announcing = String.raw`
 local changedKeys = {}

@@ -1,5 +1,6 @@
 /**
- * The script that reads the changes of some ranges after a revision. It cuts only a revision that exceeds a page.
+ * The script that reads the changes of some ranges after a revision. It cuts only a revision that exceeds a page. An
+ * epoch names the history between two possible losses of writes, and a run is one server process.
  *
  * ARGV: store, the caller's epoch, revision, position in the next revision, most events, most bytes, with values,
  * with previous versions, number of ranges, and the ranges as '*' | '=' key | '^' prefix | '<' low high | '>' low.

@@ -1,11 +1,12 @@
 import { layoutVersion } from '../place.ts'
 
 /**
- * The script that creates the store if it is missing. It first tries each command that the other scripts use, on the
- * scratch key KEYS[12], because Redis does not roll back a script that an ACL stops halfway.
+ * The script that opens the store, and creates it if it is missing. `prelude.ts` describes its Redis keys. The script
+ * first tries each command that the other scripts use, on the scratch key KEYS[12], because Redis does not roll back
+ * a script that an ACL stops halfway. A "guarded" store has extra members by which it notices an eviction.
  *
- * ARGV: the id for a new store, partitions of plain keys, whether to convert an existing store, whether to guard it
- * against eviction, and whether a new store is closed to clients with a `keyPrefix`.
+ * ARGV: the id for a new store, partitions of plain keys (`wanted`), whether to convert an existing store, whether to
+ * guard it, and whether a new store is closed to clients with a `keyPrefix`.
  * Returns { identity, layout, epoch, revision, partitions }.
  */
 export const foundMain = String.raw`

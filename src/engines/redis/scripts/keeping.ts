@@ -1,6 +1,12 @@
 // The Lua scripts for the store's upkeep: they renew and expire leases, and compact and purge the history.
+// `prelude.ts` describes the Redis keys and `skips`. There, `enter()` checks the store and loads its revisions,
+// `refresh()` reads the clock and notices a restart, and `take()` reads the next argument.
 
-/** Functions that free history. `boundHistory` runs with each write, as a timer cannot keep up with large values. */
+/**
+ * Functions that free history. `saveHistory` stores the compact and purged revisions, and `purgeUpTo` deletes old
+ * versions. `boundHistory` limits the history's bytes. It runs with each write, as a timer cannot keep up with large
+ * values. `retired` counts the bytes of history since its last slice.
+ */
 export const purging = String.raw`
 local function saveHistory()
   local floor = skips and skips.floor or 0
@@ -58,7 +64,10 @@ local function boundHistory(keepBytes)
 end
 `
 
-/** Renews leases. ARGV: store, leases. Returns the TTL of each, or 0 if it is missing or has expired. */
+/**
+ * Renews leases. ARGV: store, leases. Returns the TTL of each, or 0 if it is missing or has expired. A lease from an
+ * earlier "lease epoch", which a restart ends, does not count as expired.
+ */
 export const keepAliveMain = String.raw`
 enter()
 refresh()
@@ -234,6 +243,7 @@ for i, member in ipairs(call('ZRANGEBYLEX', OWNED, low, high)) do keys[i] = stri
 return keys
 `
 
+/** `skipTo` jumps to a higher revision, and records the gap in `skips`. */
 const skipping = String.raw`
 local function skipTo(wanted, dropsHistory)
   if skips and purged > skips.floor then table.insert(skips.gaps, { skips.floor, purged }) end

@@ -3,13 +3,16 @@ import { script } from '../script.ts'
 import { jobKeys } from './job-keys.ts'
 
 /**
- * Applies one client's batch of writes to one partition. A retry of the last batch is answered from the session.
- * Revisions are microseconds of the server's clock, so they keep growing if the head is evicted or lost.
+ * Applies one client's batch of writes to one partition. A retry of the last batch is answered from the session. The
+ * head has the partition's revision, that of its last notice, and its last token. Revisions are microseconds of the
+ * server's clock, so they keep growing if the head is evicted or lost.
  *
  * KEYS: head, session, and the key of each step that has one.
  * ARGV: channel, partition, batch, lowest token, and for each write its steps and ''. A step is a letter with a
- * number, then a text. Each write returns { revision, results... }, { 0 } if a condition failed, { -1 } if there is
- * no room, or { -2, n } if fence n has ended.
+ * number, then a text. The letters are (p)ut, (d)elete, e(x)pire, (e)xpect a revision, expect a (m)ember, (a)dd or
+ * (r)emove one; and, without a key, (N)otify, next (T)oken, check a (F)ence and check room to (G)row. Each write
+ * returns { revision, results... }, { 0 } if a condition failed, { -1 } if there is no room, or { -2, n } if fence n
+ * has ended.
  */
 export const writeScript = script(
   'plainWrite',
@@ -111,10 +114,7 @@ return answer
 `,
 )
 
-/**
- * Reads a partition's head. A missing head begins at the present time, so that a listener cannot take it for an old
- * one.
- */
+/** Reads a partition's head. A missing head begins at the present, so that no listener takes it for an old one. */
 export const headScript = script(
   'plainHead',
   `#!lua flags=allow-oom

@@ -18,6 +18,9 @@ import { serverInfo } from './server-info.ts'
  * true values: { gaps = { { from, to }, ... }, floor = the last gap's end, compacted, purged, cleared = how far LOG
  * is deleted }.
  *
+ * `enter()` loads META into the script's variables. `run` is the id of the server's process, `seen` the last time at
+ * which a client read its clock, and `retired` the bytes of recent history. `take()` reads the next argument.
+ *
  * A stored version never changes, so a read in several steps at one revision is consistent. Numbers are packed as
  * doubles, which hold every integer up to 2^53 and sort as bytes. The scripts avoid Lua's order of strings, which
  * follows the server's locale, and its `tostring`, which loses digits past 10^14.

@@ -2,8 +2,13 @@ import { jobKeys } from './job-keys.ts'
 import { serverInfo } from './server-info.ts'
 
 /**
- * The Lua functions for a transaction's conditions and reads. A refusal is a table whose first member is a name.
- * `kvs` are lists of { key, head, record }, as HEADS and DATA store them (see `prelude.ts`).
+ * The Lua functions for a transaction's conditions and reads. A transaction's branches are `held` (then) and `other`
+ * (else), and its operations have the kind 'p' (put), 'd' (delete) or 'r' (range). A refusal is a table whose first
+ * member is a name. `work` estimates how long the script has blocked the server.
+ *
+ * `kvs` are lists of { key, head, record }. A head, in HEADS, is four doubles: create revision, mod revision, version
+ * and lease. A record, in DATA, is three doubles (24 bytes) and then the value. Each key costs 32 more bytes of a
+ * reply's budget. `prelude.ts` defines the Redis keys, and the helpers such as `take`, which reads the next argument.
  */
 export const reading = String.raw`${jobKeys}
 local shownMax, walkedMax = 10000, 100000

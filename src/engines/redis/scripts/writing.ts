@@ -1,7 +1,11 @@
 import { reserveSize } from '../../../core/contracts/store-reserve.ts'
 import { announcing } from './announcing.ts'
 
-/** The Lua functions that change keys. They check every reason to refuse first, since Redis has no rollback. */
+/**
+ * The Lua functions that change keys. They check every reason to refuse first, since Redis has no rollback. Changes
+ * collect in `pending` until `commit` makes them a revision. Operations have the kind 'p' (put), 'd' (delete) or 'r'
+ * (range), and a put's lease -1 keeps the current one. `prelude.ts` describes the Redis keys, such as HEADS and DATA.
+ */
 export const writing = String.raw`${announcing}
 local deletedMax, leasesMax, leaseKeysMax = 10000, 200000, 10000
 
