@@ -43,8 +43,10 @@ export class NodeConnection implements Connection {
   #handler: ConnectionHandler | undefined
   /** Frames that arrived before the handler could take them. */
   #early: Buffer[] = []
+  /** The frames to send in this turn of the loop. */
   #frames: Uint8Array[] = []
   #frameBytes = 0
+  /** The bytes that the socket has been given, but has not yet passed on. */
   #writtenBytes = 0
   #wasFull = false
   #isClosing = false
@@ -71,9 +73,7 @@ export class NodeConnection implements Connection {
         ? this.#receiveBulk(chunk)
         : this.#receive(chunk),
     )
-    socket.on('error', (error) => {
-      this.#error ??= error
-    })
+    socket.on('error', (error) => (this.#error ??= error))
     socket.on('close', () => this.#end())
     this.#prefaceTimer = setTimeout(
       () => this.#reject('the other side sent no protocol preface in time'),
@@ -102,7 +102,7 @@ export class NodeConnection implements Connection {
   }
 
   send(frame: Uint8Array): void {
-    if (this.#isClosing || this.#hasEnded) return
+    if (this.#isClosing) return
     assert(frame.byteLength <= maxFrameBytes, 'the frame is too large', { bytes: frame.byteLength })
     if (this.#frames.length === 0) realImmediate(() => this.#flush())
     this.#frames.push(frame)
@@ -111,7 +111,7 @@ export class NodeConnection implements Connection {
   }
 
   close(): void {
-    if (this.#isClosing || this.#hasEnded) return
+    if (this.#isClosing) return
     this.#flush()
     this.#isClosing = true
     this.#socket.destroySoon()
@@ -129,7 +129,7 @@ export class NodeConnection implements Connection {
   }
 
   #receive(chunk: Buffer): void {
-    if (this.#isClosing || this.#hasEnded) return
+    if (this.#isClosing) return
     const wasOpen = this.#decoder.hasPreface
     const problem = this.#decoder.push(chunk, (frame) => this.#deliver(frame))
     if (!wasOpen && this.#decoder.hasPreface) {
@@ -153,7 +153,7 @@ export class NodeConnection implements Connection {
     const early = this.#early
     this.#early = []
     for (const frame of early) {
-      if (this.#isClosing || this.#hasEnded) return
+      if (this.#isClosing) return
       this.#handler?.frame(frame)
     }
     this.#socket.resume()
@@ -161,7 +161,7 @@ export class NodeConnection implements Connection {
 
   /** Closes a stream that is damaged or speaks another protocol, and logs one warning. */
   #reject(reason: string): void {
-    if (this.#isClosing || this.#hasEnded) return
+    if (this.#isClosing) return
     this.#error = new AlthingError(
       'corrupt',
       `the connection with ${this.remoteAddress} was closed: ${reason}`,
@@ -176,7 +176,7 @@ export class NodeConnection implements Connection {
 
   #flush(): void {
     const frames = this.#frames
-    if (frames.length === 0 || this.#isClosing || this.#hasEnded) return
+    if (frames.length === 0 || this.#isClosing) return
     const bytes = this.#frameBytes
     this.#frames = []
     this.#frameBytes = 0
@@ -191,14 +191,14 @@ export class NodeConnection implements Connection {
 
   #written(bytes: number): void {
     this.#writtenBytes -= bytes
-    if (!this.#wasFull || this.queuedBytes > 0 || this.#hasEnded || this.#isClosing) return
+    if (!this.#wasFull || this.queuedBytes > 0 || this.#isClosing) return
     this.#wasFull = false
     this.#handler?.drained?.()
   }
 
   #end(): void {
     if (this.#hasEnded) return
-    this.#hasEnded = true
+    this.#hasEnded = this.#isClosing = true
     clearTimeout(this.#prefaceTimer)
     this.#frames = []
     this.#frameBytes = 0
@@ -212,6 +212,7 @@ export class NodeConnection implements Connection {
 export function joinFrames(frames: readonly Uint8Array[]): Uint8Array[] {
   const pieces: Uint8Array[] = []
   for (let first = 0; first < frames.length; ) {
+    // A piece holds the small frames from `first` to `end`, and the header of the large one at `end`, if any.
     let end = first
     let bytes = 0
     for (; end < frames.length; end++) {
@@ -228,9 +229,11 @@ export function joinFrames(frames: readonly Uint8Array[]): Uint8Array[] {
       at += frameHeaderBytes + frame.byteLength
     }
     const large = frames[end]
-    if (large !== undefined) encodeFrameHeader(joined, at, large)
     pieces.push(joined)
-    if (large !== undefined) pieces.push(large)
+    if (large !== undefined) {
+      encodeFrameHeader(joined, at, large)
+      pieces.push(large)
+    }
     first = end + 1
   }
   return pieces

@@ -41,6 +41,7 @@ export class EngineThreads {
     return this.#nowMs() < this.#slowAtMs + slowForMs
   }
 
+  /** Reads on the event loop, and adds up how much slower than the page cache the recent reads were. */
   readOne(key: string, reader: RecordReader): Uint8Array | undefined {
     const startMs = this.#nowMs()
     const record = reader.now(key)
@@ -71,6 +72,7 @@ export class EngineThreads {
     const half = keys.length >> 1
     const parts = keys.length < minSplitKeys ? [keys] : [keys.slice(0, half), keys.slice(half)]
     const reads = parts.map((part) => {
+      // The two lanes take turns.
       this.#reads.reverse()
       return this.#reads[0].run(() => reader.later(part))
     })

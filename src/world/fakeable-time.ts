@@ -37,6 +37,7 @@ export function withFakeableTime(world: World, keepAlive = false): World {
 export class FakeableTime extends NodeClock implements Clock, Timers {
   readonly advanceListeners = new Set<() => void>()
   readonly #real: NodeTimers
+  /** The head of the list of all pending timers. */
   readonly #waits = new PendingTimer()
   readonly #immediates: (() => void)[] = []
   #fake: FakeClock | undefined
@@ -47,8 +48,9 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
   #alarm: unknown
   #steps = 0
   #isWatching = false
+  /** The calls of {@link runDuring} whose work has not ended. */
   #runners = 0
-  /** The wall time to report while `Date` stays frozen at `atMs`. */
+  /** The wall time to report while a test keeps `Date` frozen at `atMs`. See {@link reach}. */
   #frozen: { readonly atMs: number; readonly wallMs: number } | undefined
 
   constructor(keepAlive: boolean) {
@@ -117,6 +119,7 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
     void Promise.allSettled([work]).then(() => this.#runners--)
   }
 
+  /** Timers for heartbeats and polls. A fake clock may fire them late (their slack), but within `withinMs`. */
   upkeep(withinMs: number): Timers {
     return {
       after: (delayMs, callback, isAwaited) =>
@@ -137,6 +140,7 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
     return Math.max(0, leftMs)
   }
 
+  /** Starts a timer on the clock in use. Under a fake clock the steps fire it, or real time does if it is brief. */
   #arm(wait: PendingTimer, delayMs: number): void {
     wait.native?.cancel()
     if (this.#fake === undefined) wait.native = this.#real.after(delayMs, wait.fire, wait.isAwaited)
@@ -196,6 +200,7 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
     void Promise.resolve().then(() => (fakeClock()?._nextTick ?? process.nextTick.bind(process))(this.#step))
   }
 
+  /** Runs one immediate or due timer, and queues the next step. The steps end when nothing is due. */
   readonly #step = (): void => {
     const work = this.#immediates.shift() ?? (this.isFake ? this.#nextDue()?.fire : undefined)
     if (work === undefined) this.#steps = 0
@@ -222,6 +227,7 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
     return undefined
   }
 
+  /** Wakes the steps a little later in real time. During {@link runDuring} that time counts on the fake clock too. */
   #watch(): void {
     this.#isWatching = true
     this.#afterReal(watchMs, () => {

@@ -1,6 +1,6 @@
 // An exclusive lock on a folder. The operating system holds the lock, and frees it when its process dies.
 import { existsSync } from 'node:fs'
-import { type AlthingError, refusal } from '../core/contracts/errors.ts'
+import { refusal } from '../core/contracts/errors.ts'
 import type { LockMethod } from './lock-method.ts'
 import { socketLock } from './socket-lock.ts'
 import { windowsLock } from './windows-lock.ts'
@@ -10,17 +10,14 @@ const method: LockMethod = process.platform === 'win32' ? windowsLock : socketLo
 /** Rejects with `conflict` if the folder is already locked, even by this process. */
 export async function lockDirectory(directory: string): Promise<{ release(): Promise<void> }> {
   const taken = await method.take(directory)
-  if ('holder' in taken) throw conflict(directory, taken.holder)
-  return taken
+  if (!('holder' in taken)) return taken
+  const pid = taken.holder
+  throw refusal('conflict', `${directory} is in use by process ${pid}: ${adviceAbout(pid)}`, { pid })
 }
 
 /** The id of the process that holds the lock, or `undefined` if the folder is unlocked or missing. */
 export async function lockHolder(directory: string): Promise<number | undefined> {
   return existsSync(directory) ? await method.holder(directory) : undefined
-}
-
-function conflict(directory: string, pid: number): AlthingError {
-  return refusal('conflict', `${directory} is in use by process ${pid}: ${adviceAbout(pid)}`, { pid })
 }
 
 function adviceAbout(pid: number): string {

@@ -74,7 +74,7 @@ export class FreshFiles<Value> {
   }
 }
 
-/** Follows one file. Throws what `readPlainFile` or `make` throws. */
+/** Follows one file. Its first read comes before `FreshFiles`, so that it throws the errors of `readPlainFile`. */
 export function freshFile<Value>(
   path: string,
   make: (text: string) => Value,
@@ -89,6 +89,7 @@ export function freshFile<Value>(
   )
 }
 
+/** Returns a text that changes when any of the files does. */
 function stampOf(paths: readonly string[]): string {
   return paths
     .map((path) => {

@@ -1,6 +1,7 @@
 import type { Agent } from 'undici'
 import { LinkedSignal } from '../core/base/any-signal.ts'
 import { errorText } from '../core/base/error-text.ts'
+import { LazyPromise } from '../core/base/lazy-promise.ts'
 import { AlthingError } from '../core/contracts/errors.ts'
 import type { HttpAnswer, HttpCall, HttpClient } from '../core/contracts/http-client.ts'
 
@@ -21,14 +22,10 @@ const unsentCodes: ReadonlySet<string> = new Set([
 
 /** Sends HTTP requests over pooled connections. It loads `undici` with the first request. */
 export class NodeHttpClient implements HttpClient {
-  #agent: Promise<Agent> | undefined
+  readonly #agent = new LazyPromise(createAgent)
 
   async send(address: string, { method, target, headers, body, signals }: HttpCall): Promise<HttpAnswer> {
-    this.#agent ??= createAgent().catch((error: unknown) => {
-      this.#agent = undefined
-      throw error
-    })
-    const agent = await this.#agent
+    const agent = await this.#agent.get()
     const linked = new LinkedSignal(signals)
     const { signal } = linked
     try {
@@ -59,7 +56,7 @@ export class NodeHttpClient implements HttpClient {
   }
 
   async close(): Promise<void> {
-    await (await this.#agent)?.close()
+    await this.#agent.ifLoaded((agent) => agent.close())
   }
 }
 

@@ -59,7 +59,8 @@ class End implements Connection {
 
   send(frame: Uint8Array): void {
     if (this.#isClosing) return
-    if (this.#outgoing.push(frame) === 1) this.#schedule(this.#deliver)
+    if (this.#outgoing.length === 0) this.#schedule(this.#deliver)
+    this.#outgoing.push(frame)
     this.queuedBytes += frame.byteLength
   }
 

@@ -50,6 +50,7 @@ export class NodeLoopDelayMeter implements LoopDelayMeter {
     this.#timer = undefined
   }
 
+  /** Takes one sample: how late a timer fires. The next comes sooner if the loop was busy or stalled. */
   #arm(intervalMs = intervalsMs.calm): void {
     const startMs = this.#clock.monotonicMs()
     const idleMs = this.#idleMs()

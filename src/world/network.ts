@@ -66,13 +66,14 @@ export class NodeNetwork implements Network {
     return listener
   }
 
+  /** Connects, secures the socket with `peerKey` or else the network's own TLS, and waits for the preface. */
   async connect(address: string, options: ConnectOptions = {}): Promise<Connection> {
     const { host, port } = parseAddress(address)
-    const { signal, peerKey, timeoutMs = connectTimeoutMsDefault } = options
+    const { signal, peerKey, timeoutMs = connectTimeoutMsDefault, as = 'client' } = options
     if (signal?.aborted === true) throw aborted(address)
     const security = peerKey === undefined ? this.#security : undefined
     const hint = (): string => (peerKey === undefined ? (security?.refusalHint() ?? secureHint) : peerHint)
-    const secured = security?.clientOptions(host, options.as ?? 'client')
+    const secured = security?.clientOptions(host, as)
     return new Promise((resolve, reject) => {
       let socket =
         secured === undefined
@@ -83,8 +84,7 @@ export class NodeNetwork implements Network {
         signal?.removeEventListener('abort', abort)
         socket.removeListener('error', refuse)
         if (connection !== undefined) return resolve(connection)
-        socket.on('error', () => {})
-        socket.destroy()
+        discard(socket)
         reject(error as AlthingError)
       }
       const abort = (): void => end(aborted(address))
@@ -100,8 +100,7 @@ export class NodeNetwork implements Network {
         connection.onEnd((error) => end(unreachable(address, error, hint())))
       }
       socket.once(secured === undefined ? 'connect' : 'secureConnect', () => {
-        if (peerKey === undefined)
-          return greet(security?.dialled(socket as tls.TLSSocket, options.as ?? 'client'))
+        if (peerKey === undefined) return greet(security?.dialled(socket as tls.TLSSocket, as))
         socket.write(peerPreface, (error) => {
           if (error || socket.destroyed) return
           socket = process
@@ -192,19 +191,14 @@ class NodeListener implements Listener {
 
   #reject(socket: net.Socket, reason: string, level: LogLevel): void {
     this.#logger.log(level, 'rejected a connection before its handshake was complete', {
-      remoteAddress: formatAddress(socket.remoteAddress, socket.remotePort),
+      remoteAddress: nameOf(socket),
       reason,
     })
-    socket.on('error', () => {})
-    socket.destroy()
+    discard(socket)
   }
 
   #admit(socket: net.Socket): void {
-    if (this.#handshakes >= maxHandshakes || this.#closing !== undefined) {
-      socket.on('error', () => {})
-      socket.destroy()
-      return
-    }
+    if (this.#handshakes >= maxHandshakes || this.#closing !== undefined) return discard(socket)
     this.#handshakes++
     const name = nameOf(socket)
     this.#inHandshake.add(name)
@@ -227,6 +221,10 @@ class NodeListener implements Listener {
   #endHandshake(name: string): void {
     if (this.#inHandshake.delete(name)) this.#handshakes--
   }
+}
+
+function discard(socket: net.Socket): void {
+  socket.on('error', () => {}).destroy()
 }
 
 function nameOf(socket: net.Socket): string {

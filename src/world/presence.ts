@@ -13,6 +13,7 @@ import path from 'node:path'
 import type { OwnPresence, Presence, PresenceCheck } from '../core/contracts/world.ts'
 import { removeSocket } from './remove-socket.ts'
 
+/** A file is named `ID-SECRET-PID`. The sign that a process publishes is `ID STAMP...`, with a stamp for each file. */
 const namePattern = /^([0-9a-f]{16})-([0-9a-f]{32})-(\d+)$/
 const pollMs = 1_000
 const keepMs = 3_600_000
@@ -85,6 +86,7 @@ export class NodePresence implements Presence {
     return createHash('sha256').update(text).digest('base64url').slice(0, 22)
   }
 
+  /** Returns the secret in the file's name if its process is dead, or else a promise for when to look again. */
   async #examine(file: string, signal: AbortSignal): Promise<PresenceCheck> {
     const [, , secret = '', pid] = namePattern.exec(path.basename(file)) ?? []
     if (!this.#usesSockets) return isFree(Number(pid)) ? { secret } : { changed: nextPoll() }
@@ -108,7 +110,7 @@ export class NodePresence implements Presence {
     return 'secret' in found
   }
 
-  /** Marks a dead process's file, and removes it an hour or more later. Its successor may need it until then. */
+  /** Marks a dead process's file with the time 0, and removes it an hour later. Its successor may need it until then. */
   async #sweep(folder: string): Promise<void> {
     const names = await namesIn(folder)
     for (let visits = 0; visits < visitsPerSweep && names.length > 0; visits++) {
@@ -152,7 +154,8 @@ async function namesIn(folder: string): Promise<string[]> {
 
 function isFree(pid: number): boolean {
   try {
-    return !process.kill(pid, 0)
+    process.kill(pid, 0)
+    return false
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'ESRCH'
   }

@@ -23,7 +23,7 @@ async function take(directory: string): ReturnType<LockMethod['take']> {
   const sockets = await openSocketFolder(directory)
   try {
     for (let attempt = 1; ; attempt++) {
-      const claim = await Claim.make(sockets.folder)
+      const claim = await makeClaim(sockets.folder)
       const other = await findLiveClaim(sockets.folder, claim.name)
       if (other === undefined) {
         claim.holds = true
@@ -52,6 +52,7 @@ async function holder(directory: string): Promise<number | undefined> {
   }
 }
 
+/** Another process's claim. `holds` is false if it is still checking too, so that a retry may win. */
 interface LiveClaim {
   readonly pid: string
   readonly holds: boolean
@@ -64,49 +65,32 @@ const maxAnswerMs = 1_000
 const maxPathBytes = 100
 const maxNameBytes = 32
 
-class Claim {
-  readonly name: string
-  /** Set once the folder is ours, which tells others not to retry. */
-  holds = false
-  readonly #folder: string
-  readonly #server: net.Server
-  #released: Promise<void> | undefined
-
-  private constructor(folder: string, name: string, server: net.Server) {
-    this.#folder = folder
-    this.name = name
-    this.#server = server
+/** Listens on a new claim. Set `holds` once the folder is ours, which tells others not to retry. */
+async function makeClaim(
+  folder: string,
+): Promise<{ name: string; holds: boolean; release(): Promise<void> }> {
+  const name = `LOCK-${process.pid}-${randomBytes(8).toString('hex')}`
+  const file = path.join(folder, name)
+  const server = net.createServer((socket) => {
+    socket.on('error', () => socket.destroy())
+    socket.end(claim.holds ? 'holds' : 'claims')
+  })
+  const release = async (): Promise<void> => {
+    await new Promise((resolve) => server.close(resolve))
+    await removeSocket(file)
   }
-
-  static async make(folder: string): Promise<Claim> {
-    const name = `LOCK-${process.pid}-${randomBytes(8).toString('hex')}`
-    let claim: Claim | undefined
-    const server = net.createServer((socket) => {
-      socket.on('error', () => socket.destroy())
-      socket.end(claim?.holds === true ? 'holds' : 'claims')
-    })
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      // Otherwise the primary of `node:cluster` would hold the socket, and close it when this worker disconnects.
-      server.listen({ path: path.join(folder, name), exclusive: true }, resolve)
-    }).catch(async (cause: unknown) => {
-      throw (await canWrite(folder)) ? noSockets(cause) : cause
-    })
-    // The lock does not keep the process alive.
-    server.unref()
-    claim = new Claim(folder, name, server)
-    return claim
-  }
-
-  release(): Promise<void> {
-    this.#released ??= this.#release()
-    return this.#released
-  }
-
-  async #release(): Promise<void> {
-    await new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    await removeSocket(path.join(this.#folder, this.name))
-  }
+  let released: Promise<void> | undefined
+  const claim = { name, holds: false, release: () => (released ??= release()) }
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', reject)
+    // Otherwise the primary of `node:cluster` would hold the socket, and close it when this worker disconnects.
+    server.listen({ path: file, exclusive: true }, resolve)
+  }).catch(async (cause: unknown) => {
+    throw (await canWrite(folder)) ? noSockets(cause) : cause
+  })
+  // The lock does not keep the process alive.
+  server.unref()
+  return claim
 }
 
 async function findLiveClaim(folder: string, own?: string): Promise<LiveClaim | undefined> {
@@ -134,8 +118,7 @@ function ask(socketPath: string): Promise<'dead' | 'claims' | 'holds' | 'silent'
     })
     socket.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'ECONNREFUSED' || error.code === 'ENOENT') resolve('dead')
-      else if (error.code === 'ECONNRESET' || error.code === 'EAGAIN' || error.code === 'EPIPE')
-        resolve('silent')
+      else if (['ECONNRESET', 'EAGAIN', 'EPIPE'].includes(error.code ?? '')) resolve('silent')
       else reject(error)
     })
     socket.on('close', () => resolve(answer === 'claims' || answer === 'holds' ? answer : 'silent'))
@@ -173,10 +156,9 @@ async function canWrite(folder: string): Promise<boolean> {
 }
 
 function noSockets(cause: unknown): Error {
-  const reason = errorText(cause)
   return new Error(
     'its file system does not support Unix sockets, which are needed to lock the folder (shared folders of Docker Desktop and WSL lack them): ' +
-      `choose a folder on a disk of this system (${reason})`,
+      `choose a folder on a disk of this system (${errorText(cause)})`,
     { cause },
   )
 }

@@ -24,41 +24,34 @@ export class NodeThreads implements Threads {
   }
 
   start<Data>(entry: ThreadEntry<Data>, data: Data): Thread {
-    const start: ThreadStart = {
-      moduleUrl: entry.moduleUrl,
-      exportName: entry.exportName,
+    const { moduleUrl, exportName } = entry
+    const workerData: ThreadStart = {
+      moduleUrl,
+      exportName,
       dataFolder: this.#dataFolder,
       tls: this.#tls,
       data,
     }
+    const threads = process.getBuiltinModule('node:worker_threads')
     return new NodeThread(
-      new (process.getBuiltinModule('node:worker_threads').Worker)(
-        new URL(`./thread-main${extension}`, import.meta.url),
-        { workerData: start },
-      ),
+      new threads.Worker(new URL(`./thread-main${extension}`, import.meta.url), { workerData }),
     )
   }
 }
 
 /** One end of a thread's channel. It queues messages, in order, until there is a handler. */
 export class MessageChannel implements Channel {
-  readonly #post: (message: unknown) => void
+  readonly post: (message: unknown) => void
   #handler: ((message: unknown) => void) | undefined
-  #waiting: unknown[] = []
+  readonly #waiting: unknown[] = []
 
   constructor(port: Pick<MessagePort, 'postMessage'>) {
-    this.#post = (message) => port.postMessage(message)
-  }
-
-  post(message: unknown): void {
-    this.#post(message)
+    this.post = (message) => port.postMessage(message)
   }
 
   onMessage(handler: (message: unknown) => void): void {
     this.#handler = handler
-    const waiting = this.#waiting
-    this.#waiting = []
-    for (const message of waiting) handler(message)
+    for (const message of this.#waiting.splice(0)) handler(message)
   }
 
   deliver(message: unknown): void {

@@ -46,7 +46,7 @@ export class NodeTimers implements Timers {
   }
 
   /**
-   * A native timer can fire up to 1 ms early, and is then set again. A timer that is due later must not overtake it.
+   * Runs a timer, after any that are due before it. A native timer can fire up to 1 ms early, and is then set again.
    */
   #fired(timer: NodeTimer): void {
     const leftMs = timer.dueMs - this.#clock.monotonicMs()

@@ -19,9 +19,7 @@ export interface CertificateTls {
    * password, and has no access while access control is off. Nodes always need one. Default: `'required'`.
    */
   readonly clientCertificates?: 'required' | 'optional'
-  /**
-   * The common names or DNS names accepted in a node's certificate. Default: the common name in `certFile`.
-   */
+  /** The common names or DNS names accepted in a node's certificate. Default: the common name in `certFile`. */
   readonly nodeNames?: readonly string[]
   /** The name to expect in server certificates. Default: the host being connected to. */
   readonly serverName?: string

@@ -148,12 +148,7 @@ class CertificateSecurity implements TransportSecurity {
 
   serverOptions(as: KeyRole = 'node'): tls.TlsOptions {
     const { context } = this.#files.value
-    if (as === 'node' && context.cert === undefined)
-      throw invalidArgument(
-        'tls.certFile',
-        undefined,
-        "the path of this node's certificate, which it needs to accept connections",
-      )
+    if (as === 'node' && context.cert === undefined) throw noCertificate('accept connections')
     return {
       ...context,
       minVersion: 'TLSv1.2',
@@ -177,12 +172,7 @@ class CertificateSecurity implements TransportSecurity {
 
   clientOptions(host: string, as: KeyRole): tls.ConnectionOptions {
     const { context, nodeNames } = this.#files.value
-    if (as === 'node' && context.cert === undefined)
-      throw invalidArgument(
-        'tls.certFile',
-        undefined,
-        "the path of this node's certificate, which it needs to connect to other nodes",
-      )
+    if (as === 'node' && context.cert === undefined) throw noCertificate('connect to other nodes')
     const { serverName } = this.#options
     return {
       ...context,
@@ -216,6 +206,11 @@ class CertificateSecurity implements TransportSecurity {
   }
 }
 
+function noCertificate(purpose: string): AlthingError {
+  const allowed = `the path of this node's certificate, which it needs to ${purpose}`
+  return invalidArgument('tls.certFile', undefined, allowed)
+}
+
 /** Returns the identity in an accepted connection's certificate, or the reason to refuse it. */
 export function shownIdentity(
   socket: tls.TLSSocket,
@@ -242,8 +237,7 @@ function certificatesOf(options: CertificateTls, [ca = '', cert, key]: readonly 
     // This throws for a key that does not match the certificate, and for a half-written PEM file.
     process.getBuiltinModule('node:tls').createSecureContext(context)
   } catch (cause) {
-    const reason = errorText(cause)
-    throw new AlthingError('invalid-argument', `the certificates cannot be used: ${reason}`, {
+    throw new AlthingError('invalid-argument', `the certificates cannot be used: ${errorText(cause)}`, {
       cause,
       outcome: 'none',
     })

@@ -21,7 +21,7 @@ export interface AdmissionSettings {
   readonly isOrdered?: boolean
   /** Handlers run this long before they yield. Default 5. With `Infinity`, `tryEnter` reads no clock. */
   readonly sliceMs?: number
-  /** See {@link OverloadDetector}. */
+  /** Beyond this many waiting requests, each may wait only a second. See {@link OverloadDetector}. */
   readonly maxBurst?: number
   /** Once this many requests wait, every new one is refused. Default 100,000. */
   readonly maxWaiting?: number
@@ -50,7 +50,7 @@ export interface Ticket {
   newer: Ticket | undefined
 }
 
-/** The waiting requests of one caller. A lane is never empty. */
+/** The waiting requests of one caller, oldest first. Finishing requests share one lane. A lane is never empty. */
 interface Lane {
   readonly key: unknown
   length: number
@@ -59,8 +59,13 @@ interface Lane {
 }
 
 const finishingLane = Symbol('finishing')
-/** While one caller gets most refusals, this many other callers may each keep this many requests waiting. */
+/**
+ * While one caller gets most refusals, a caller with fewer waiting requests than this is spared, if few callers wait.
+ */
 const modestCount = 8
+
+/** Under overload, a lane with this fraction of its fair share runs newest first, and loses its stale requests. */
+const nearlyFull = 0.75
 
 export class AdmissionQueue {
   readonly place: Place
@@ -70,9 +75,10 @@ export class AdmissionQueue {
   readonly #detector = new OverloadDetector()
   readonly #slices: TimeSlices
   readonly #lanes = new Map<unknown, Lane>()
+  /** The lanes that have not had their turn in the current round, and their number. */
   #round: Iterator<Lane, undefined> | undefined
   #roundLeft = 0
-  /** The caller with the most shed requests, by a running majority vote. */
+  /** The caller with the most shed requests, and its lead in a running majority vote. */
   #greediest: unknown
   #votes = 0
   #running = 0
@@ -134,12 +140,12 @@ export class AdmissionQueue {
     this.place.admitted++
   }
 
-  /** See {@link TimeSlices.postpone}. */
+  /** Lets new connections in before the next request starts. See {@link TimeSlices.postpone}. */
   postpone(): void {
     this.#slices.postpone()
   }
 
-  /** Returns no ticket if the request was refused at once. */
+  /** Adds a request to its caller's lane, or sheds it if the queue is full. Returns no ticket if it was shed. */
   wait(waiter: Waiter): Ticket | undefined {
     const nowMs = this.#world.clock.monotonicMs()
     const key = waiter.isFinishing === true ? finishingLane : waiter.caller
@@ -163,6 +169,7 @@ export class AdmissionQueue {
     return ticket
   }
 
+  /** Ends a request in flight, which may let a waiting one start. */
   leave(): void {
     this.#running--
     if (this.#waiting === 0) return
@@ -217,9 +224,8 @@ export class AdmissionQueue {
   /** Whether the lane holds at least this fraction of its fair share of the queue. */
   #isGreedy(lane: Lane, fraction: number): boolean {
     const { room } = this.#detector
-    const isModest =
-      this.#votes > modestCount && lane.key !== this.#greediest && this.#lanes.size < modestCount
-    if (isModest && lane.length < modestCount) return false
+    const hasOneOffender = this.#votes > modestCount && this.#lanes.size < modestCount
+    if (hasOneOffender && lane.key !== this.#greediest && lane.length < modestCount) return false
     return lane.key !== finishingLane && lane.length * this.#lanes.size >= room * fraction
   }
 
@@ -233,11 +239,14 @@ export class AdmissionQueue {
     return this.#nextLane()
   }
 
+  /** Starts one request: a finishing one if there is any, or else one of the next caller in the round. */
   #startNext(nowMs: number): void {
     const lane = this.#lanes.get(finishingLane) ?? this.#nextLane()
     // Under overload, a greedy lane runs newest first. Other lanes are not shed, so their old requests must not starve.
     const isLifo =
-      this.#settings.isOrdered !== true && this.#detector.isOverloaded(nowMs) && this.#isGreedy(lane, 0.75)
+      this.#settings.isOrdered !== true &&
+      this.#detector.isOverloaded(nowMs) &&
+      this.#isGreedy(lane, nearlyFull)
     const ticket = (isLifo ? lane.newest : lane.oldest) as Ticket
     if (this.#refuseIfExpired(ticket, nowMs)) return
     this.#running++
@@ -270,6 +279,9 @@ export class AdmissionQueue {
     this.#sweeper ??= detached(() => this.#world.timers.after(targetMs / 2, () => this.#sweep()))
   }
 
+  /**
+   * Refuses the requests that are past their deadlines. Under overload it also sheds the stale ones of greedy lanes.
+   */
   #sweep(): void {
     this.#sweeper = undefined
     this.#sweepLater()
@@ -279,7 +291,7 @@ export class AdmissionQueue {
     for (const lane of this.#lanes.values())
       while (lane.oldest !== undefined) {
         this.#longestWaitMs = Math.max(this.#longestWaitMs, nowMs - lane.oldest.sinceMs)
-        if (lane.oldest.sinceMs < staleMs && this.#isGreedy(lane, 0.75)) {
+        if (lane.oldest.sinceMs < staleMs && this.#isGreedy(lane, nearlyFull)) {
           this.#detector.shedStale()
           this.#shed(this.#take(lane.oldest), nowMs)
         } else if (!this.#refuseIfExpired(lane.oldest, nowMs)) break

@@ -20,10 +20,11 @@ export class Backlog {
   /** Call this for each request that joins `waiting` others. If it returns true, call `shed`. */
   arrived(nowMs: number, waiting: number, deadlineMs: number, caller: unknown): boolean {
     this.#arrivals.set(caller, (this.#arrivals.get(caller) ?? 0) + 1)
-    // The slack spreads the cost of a scan over many arrivals.
+    // `shed` scans the queue, so it waits until the queue is a tenth too long.
     return this.#detector.arrived(nowMs, waiting, deadlineMs) && waiting + 1 >= 1.1 * this.#detector.room
   }
 
+  /** Call this for each request that starts. All counts are halved after about ten full queues. */
   started(nowMs: number): void {
     this.#detector.started(nowMs)
     if (++this.#starts < 10 * this.#detector.room) return
@@ -36,6 +37,7 @@ export class Backlog {
 
   /** Picks the requests to refuse: the last ones of callers that send more than their fair share. */
   shed<Item>(nowMs: number, queue: readonly Item[], callerOf: (item: Item) => unknown): Set<Item> {
+    // A request's rank is its position among those of its caller. The lowest ranks fill the room.
     const counts = new Map<unknown, number>()
     const ranked = queue.map((item) => {
       const rank = counts.get(callerOf(item)) ?? 0

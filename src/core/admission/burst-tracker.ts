@@ -12,10 +12,11 @@ const maxMarks = 2_000
 /** The pending calls of one client, in order of arrival. */
 export class BurstTracker {
   readonly world: Pick<World, 'clock' | 'timers'>
-  /** Each mark holds a call's number and the time of its answer. Both fields ascend. */
+  /** When calls were last answered, for {@link lastAnswerMs}. Calls are numbered as they begin. Both fields ascend. */
   readonly #marks: { readonly number: number; atMs: number }[] = []
   #count = 0
   #pending = 0
+  /** The number of the last call that began during a burst. */
   #lastInBurst = 0
 
   constructor(world: Pick<World, 'clock' | 'timers'>) {
@@ -57,6 +58,7 @@ export class BurstTracker {
     return number <= this.#lastInBurst
   }
 
+  /** Records an answer. It is news for every later call too, so it replaces their marks. */
   answered(number: number): void {
     if (!this.isInBurst(number)) return
     const marks = this.#marks
@@ -67,6 +69,7 @@ export class BurstTracker {
     else if (marks.push({ number, atMs }) > maxMarks) marks.shift()
   }
 
+  /** When a call with this number or a lower one was last answered. */
   lastAnswerMs(upTo: number): number {
     return this.#marks.findLast(({ number }) => number <= upTo)?.atMs ?? -Infinity
   }

@@ -13,8 +13,10 @@ export class Disconnects {
   /** Negative when most clients left the queue early, while others went on waiting. */
   #votes = 0
   #votedMs = -Infinity
+  /** Since when the disconnects have looked like timeouts. */
   #sinceMs = 0
 
+  /** Records a client that left while it waited. It votes for a timeout if it had waited about the longest. */
   leftQueue(nowMs: number, waitedMs: number, longestWaitMs: number): void {
     const vote = waitedMs + targetMs / 4 < longestWaitMs ? -1 : 1
     this.#votes = Math.max(-maxVotes, Math.min(maxVotes, this.#votes + vote))
@@ -22,6 +24,7 @@ export class Disconnects {
     this.ended(nowMs, true)
   }
 
+  /** Records the end of a request, by its answer or because its client has left. */
   ended(nowMs: number, hasLeft: boolean): void {
     const areEarly = this.#votes < 0 && nowMs - this.#votedMs < steadyMs
     if (this.#surplus < majority || areEarly) this.#sinceMs = nowMs

@@ -15,7 +15,10 @@ export class EntryGate {
     this.#slots = new Slots(width)
   }
 
-  /** Runs `work` in a free slot. It calls `served` when its wait ends. A failure after `signal` fired is not shared. */
+  /**
+   * Runs `work` in a free slot, which it holds until it calls `served` or ends. If it fails slowly while nobody is
+   * served, the callers that waited behind it fail too, without their own try. Not so if its `signal` fired.
+   */
   async pass<T>(
     clock: Clock,
     signal: AbortSignal | undefined,

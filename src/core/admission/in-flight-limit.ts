@@ -6,10 +6,10 @@ export type RequestEnd = 'answered' | 'abandoned' | 'failed'
 const minLimit = 8
 const maxLimit = 100_000
 /** The limit is lifted after this many intervals in which less than half of it was used. */
-const maxUnused = 10
-/** A queue is suspected after this many delayed answers in a row, while requests in flight grew by `growth`. */
+const maxIdleIntervals = 10
+/** A queue is suspected after `answers` delayed answers in a row, while requests in flight grew by `growth`. */
 const evidence = { answers: 12, growth: 16 }
-/** The limit rises after this long without fast answers. A new limit also gets time for the backlog to drain. */
+/** The limit rises after `trialMs` without fast answers, then every `stepMs`. A new one gets time to drain as well. */
 const trialMs = 700
 const stepMs = 300
 const maxDrainMs = 800
@@ -26,6 +26,7 @@ export class InFlightLimit {
   #ceiling = Infinity
   /** The end of the limit's trial. Fast answers postpone it. */
   #trialEndMs = -Infinity
+  /** When the last trial began. */
   #limitedMs = -Infinity
   /** Requests that started before the limit was set. They do not count against it, since they may be long polls. */
   #earlierRequests = 0
@@ -33,7 +34,7 @@ export class InFlightLimit {
   #usualMs = Infinity
   #bestMs = Infinity
   #recentMs = 0
-  /** The last time that slow answers came with more in flight than the resting limit. */
+  /** When answers were last slow while the limit, or the number in flight, was above the resting limit. */
   #aboveRestMs = -Infinity
   /** Clients that left before their answers, minus the slow answers since. A fast answer resets it. */
   #lostClients = 0
@@ -54,7 +55,10 @@ export class InFlightLimit {
     return Math.floor(this.#limit) + this.#earlierRequests
   }
 
-  /** Records a request's end. `inFlight` counts the other requests. */
+  /**
+   * Records a request's end, and adjusts the limit once per interval of answers. `inFlight` counts the other
+   * requests.
+   */
   ended(startedMs: number, nowMs: number, inFlight: number, end: RequestEnd): void {
     if (startedMs <= this.#limitedMs && this.#earlierRequests > 0) this.#earlierRequests--
     else if (this.#isCollapsing(nowMs - startedMs, end)) this.#restart(nowMs, inFlight)
@@ -101,6 +105,7 @@ export class InFlightLimit {
     return this.#lostClients > evidence.growth
   }
 
+  /** After a collapse, starts again from the best latency and the lowest limit. */
   #restart(nowMs: number, inFlight: number): void {
     this.#usualMs = this.#recentMs = this.#bestMs
     this.#hasCollapsed = true
@@ -117,6 +122,7 @@ export class InFlightLimit {
     this.#streak.answers = 0
   }
 
+  /** Moves the limit towards the resting one, which lifts it if that is `Infinity`. */
   #relaxLimit(inFlight: number): void {
     this.#limit = Math.max(this.#restingLimit, Math.min(this.#limit, 2 * inFlight))
     this.#hasCollapsed = false
@@ -159,27 +165,34 @@ export class InFlightLimit {
     this.#bestMs = Math.min(1.001 * this.#bestMs, this.#usualMs)
     if (this.#limit === Infinity) return
     const rate = answers / (nowMs - sinceMs)
-    if (slow > answers / 2) {
-      // On a node, refusals slow the answers too. A limit below the resting one would only shrink its batches.
-      const lowest = this.#restingLimit === Infinity ? minLimit : Math.min(this.#limit, this.#restingLimit)
-      // Slow requests at the resting limit indicate no queue. A slower disk must not keep the limit down for good.
-      if (this.#limit > this.#restingLimit || inFlight > this.#limit) this.#aboveRestMs = nowMs
-      else if (this.#limit === this.#restingLimit && nowMs - this.#aboveRestMs > 2 * this.#recentMs)
-        this.#usualMs = Math.max(this.#usualMs, this.#recentMs / 2)
-      // A lower limit that costs no throughput only shortens a queue.
-      if (this.#limit > minLimit && rate > 0.7 * this.#goodRate)
-        this.#trialEndMs = Math.max(this.#trialEndMs, nowMs + stepMs + this.#usualMs)
-      this.#limit = Math.max(lowest, this.#limit * 0.75)
-      return
-    }
+    if (slow > answers / 2) this.#lowerLimit(nowMs, rate, inFlight)
+    else this.#raiseLimit(nowMs, rate, inFlight, delayed > answers / 2)
+  }
+
+  /** Takes a quarter off the limit. `rate` is the interval's throughput, and `inFlight` its peak. */
+  #lowerLimit(nowMs: number, rate: number, inFlight: number): void {
+    // On a node, refusals slow the answers too. A limit below the resting one would only shrink its batches.
+    const lowest = this.#restingLimit === Infinity ? minLimit : Math.min(this.#limit, this.#restingLimit)
+    // Slow requests at the resting limit indicate no queue. A slower disk must not keep the limit down for good.
+    if (this.#limit > this.#restingLimit || inFlight > this.#limit) this.#aboveRestMs = nowMs
+    else if (this.#limit === this.#restingLimit && nowMs - this.#aboveRestMs > 2 * this.#recentMs)
+      this.#usualMs = Math.max(this.#usualMs, this.#recentMs / 2)
+    // A lower limit that costs no throughput only shortens a queue.
+    if (this.#limit > minLimit && rate > 0.7 * this.#goodRate)
+      this.#trialEndMs = Math.max(this.#trialEndMs, nowMs + stepMs + this.#usualMs)
+    this.#limit = Math.max(lowest, this.#limit * 0.75)
+  }
+
+  /** Extends the trial, since answers are fast. Raises the limit if it is in use, and relaxes it if it stays idle. */
+  #raiseLimit(nowMs: number, rate: number, inFlight: number, areMostDelayed: boolean): void {
     this.#trialEndMs = nowMs + trialMs + this.#usualMs
     this.#goodRate = rate
     this.#goodLimit = Math.min(this.#limit, inFlight)
     this.#idleIntervals = 2 * inFlight < this.#limit ? this.#idleIntervals + 1 : 0
     // The limit doubles, unless most answers were delayed. Then it grows by 5%, or more if round trips are long.
-    const growth = delayed > answers / 2 ? 1 + Math.min(1, 0.05 + this.#usualMs / 400) : 2
+    const growth = areMostDelayed ? 1 + Math.min(1, 0.05 + this.#usualMs / 400) : 2
     if (this.#idleIntervals === 0) this.#limit *= growth
-    else if (this.#idleIntervals > maxUnused) this.#relaxLimit(inFlight)
+    else if (this.#idleIntervals > maxIdleIntervals) this.#relaxLimit(inFlight)
     this.#limit = Math.min(this.#limit, this.#ceiling)
     // Fast answers may hide requests that starve. By Little's law, more than this would wait.
     if (this.#hasCollapsed) this.#limit = Math.max(minLimit, Math.min(this.#limit, rate * this.#slowMs))

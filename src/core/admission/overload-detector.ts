@@ -1,4 +1,4 @@
-/** CoDel's interval, and the wait that an overloaded queue aims for. */
+/** The wait that an overloaded queue aims for, and the length of the intervals in which the queue is measured. */
 export const targetMs = 100
 /** Intervals of growth before shedding may begin. */
 const minGrowth = 4
@@ -11,9 +11,9 @@ const holdMs = 1_000
 const maxGapMs = 1_000
 
 /**
- * Decides whether a queue is overloaded. As in CoDel, even its shortest wait must stay above the target. Its backlog
- * must also keep reaching new highs while work gets done, which rules out a burst, a stall or a fixed set of callers.
- * Finally, most new callers must be about to miss their deadlines. Callers that can still wait are left waiting.
+ * Decides whether a queue is overloaded, by three signs. As in the CoDel algorithm, even its shortest wait must stay
+ * above the target. Its backlog must also keep reaching new highs while work gets done, which rules out a burst, a
+ * stall or a fixed set of callers. Finally, most new callers must be about to miss their deadlines.
  */
 export class OverloadDetector {
   /** This many requests may always wait. If they start in batches, set it to at least one batch. */
@@ -32,8 +32,8 @@ export class OverloadDetector {
   #startedMs = 0
   /** The longest recent time between two starts. */
   #gapMs = 0
-  #hadShed = false
-  /** Callers that left in about the last five intervals. */
+  #lastIntervalShed = false
+  /** Callers that left in about the last five intervals. A few, or a quarter of the queue, are no sign of overload. */
   #abandoned = 0
   // The remaining fields describe the current interval.
   #sinceMs = -Infinity
@@ -41,6 +41,7 @@ export class OverloadDetector {
   /** Whether every arrival in this interval faced a long wait. */
   #isStanding = false
   #hasShed = false
+  /** Whether requests started just before their deadlines, or their callers gave up. */
   #isLate = false
 
   /**
@@ -83,6 +84,7 @@ export class OverloadDetector {
       this.#overloadedUntilMs = nowMs + holdMs
       this.#growingIntervals = 0
     }
+    // An empty queue begins a new interval.
     if (waiting === 0 && !this.isOverloaded(nowMs)) {
       this.#growingIntervals = this.#starts = 0
       this.#hasShed = false
@@ -124,17 +126,21 @@ export class OverloadDetector {
     this.#starts += count
     this.#gapMs = Math.max(this.#gapMs, Math.min(maxGapMs, nowMs - this.#startedMs))
     this.#startedMs = nowMs
-    if (nowMs - this.#sinceMs < targetMs) return
+    if (nowMs - this.#sinceMs >= targetMs) this.#endInterval(nowMs)
+  }
+
+  /** Updates the rate of starts, and counts the interval as growth if the queue stood and reached a new high. */
+  #endInterval(nowMs: number): void {
     const rate = this.#starts / (nowMs - this.#sinceMs)
     // The estimate rises faster than it falls: too low a rate would refuse good calls.
     this.#startsPerMs += (rate - this.#startsPerMs) * (rate > this.#startsPerMs ? 0.7 : 0.2)
     const isOverloaded = this.isOverloaded(nowMs)
-    if (this.#hasShed && this.#hadShed) this.#overloadedUntilMs = nowMs + holdMs
+    if (this.#hasShed && this.#lastIntervalShed) this.#overloadedUntilMs = nowMs + holdMs
     const hasGrown = this.#backlog > this.#peak || this.#isLate
     if (isOverloaded || !this.#isStanding) this.#growingIntervals = this.#backlog = this.#peak = 0
     else this.#growingIntervals = Math.max(0, this.#growingIntervals + (hasGrown ? 1 : -0.5))
     this.#peak = Math.max(this.#peak, this.#backlog)
-    this.#hadShed = this.#hasShed
+    this.#lastIntervalShed = this.#hasShed
     this.#hasShed = this.#isLate = false
     this.#isStanding = true
     this.#sinceMs = nowMs

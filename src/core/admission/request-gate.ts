@@ -91,6 +91,7 @@ export class RequestGate {
     })
   }
 
+  /** Ends a request. How it ended, and when, adjusts the limit on requests in flight. */
   leave(pass: Pass, end: RequestEnd = 'answered'): void {
     this.#lastLeaveMs = this.#world.clock.monotonicMs()
     this.#disconnects.ended(this.#lastLeaveMs, end === 'abandoned')
@@ -109,6 +110,7 @@ export class RequestGate {
     this.#queue.place.countShed(this.#world.clock.monotonicMs())
   }
 
+  /** Tells the limit once per period whether the event loop is saturated. */
   #watchLoop(nowMs: number): void {
     const last = this.#period
     const { clock } = this.#world
@@ -119,6 +121,7 @@ export class RequestGate {
     this.#limit.setSaturated(isBusy && this.#queue.isOverloaded && 2 * last.ended >= this.#queue.running)
   }
 
+  /** Lets the limit end its trial, and applies it to the queue. */
   #adjust(nowMs: number): void {
     this.#watchLoop(nowMs)
     const { waiting, running } = this.#queue

@@ -51,10 +51,12 @@ export class RetryGate {
     })
   }
 
+  /** Takes a token and returns 0, or returns the time until there is one. */
   #take(): number {
     return this.#tokens.take(this.#world.clock.monotonicMs())
   }
 
+  /** Starts waiting retries while there are tokens, and sets a timer for the rest. */
   #admit(): void {
     this.#timer?.cancel()
     for (const go of this.#waiting) {

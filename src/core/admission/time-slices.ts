@@ -1,7 +1,10 @@
 import { detached } from '../base/async-context.ts'
 import type { World } from '../contracts/world.ts'
 
-/** The steps of a slice. Microtasks run between them, so the clock also shows what `async` handlers cost. */
+/**
+ * A slice is this many `immediate` callbacks. Microtasks run between them, so the clock shows what `async` work
+ * costs.
+ */
 const steps = 8
 const maxPostponedTurns = 64
 const maxStartsPerStep = 256
@@ -74,6 +77,7 @@ export class TimeSlices {
     detached(this.#isPostponed ? () => this.#world.timers.immediate(this.#skipOrStep) : this.#skipOrStep)
   }
 
+  /** Queues all steps of a slice, or waits another turn while new connections keep coming. */
   readonly #skipOrStep = (): void => {
     const { timers } = this.#world
     if (this.#isPostponed && this.#postponedTurns++ < maxPostponedTurns) timers.immediate(this.#skipOrStep)
@@ -81,6 +85,7 @@ export class TimeSlices {
     this.#isPostponed = false
   }
 
+  /** Starts a few handlers. The first step sets the slice's length, and the last one schedules the next slice. */
   readonly #step = (): void => {
     const { clock } = this.#world
     let nowMs = clock.monotonicMs()

@@ -84,6 +84,7 @@ export class LentSlots {
     for (const waits of [...this.#waits.values()]) for (const onDrain of [...waits]) onDrain()
   }
 
+  /** The slots that no handler uses. Negative if more handlers are active than the concurrency allows. */
   get #free(): number {
     const { concurrency, running } = this.#load()
     return Math.max(1, concurrency) - (running - this.#waits.size - this.#resuming.size)

@@ -76,6 +76,7 @@ export class EndWatch {
     return waiters
   }
 
+  /** Queues a read of this id. One loop does all reads, up to `maxReads` at a time. */
   async #read(wanted: string): Promise<void> {
     this.#unread.add(wanted)
     if (this.#isReading) return

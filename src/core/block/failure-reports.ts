@@ -61,6 +61,7 @@ export class FailureReports {
 
   async #publish(nowMs: number): Promise<void> {
     const { store, world, program } = this.#parts
+    // First check that the store answers. Only failures that persist after that are published.
     if (nowMs - this.#reachedMs > forgetMs) await store.range({ key: '/althing/' }, call)
     else {
       const failures = [...this.#failures.values()]

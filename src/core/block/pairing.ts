@@ -49,6 +49,7 @@ export function sideInStore(store: Store, key: string): Side {
   }
 }
 
+/** Keeps the two sides paired: reads both, and carries out the steps that `nextStep` decides on. */
 export class Pairing {
   readonly #options: PairingOptions
 

@@ -52,6 +52,7 @@ export class SharedWrites {
     while (this.#pending.length > 0 && this.#inFlight < maxInFlight) void this.#send(this.#takeGroup())
   }
 
+  /** Takes as many pending writes as fit in one transaction, which may write each key only once. */
   #takeGroup(): readonly PendingWrite[] {
     const keys = new Set<string>()
     let compares = 0

@@ -33,6 +33,7 @@ const routineCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 
 const graceMs = 5_000
 const reminderMs = 60_000
+/** A streak ends after this long without a failure. */
 const forgetMs = 180_000
 const maxRecheckMs = 30_000
 const maxStreaks = 1_000

@@ -117,10 +117,12 @@ export function map<Value>(format: Format<Value>, isSorted = false): Format<Read
     },
     read(reader) {
       const found = new Map<string, Value>()
-      for (let [left, last] = [reader.count(2), '']; left > 0; left--) {
+      let last = ''
+      for (let left = reader.count(2); left > 0; left--) {
         const key = reader.text()
         if (isSorted && key <= last) throw reader.corrupt('has names out of order')
-        found.set((last = key), format.read(reader))
+        found.set(key, format.read(reader))
+        last = key
       }
       return found
     },

@@ -184,16 +184,12 @@ export class BinaryReader {
   }
 
   byteString(): ByteString {
-    const length = this.count()
-    const start = this.#at
-    this.#at += length
+    const start = this.skipBytes()
     return this.#buffer.toString('latin1', start, this.#at)
   }
 
   text(): string {
-    const length = this.count()
-    const start = this.#at
-    this.#at += length
+    const start = this.skipBytes()
     try {
       return utf8.decode(this.#buffer.subarray(start, this.#at))
     } catch {
@@ -203,24 +199,22 @@ export class BinaryReader {
 
   /** A view of the input, not a copy. */
   bytes(): Uint8Array {
-    const length = this.count()
-    const start = this.#at
-    this.#at += length
-    return new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset + start, length)
+    const start = this.skipBytes()
+    return new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset + start, this.#at - start)
   }
 
-  /** Skips the bytes that {@link BinaryReader.bytes} would return. */
-  skipBytes(): void {
+  /** Skips the bytes that {@link BinaryReader.bytes} would return. Returns the offset at which they start. */
+  skipBytes(): number {
     const length = this.count()
     this.#at += length
+    return this.#at - length
   }
 
   /** Reads bytes that the store will keep; see {@link ValuesAre}. */
   value(): Uint8Array {
     if (this.#values === 'views') return this.bytes()
-    const length = this.count()
-    const start = this.#at
-    this.#at += length
+    const start = this.skipBytes()
+    const length = this.#at - start
     if (length > maxCopiedInLoop) {
       const from = this.#buffer.byteOffset + start
       if (this.#values === 'pooled') return pooledCopy(new Uint8Array(this.#buffer.buffer, from, length))
@@ -264,15 +258,14 @@ export function writeList<T>(
   for (const each of list) write(writer, each)
 }
 
-export function readList<T>(reader: BinaryReader, read: (reader: BinaryReader) => T): T[] {
+export function readList<T>(reader: BinaryReader, read: (reader: BinaryReader) => T, bytesEach = 1): T[] {
   const list: T[] = []
-  for (let left = reader.count(); left > 0; left--) list.push(read(reader))
+  for (let left = reader.count(bytesEach); left > 0; left--) list.push(read(reader))
   return list
 }
 
 export function writeNumbers(writer: BinaryWriter, numbers: readonly number[]): void {
-  writer.uint(numbers.length)
-  for (const each of numbers) writer.uint(each)
+  writeList(writer, numbers, (_, each) => writer.uint(each))
 }
 
 export function readNumbers(reader: BinaryReader): number[] {

@@ -14,9 +14,7 @@ export interface BlockSettings {
   readonly deadAfterMs: number
   /** The bandwidth limit shared by repair, rebalancing, decommissioning and erasure coding. */
   readonly repairBytesPerSecond: number
-  /**
-   * Blocks older than this many milliseconds are erasure-coded (6+3), if nine nodes are up. 0 disables it.
-   */
+  /** Blocks older than this many milliseconds are erasure-coded (6+3), if nine nodes are up. 0 disables it. */
   readonly coldAfterMs: number
   /** How often each node verifies all its blocks, in milliseconds. */
   readonly scrubEveryMs: number
@@ -87,9 +85,7 @@ export interface ScrubReport {
   readonly checked?: { readonly pieces: number; readonly bytes: number; readonly damaged: number }
 }
 
-/**
- * Administers a cluster's block storage. Every call needs the `admin` permission. Repair runs automatically.
- */
+/** Administers a cluster's block storage. Every call needs the `admin` permission. Repair runs automatically. */
 export interface BlockAdmin {
   /** Returns the health of all blocks and storage nodes. */
   status(options?: CallOptions): Promise<BlocksStatus>

@@ -93,6 +93,7 @@ export class BoundedStream<T> implements AsyncIterableIterator<T> {
     return this
   }
 
+  /** Gives the buffered items first, then the error (once), then the end. With none of these, it waits for `push`. */
   next(): Promise<IteratorResult<T>> {
     if (this.#buffered.length > 0) {
       const item = this.#buffered.shift() as T

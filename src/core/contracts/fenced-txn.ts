@@ -49,6 +49,7 @@ export async function fencedTxn(
     },
     options,
   )
+  // A failure has two possible causes. The reads at the start of `else` show whether a fence was one.
   if (reply.succeeded) return reply
   for (const [i, each] of fences.entries()) {
     const fenceRead = reply.replies[i]

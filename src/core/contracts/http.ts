@@ -29,9 +29,7 @@ export interface HttpProxyOptions {
   readonly connectTimeout?: Duration
   /** The timeout from the end of the request to the response headers. Default `'30s'`. */
   readonly replyTimeout?: Duration
-  /**
-   * The idle timeout within a response body, including server-sent events. Default `'5m'`.
-   */
+  /** The idle timeout within a response body, including server-sent events. Default `'5m'`. */
   readonly bodyTimeout?: Duration
   /**
    * The idle timeout within a request body. It also limits the time for request headers, up

@@ -104,6 +104,7 @@ export function forgetWarnings(): void {
   warned.clear()
 }
 
+/** Returns the first option that is set and not `known`. */
 export function unknownIn(options: object, known: readonly string[]): string | undefined {
   for (const field in options)
     if (!known.includes(field) && Reflect.get(options, field) !== undefined) return field

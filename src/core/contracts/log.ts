@@ -96,9 +96,7 @@ export interface TopicSettings {
   readonly partitions: number
   /** Records older than this many milliseconds are eventually deleted. Default: no limit. */
   readonly retentionMs?: number
-  /**
-   * When a partition exceeds this many bytes, its oldest records are eventually deleted. Default: no limit.
-   */
+  /** When a partition exceeds this many bytes, its oldest records are eventually deleted. Default: no limit. */
   readonly retentionBytes?: number
   /**
    * Enables log compaction, which eventually keeps only the latest record of each key. Every record then

@@ -50,6 +50,7 @@ export interface Message<In, Out> extends FieldType<In, Out | undefined> {
 export type Sent<M> = M extends Message<infer In, unknown> ? In : never
 export type Received<M> = M extends Message<never, infer Out> ? Out : never
 
+/** A field with a single value. */
 export function one<In, Out>(number: number, type: FieldType<In, Out>): Field<In, Out> {
   return {
     number,
@@ -113,7 +114,9 @@ export function packed(number: number): Field<readonly number[], number[]> {
       writer.join()
     },
     read(reader, before, wireType) {
-      const end = (wireType === WireType.Varint ? 1 : reader.uint32()) + reader.pos
+      // A number that arrives alone has no length. A length of 1 reads it, and nothing more.
+      const length = wireType === WireType.Varint ? 1 : reader.uint32()
+      const end = reader.pos + length
       while (reader.pos < end) before.push(int.read(reader))
       return before
     },
@@ -142,12 +145,9 @@ export const exactInt: FieldType<number | bigint, bigint> = {
 
 /** An unsigned 64-bit integer, as a bigint. */
 export const wideInt: FieldType<bigint, bigint> = {
-  wireType: WireType.Varint,
-  zero: () => 0n,
-  isZero: (value) => value === 0n,
+  ...exactInt,
   write: (writer, value) => writer.uint64(value),
   read: (reader) => BigInt(reader.uint64()),
-  fromJson: (value) => BigInt(given(isWholeNumber, value)),
 }
 
 /** A 64-bit integer of fixed length, in decimal digits. */
@@ -178,26 +178,6 @@ export const bool: FieldType<boolean, boolean> = {
   fromJson: (value) => given(isBoolean, value),
 }
 
-/** Bytes that are read as a byte string, for keys. */
-export const latin1: FieldType<string, string> = {
-  wireType: WireType.LengthDelimited,
-  zero: () => '',
-  isZero: (value) => value === '',
-  write: (writer, value) => writer.bytes(Buffer.from(value, 'latin1')),
-  read: (reader) => asBuffer(reader.bytes()).toString('latin1'),
-  fromJson: (value) => fromBase64(value).toString('latin1'),
-}
-
-/** Bytes as hexadecimal digits, for ids. Their JSON form is hexadecimal too, unlike that of other bytes. */
-export const hex: FieldType<string, string> = {
-  wireType: WireType.LengthDelimited,
-  zero: () => '',
-  isZero: (value) => value === '',
-  write: (writer, value) => writer.bytes(Buffer.from(value, 'hex')),
-  read: (reader) => asBuffer(reader.bytes()).toString('hex'),
-  fromJson: (value) => given(isText, value).toLowerCase(),
-}
-
 export const utf8: FieldType<string, string> = {
   wireType: WireType.LengthDelimited,
   zero: () => '',
@@ -205,6 +185,22 @@ export const utf8: FieldType<string, string> = {
   write: (writer, value) => writer.string(value),
   read: (reader) => reader.string(),
   fromJson: (value) => given(isText, value),
+}
+
+/** Bytes that are read as a byte string, for keys. */
+export const latin1: FieldType<string, string> = {
+  ...utf8,
+  write: (writer, value) => writer.bytes(Buffer.from(value, 'latin1')),
+  read: (reader) => asBuffer(reader.bytes()).toString('latin1'),
+  fromJson: (value) => fromBase64(value).toString('latin1'),
+}
+
+/** Bytes as hexadecimal digits, for ids. Their JSON form is hexadecimal too, unlike that of other bytes. */
+export const hex: FieldType<string, string> = {
+  ...utf8,
+  write: (writer, value) => writer.bytes(Buffer.from(value, 'hex')),
+  read: (reader) => asBuffer(reader.bytes()).toString('hex'),
+  fromJson: (value) => given(isText, value).toLowerCase(),
 }
 
 /** Bytes that are read as a copy, so that they do not keep the message in memory. */

@@ -2,7 +2,7 @@
 import { decorated } from '../base/decorated.ts'
 import { objectFromBytes } from '../base/json-bytes.ts'
 import { type AlthingError, ifError, refusal } from './errors.ts'
-import type { KeyValue, Operation, ReadOptions, Store } from './store.ts'
+import type { KeyRange, KeyValue, Operation, ReadOptions, Store } from './store.ts'
 
 /** The parts that are sealed separately. `store` covers the keys and the jobs. */
 export const sealedParts = ['store', 'log', 'blobs'] as const
@@ -10,7 +10,7 @@ export type SealedPart = (typeof sealedParts)[number]
 /** The forwarding note of each sealed part. */
 export type Seals = Readonly<Partial<Record<SealedPart, string>>>
 
-/** A migration records its progress under this key, in both stores. */
+/** A migration records its progress under this key, in both stores. The byte 0x01 sorts it before the users' keys. */
 export const migrationKey = '\u0001althing/migration'
 export const sealKey = '\u0001althing/migration-seal'
 /** A migration rewrites this key until the new store's revision has passed the old one's. */
@@ -31,8 +31,9 @@ export function sealedError(note: string): AlthingError {
 
 /** Whether a seal forbids the operation. The cluster's and the migration's keys sort before it, and stay writable. */
 export function breaksSeal(operation: Operation): boolean {
-  const { op, key, end = key } = { end: undefined, ...operation }
-  return op !== 'range' && (end === null || end > sealKey)
+  if (operation.op === 'range') return false
+  const { key, end = key }: KeyRange = operation
+  return end === null || end > sealKey
 }
 
 /** Makes a client refuse its `writes` methods, for servers that cannot be sealed. */

@@ -9,7 +9,7 @@ import type { Timer, World } from './world.ts'
 
 /**
  * - `slow`: no answer for half a second. Calls still wait, but optional work should go on without the store.
- * - `down`: no answer for the grace period. Calls fail at once.
+ * - `down`: no answer for the grace period, which is a little less than the calls' timeout. Calls fail at once.
  * - `read-only`: reads are answered, but no write was for the grace period. Writes fail at once.
  */
 export type StoreState = 'up' | 'slow' | 'read-only' | 'down'
@@ -61,13 +61,14 @@ interface Silence {
   readonly probe: (options: CallOptions) => Promise<unknown>
   readonly probeAfterMs: number
   ms: number
-  /** Set while an answer is due: the start of the current tick. */
+  /** The start of the current tick. Absent while no answer is due. */
   fromMs?: number | undefined
   /** The timer outlasts an answer, so that a busy client needs no timer for each call. */
   timer?: Timer | undefined
-  /** True if the timer was set for an earlier silence. */
+  /** True if the timer was set for an earlier silence, and so fires before a whole tick has passed. */
   isTimerEarly?: boolean
   isProbing?: boolean
+  /** Asks a waiting call why its attempts fail. `cause` keeps the latest answer. */
   lastError?: (() => AlthingError | undefined) | undefined
   cause?: AlthingError | undefined
 }
@@ -107,7 +108,9 @@ export class StoreHealth implements HealthView {
     return () => void this.#listeners.take(id)
   }
 
-  /** A call whose own timeout is longer than the client's has asked to wait, and is not refused. */
+  /**
+   * See {@link HealthView.refusal}. A call with a longer timeout than the client's wants to wait, and is not refused.
+   */
   refusal(isWrite: boolean, options: CallOptions = {}): AlthingError | undefined {
     if (this.state !== 'down' && !(isWrite && this.state === 'read-only')) return undefined
     if (isAlwaysSent in options || (options.timeoutMs ?? 0) > this.#timeoutMs) return undefined
@@ -162,6 +165,7 @@ export class StoreHealth implements HealthView {
     silence.timer = this.#world.timers.after(delayMs, () => this.#tick(silence))
   }
 
+  /** Adds the elapsed time to a silence, updates the state, and probes the server if the silence is long enough. */
   #tick(silence: Silence): void {
     silence.timer = undefined
     if (silence.fromMs === undefined) return
@@ -186,13 +190,10 @@ export class StoreHealth implements HealthView {
     silence.isProbing = true
     silence.lastError = undefined
     const options = { timeoutMs: this.#timeoutMs, ...despiteOutage }
-    const error = await silence.probe(options).then(
-      () => undefined,
-      (failure: unknown) => failure,
-    )
+    const result = await silence.probe(options).catch((failure: unknown) => failure)
     silence.isProbing = false
-    if (isAlthingError(error, 'closed')) this.close()
-    else if (!isUnanswered(error)) {
+    if (isAlthingError(result, 'closed')) this.close()
+    else if (!isUnanswered(result)) {
       endSilence(silence)
       this.answered(false)
     }
@@ -211,13 +212,16 @@ export class StoreHealth implements HealthView {
     })
   }
 
+  /** Logs the start and the end of an outage. In between, the failures that it causes are muted. */
   #log(): void {
     const { clock, logger } = this.#world
     const outage = this.refusal(true)
     const store = this.name
     const sinceMs = this.#outageSinceMs
-    if ((outage === undefined) === (sinceMs === undefined)) return
-    for (const each of this.#loggers) muteOutage(each, this, outage !== undefined)
+    const isDown = outage !== undefined
+    const wasDown = sinceMs !== undefined
+    if (isDown === wasDown) return
+    for (const each of this.#loggers) muteOutage(each, this, isDown)
     this.#outageSinceMs = outage && clock.monotonicMs()
     if (sinceMs === undefined) logger.log('warn', lostText, { store, error: outage?.message })
     else logger.log('warn', backText, { store, refusedForMs: Math.round(clock.monotonicMs() - sinceMs) })

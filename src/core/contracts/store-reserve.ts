@@ -16,7 +16,7 @@ export const reserveSize = { share: 1 / 16, minBytes: 8 * 1024 * 1024 } as const
 
 const blocksPrefix = '/althing/'
 
-/** Matches keys by their prefix below `/althing/`. Patterns are regular expressions, where `*` is one segment. */
+/** Matches keys by their prefix below `/althing/`, or none without patterns. In a pattern, `*` is one segment. */
 export function keysUnder(patterns: readonly string[]): RegExp {
   return new RegExp(`^${blocksPrefix}(?:${patterns.join('|').replaceAll('*', '[^/]+') || '(?!)'})`)
 }
@@ -59,6 +59,7 @@ export function beginsWithPut(keys: RegExp, operations: readonly Operation[]): b
   return first?.op === 'put' && keys.test(first.key)
 }
 
+/** Builds the rule for a store's blocks. `held` are the keys of work in flight that a transaction requires to exist. */
 export function reserveShareBy(blocks: readonly ReservedKeys[]): ReserveShare {
   const keysOf = (...kinds: readonly (keyof ReservedKeys)[]): RegExp =>
     keysUnder(blocks.flatMap((block) => kinds.flatMap((kind) => block[kind] ?? [])))

@@ -218,13 +218,15 @@ export function beginOperation(details: OperationDetails): Operation | undefined
   return published.hasSubscribers || sample !== undefined ? new Operation(details, cause, sample) : undefined
 }
 
+/** Returns the sampled request that an operation belongs to: its parent's, or a new one if it was selected. */
 function sampleOf(
   { isSampled, remote }: OperationDetails,
   cause: TracedOperation | undefined,
 ): Sample | undefined {
   if (samplers.length === 0) return undefined
   if (cause instanceof Operation && cause.sample?.isOver === false) return cause.sample
-  return (isSampled ?? ((remote?.flags ?? 0) & 1) === 1) ? new Sample(samplers[0] as Sampler) : undefined
+  const isSampledRemotely = ((remote?.flags ?? 0) & 1) === 1
+  return (isSampled ?? isSampledRemotely) ? new Sample(samplers[0] as Sampler) : undefined
 }
 
 /** Runs `work` as an operation. It returns the work's own promise, so tracing never changes the order of events. */

@@ -138,9 +138,7 @@ export interface ListenOptions {
 }
 
 export interface ConnectOptions {
-  /**
-   * A pre-shared key with which both sides authenticate, instead of the network's own secret or certificates.
-   */
+  /** A pre-shared key with which both sides authenticate, instead of the network's own secret or certificates. */
   readonly peerKey?: PeerKey | undefined
   /**
    * The delivery guarantee that the caller needs. With `'stream'` (the default), frames arrive once and in

@@ -13,9 +13,7 @@ export interface KeptLease {
   readonly ttlMs: number
   /** The monotonic time until which the lease is safely held: a tenth of its TTL before it could expire. */
   validUntilMs(): number
-  /**
-   * Whether the lease is still safely held. It reads the clock on each access. Once false, it stays false.
-   */
+  /** Whether the lease is still safely held. It reads the clock on each access. Once false, it stays false. */
   readonly isValid: boolean
   /** Fires with a `lost` error at {@link validUntilMs}, or as soon as the store reports the lease's end. */
   readonly lost: AbortSignal
@@ -69,6 +67,7 @@ export class KeptLeaseHandle implements KeptLease {
     this.#armDeadline()
   }
 
+  /** When the last acknowledged renewal was sent. */
   get sentMs(): number {
     return this.#owner.slots.sentMs(this.slot)
   }
@@ -89,7 +88,8 @@ export class KeptLeaseHandle implements KeptLease {
     if (this.#endedAt !== undefined) return false
     if (this.#owner.world.clock.monotonicMs() < this.validUntilMs()) return true
     // A getter must not run listeners under its caller, so `lost` fires on the next turn.
-    const error = this.#end(() => this.#owner.lapseError(this))
+    const error = this.#owner.lapseError(this)
+    this.abandon()
     this.#owner.world.timers.immediate(() => this.#lost.abort(error))
     return false
   }
@@ -97,20 +97,21 @@ export class KeptLeaseHandle implements KeptLease {
   /** Ends the lease for a known cause, and fires `lost` at once. */
   lose(error: AlthingError): void {
     if (this.#endedAt !== undefined) return
-    this.#end(() => error)
+    this.abandon()
     this.#lost.abort(error)
   }
 
   giveBack(): void {
     if (!this.isValid) return
-    this.#endedAt = { validUntilMs: this.validUntilMs() }
-    this.#deadline?.cancel()
+    this.#end()
     this.#released = Promise.resolve()
     this.#owner.takeBack(this)
   }
 
   abandon(): void {
-    if (this.#endedAt === undefined) this.#end(() => undefined)
+    if (this.#endedAt !== undefined) return
+    this.#end()
+    this.#owner.forget(this.id)
   }
 
   async release(options?: CallOptions): Promise<void> {
@@ -126,12 +127,9 @@ export class KeptLeaseHandle implements KeptLease {
     }
   }
 
-  #end<T>(describe: () => T): T {
-    const described = describe()
+  #end(): void {
     this.#endedAt = { validUntilMs: this.validUntilMs() }
     this.#deadline?.cancel()
-    this.#owner.forget(this.id)
-    return described
   }
 
   get #overdueMs(): number {
@@ -145,6 +143,7 @@ export class KeptLeaseHandle implements KeptLease {
     )
   }
 
+  /** The timer fires at half of the TTL, and then at the local deadline, unless a renewal has moved these times. */
   #onDeadline(): void {
     if (this.#endedAt !== undefined) return
     const nowMs = this.#owner.world.clock.monotonicMs()

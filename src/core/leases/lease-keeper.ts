@@ -4,7 +4,7 @@ import { detached } from '../base/async-context.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { refusal, ifError } from '../contracts/errors.ts'
 import type { CallOptions, LeaseGrant, LeaseId, RenewalSource, Store } from '../contracts/store.ts'
-import { untilAborted } from '../contracts/waiting.ts'
+import { abortedError, untilAborted } from '../contracts/waiting.ts'
 import { wholeNumber } from '../contracts/whole-number.ts'
 import type { Timer, World } from '../contracts/world.ts'
 import {
@@ -27,9 +27,7 @@ import type { Duration } from '../base/duration.ts'
 import { renewForThread } from './standby-renewal.ts'
 
 export interface LeaseKeeperOptions {
-  /**
-   * How long the event loop may be blocked before the renewal thread lets its leases expire. Default `'30s'`.
-   */
+  /** How long the event loop may be blocked before the renewal thread lets its leases expire. Default `'30s'`. */
   readonly maxStall?: Duration
   /** The maximum number of leases, from 1 to 1,000,000. More fail with `overloaded`. Default 4,096. */
   readonly maxLeases?: number
@@ -53,7 +51,7 @@ type Renewer = Pick<RenewalRunner, 'request' | 'close'>
  * this, so that a blocked event loop does not lose them. Share one keeper among the blocks of a process.
  */
 export class LeaseKeeper {
-  /** @internal Set by `open`. Without it, the leases of a dead process just expire. */
+  /** @internal Lets others end this process's leases when it dies. Set by `open`. Without it, they just expire. */
   holders: Holders | undefined
   readonly #store: Store
   readonly #world: World
@@ -67,10 +65,11 @@ export class LeaseKeeper {
   /** Returned leases, oldest first. They are renewed until they are reused or revoked. */
   readonly #idle = new Map<LeaseId, { readonly lease: KeptLeaseHandle; readonly sinceMs: number }>()
   #idleTimer: Timer | undefined
+  /** Why each lease's last renewal failed, for the error if it is lost. */
   readonly #failures = new Map<LeaseId, string>()
   readonly #watch: LoopWatch
   readonly #owner: KeptLeaseOwner
-  /** A TTL counts from the request, so grants must not queue in the engine. */
+  /** Limits the grants in flight. A TTL counts from the request, so grants must not queue in the engine. */
   readonly #grants = new EntryGate(maxGrants)
   /** The number of grants in flight. */
   #granting = 0
@@ -85,12 +84,11 @@ export class LeaseKeeper {
     this.#store = store
     this.#world = forUpkeep(world)
     this.#maxStallMs = Math.max(1, durationArgument('maxStall', options.maxStall ?? defaults.maxStall))
-    const maxLeases = wholeNumber('maxLeases', options.maxLeases ?? defaults.maxLeases, 1, 1_000_000)
-    this.#maxLeases = maxLeases
+    this.#maxLeases = wholeNumber('maxLeases', options.maxLeases ?? defaults.maxLeases, 1, 1_000_000)
     // Idle leases do not count against `maxLeases`.
-    const slots = maxLeases + maxIdle
+    const slots = this.#maxLeases + maxIdle
     this.#slots = SharedSlots.allocate(slots)
-    this.#freeSlots = Array.from({ length: slots }, (_, index) => firstLeaseSlot + slots - 1 - index)
+    this.#freeSlots = Array.from({ length: slots }, (_, index) => firstLeaseSlot + index).reverse()
     this.#watch = new LoopWatch(this.#world, {
       maxIntervalMs: this.#maxStallMs / 4,
       onTick: (nowMs) => {
@@ -176,8 +174,7 @@ export class LeaseKeeper {
       served?.()
       return { grant, sentMs }
     }
-    // This only throws the usual error for an aborted call.
-    if (signal?.aborted === true) return await untilAborted(new Promise<never>(() => {}), signal)
+    if (signal?.aborted === true) throw abortedError(signal)
     const granting = rest.timeoutMs === undefined ? this.#grants.pass(clock, signal, sendGrant) : sendGrant()
     try {
       return await untilAborted(granting, signal)
@@ -208,6 +205,7 @@ export class LeaseKeeper {
     return kept
   }
 
+  /** Returns a new lease once it is recorded as this process's, and revokes it if that wait fails. */
   async #onceMarked(kept: KeptLease, marked: Promise<void>): Promise<KeptLease> {
     try {
       await marked
@@ -289,12 +287,14 @@ export class LeaseKeeper {
     for (const kept of this.#kept.values()) this.#extend(kept)
   }
 
+  /** Under fake timers, keeps a lease alive in the store until it is forgotten. */
   #extend({ id, slot }: KeptLeaseHandle): void {
     this.#hasExtended = true
     if (this.#store.extendLease?.(id, Infinity))
       this.#slots.advanceSentMs(slot, this.#world.clock.monotonicMs())
   }
 
+  /** Stops renewing a lease. Its slot is freed when the renewer has confirmed that. */
   #forget(lease: LeaseId): void {
     this.#kept.delete(lease)
     this.#idle.delete(lease)
@@ -324,17 +324,13 @@ export class LeaseKeeper {
     }
   }
 
-  /** Starts the renewer. A starting thread slows the first work, so it waits if the TTL outlasts any allowed stall. */
+  /** Starts the renewer. A starting thread slows the first work, so it starts later if the TTL outlasts any stall. */
   #startRenewalFor(ttlMs: number): void {
     const start = (): void => this.#renewWith(this.#startRenewer())
     const outlastsStall =
       ttlMs >= longTtlMs && ttlMs * heldFraction >= minRenewalMs + this.#maxStallMs + reconnectMs
     if (!outlastsStall) start()
     else this.#lateStart ??= this.#world.timers.after(minRenewalMs, start)
-  }
-
-  #intervalMs(ttlMs: number): number {
-    return renewalIntervalMs(ttlMs, this.#world.maxOutageMs)
   }
 
   #renewWith(renewer: Renewer): void {
@@ -344,7 +340,8 @@ export class LeaseKeeper {
   }
 
   #startRenewing({ id: lease, slot, ttlMs, sentMs }: KeptLeaseHandle): void {
-    this.#renewer?.request({ type: 'add', lease, slot, ttlMs, sentMs, intervalMs: this.#intervalMs(ttlMs) })
+    const intervalMs = renewalIntervalMs(ttlMs, this.#world.maxOutageMs)
+    this.#renewer?.request({ type: 'add', lease, slot, ttlMs, sentMs, intervalMs })
   }
 
   #startRenewer(): Renewer {
@@ -409,17 +406,9 @@ export class LeaseKeeper {
   }
 
   #onNotice(notice: RenewalNotice): void {
-    switch (notice.type) {
-      case 'removed':
-        this.#freeSlotOf(notice.lease)
-        return
-      case 'failed':
-        if (this.#kept.has(notice.lease)) this.#failures.set(notice.lease, notice.message)
-        return
-      case 'gaveUp':
-        this.#onGaveUp(notice.lease, notice.reason)
-        return
-    }
+    if (notice.type === 'removed') this.#freeSlotOf(notice.lease)
+    else if (notice.type === 'gaveUp') this.#onGaveUp(notice.lease, notice.reason)
+    else if (this.#kept.has(notice.lease)) this.#failures.set(notice.lease, notice.message)
   }
 
   #onGaveUp(lease: LeaseId, reason: 'gone' | 'lapsed'): void {

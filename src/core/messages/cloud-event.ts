@@ -1,7 +1,7 @@
 import { isoSeconds } from '../base/format-time.ts'
 import { withDefaults } from '../base/with-defaults.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-import type { Headers, MessageHeader, MessageOptions } from './message.ts'
+import type { MessageHeader, MessageOptions } from './message.ts'
 
 /** A message in the CloudEvents 1.0 JSON format. Custom headers become extension attributes. */
 export interface CloudEvent {
@@ -68,12 +68,11 @@ export function fromCloudEvent(event: CloudEvent): MessageOptions & { readonly d
       throw invalidArgument(field, event[field], 'a non-empty string, as CloudEvents requires')
   if (event.specversion !== '1.0') throw invalidArgument('specversion', event.specversion, "'1.0'")
   const { type, source, subject, data, datacontenttype: contentType } = event
-  const { version, correlationId, priority, ttlMs: ttl, traceparent } = extensions
+  const { ttlMs: ttl, ...named } = Object.fromEntries(
+    Object.entries(extensions).map(([field, name]) => [field, event[name]]),
+  )
   const others = Object.entries(event).filter(([name]) => !reservedNames.includes(name))
-  const given = {
-    ...{ type, source, subject, contentType, version: event[version], correlationId: event[correlationId] },
-    ...{ priority: event[priority], ttl: event[ttl], traceparent: event[traceparent] },
-    headers: others.length === 0 ? undefined : (Object.fromEntries(others) as Headers),
-  }
+  const headers = others.length === 0 ? undefined : Object.fromEntries(others)
+  const given = { type, source, subject, contentType, ...named, ttl, headers }
   return { data, ...(withDefaults({}, given) as MessageOptions) }
 }

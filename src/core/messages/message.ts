@@ -79,9 +79,8 @@ export function currentTraceparent(): string | undefined {
 
 /** Checks the options, and builds the header. Throws `invalid-argument`. */
 export function messageHeader(options: MessageOptions, atMs: number): MessageHeader {
-  const { subject, type, version, source, correlationId, priority, ttl } = options
+  const { subject, type, version, source, correlationId, priority, ttl, contentType, headers } = options
   const { traceparent = currentTraceparent() } = options
-  const { contentType, headers } = options
   return {
     atMs,
     subject: shortText('subject', subject, maxTextChars),
@@ -102,10 +101,9 @@ export function checkedPriority(priority: number | undefined): number | undefine
 }
 
 export function checkedHeaders(field: string, headers: Headers): Headers {
-  const values: readonly unknown[] | undefined =
-    typeof headers === 'object' && headers !== null ? Object.values(headers) : undefined
-  const areScalars = values?.every((value) => ['string', 'number', 'boolean'].includes(typeof value)) === true
-  if (areScalars && values !== undefined && values.length <= maxHeaders) return headers
+  const values = typeof headers === 'object' && headers !== null ? Object.values(headers) : undefined
+  const isScalar = (value: unknown) => ['string', 'number', 'boolean'].includes(typeof value)
+  if (values?.every(isScalar) && values.length <= maxHeaders) return headers
   const allowed = `an object of at most ${maxHeaders} strings, numbers and booleans`
   throw invalidArgument(field, headers, allowed)
 }

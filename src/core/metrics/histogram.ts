@@ -12,14 +12,10 @@ export class Histogram {
   add(seconds: number): number {
     this.count += 1
     this.secondsTotal += seconds
-    let index = 0
-    for (const bucket of this.buckets) {
-      if (seconds <= bucket.seconds) {
-        bucket.count += 1
-        break
-      }
-      index++
-    }
+    const index = this.buckets.findIndex((each) => seconds <= each.seconds)
+    if (index < 0) return this.buckets.length
+    const bucket = this.buckets[index] as { count: number }
+    bucket.count += 1
     return index
   }
 }

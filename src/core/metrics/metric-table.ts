@@ -88,6 +88,7 @@ export interface Durations {
   readonly exemplars?: readonly (Exemplar | undefined)[]
 }
 
+/** Converts durations to the lines of a Prometheus histogram, whose buckets are cumulative. */
 export function histogramValues(name: string, labels: Labels, durations: Durations): MetricValue[] {
   const { buckets, count, secondsTotal, exemplars = [] } = durations
   const upTo = (le: string, value: number, i: number): MetricValue => ({

@@ -27,20 +27,10 @@ function prefersOpenMetrics(accept: string): boolean {
 
 /** The library's own writer renames counters permanently, so the Prometheus format would lose their `_total`. */
 async function openMetricsText(registry: Registry): Promise<string> {
-  const metrics = await registry.getMetricsAsJSON()
+  type Family = Record<'name' | 'help' | 'type', string> & { readonly values?: readonly MetricValue[] }
+  const metrics = (await registry.getMetricsAsJSON()) as unknown as readonly Family[]
   const names = new Set(metrics.map(({ name }) => name))
-  const families = metrics.map((metric) => {
-    const {
-      name,
-      help,
-      type,
-      values = [],
-    } = metric as unknown as {
-      readonly name: string
-      readonly help: string
-      readonly type: string
-      readonly values?: readonly MetricValue[]
-    }
+  const families = metrics.map(({ name, help, type, values = [] }) => {
     const withoutTotal = name.replace(/_total$/, '')
     // If a gauge already has this counter's family name, the counter's type is given as `unknown`.
     const isCounter = type === 'counter' && withoutTotal !== name && !names.has(withoutTotal)

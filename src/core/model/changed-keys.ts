@@ -21,6 +21,7 @@ export class ChangedKeys {
   }
 }
 
+/** Two bits of a 32-bit word, chosen by the hash's top ten bits. Its low bits choose the word. */
 function bitsOf(hash: number): number {
   return (1 << (hash >>> 27)) | (1 << (hash >>> 22))
 }

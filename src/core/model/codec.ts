@@ -7,7 +7,7 @@ import {
   writeList,
   writeNumbers,
 } from '../contracts/binary.ts'
-import type { Compare, CompareOp, KeyRange, LeaseId, Operation, RangeRequest } from '../contracts/store.ts'
+import type { Compare, KeyRange, LeaseId, Operation, RangeRequest } from '../contracts/store.ts'
 import {
   commandForms,
   type FormedType,
@@ -17,7 +17,7 @@ import {
   writeFields,
 } from './command-forms.ts'
 import type { SessionStamp, StoreCommand, StoreMutation } from './types.ts'
-import { validateCount } from './validate.ts'
+import { compareOps, compareTargets, validateCount } from './validate.ts'
 import { type Numbering, wideLimits } from './wide-txn.ts'
 
 /**
@@ -36,8 +36,6 @@ export const newestFormat = skipFormat
 
 const txnCode = 2
 const formedTypes = typesByCode(0)
-const compareTargets = ['value', 'version', 'createRevision', 'modRevision', 'lease'] as const
-const compareOps: readonly CompareOp[] = ['=', '!=', '<', '>']
 const operationTypes = ['range', 'put', 'delete'] as const
 
 /** The minimum size of a list entry. A count that the input cannot hold is refused before anything is allocated. */
@@ -45,6 +43,7 @@ const minCompareBytes = 4
 const minOperationBytes = 3
 
 const rangeFlags = { descending: 1, keysOnly: 2, countOnly: 4, limit: 8, revision: 16 } as const
+const allRangeFlags = 31
 const putFlags = { previous: 1, keepLease: 2 } as const
 
 /** The command must be well formed ({@link validateMutation}). */
@@ -200,7 +199,8 @@ export function readOperation(reader: BinaryReader): Operation {
   }
   if (op === 'put') return readPut(reader)
   const range = readKeyRange(reader)
-  if (readFlags(reader, 1) === 1) return { op, ...range, previous: true }
+  const wantsPrevious = readFlags(reader, 1) === 1
+  if (wantsPrevious) return { op, ...range, previous: true }
   return range.end === undefined ? { op, key: range.key } : { op, ...range }
 }
 
@@ -214,10 +214,8 @@ function readPut(reader: BinaryReader): Operation {
   const value = reader.value()
   const bits = readFlags(reader, putFlags.previous | putFlags.keepLease)
   const lease: LeaseId | 'keep' = (bits & putFlags.keepLease) !== 0 ? 'keep' : reader.uint()
-  const isPlain = lease === 0 && (bits & putFlags.previous) === 0
-  if (isPlain) return { op: 'put', key, value }
-  const put = { op: 'put', key, value, ...(lease === 0 ? {} : { lease }) } as const
-  return (bits & putFlags.previous) !== 0 ? { ...put, previous: true } : put
+  const put: Operation = lease === 0 ? { op: 'put', key, value } : { op: 'put', key, value, lease }
+  return (bits & putFlags.previous) === 0 ? put : { ...put, previous: true }
 }
 
 function writeRange(writer: BinaryWriter, request: RangeRequest): void {
@@ -235,7 +233,7 @@ function writeRange(writer: BinaryWriter, request: RangeRequest): void {
 
 function readRange(reader: BinaryReader): RangeRequest {
   const range = readKeyRange(reader)
-  const bits = readFlags(reader, 31)
+  const bits = readFlags(reader, allRangeFlags)
   if (bits === 0) return range
   return {
     ...range,

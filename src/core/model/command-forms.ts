@@ -44,9 +44,7 @@ export const unstampedForms = {
    * replies (`docs/decisions/0014-size-follows-from-the-state.md`).
    */
   setQuota: { codes: [7, 8], format: 2, fields: { bytes: 'uint' }, reply: { quotaBytes: 'uint' } },
-  /**
-   * Replies with the `StateHash` at this log position, which must match on all replicas. It changes nothing.
-   */
+  /** Replies with the `StateHash` at this log position, which must match on all replicas. It changes nothing. */
   checkpoint: {
     codes: [8, 9],
     format: 2,

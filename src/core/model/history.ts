@@ -249,6 +249,7 @@ export class History {
       : (this.#records[this.#count - 1] as RevisionRecord).bytesTotal
   }
 
+  /** The position of a revision among the records, whose revisions are consecutive. */
   #indexOf(revision: number): number {
     return Math.min(this.#count, Math.max(0, revision - (this.#records[0]?.revision ?? 0)))
   }

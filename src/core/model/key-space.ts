@@ -152,7 +152,10 @@ export class KeySpace {
     return previous
   }
 
-  /** Deletes a span, or the given keys, lazily if reading them would take long. Returns their number, or else 0. */
+  /**
+   * Deletes a span, or the given keys, as a {@link Removal} if reading them from disk would take long. Returns their
+   * number, or 0 if they are few enough for the caller to delete one by one.
+   */
   deleteLarge(span: KeySpan, keys?: BTree<ByteString, true>): number {
     const current = this.#current
     if (!(current instanceof LayeredVersions)) return 0
@@ -160,10 +163,11 @@ export class KeySpace {
     let count = 0
     let bytes = 0
     for (const kv of current.walk(span, false, keys)) {
+      count++
       bytes += versionBytes(kv)
       this.#readBytes += versionBytes(kv)
       // The number of a lease's keys is known, so a sample tells whether they are too many.
-      const expectedBytes = ++count === sampledKeys ? (keys?.size ?? 0) * (bytes / count + seekBytes) : 0
+      const expectedBytes = count === sampledKeys ? (keys?.size ?? 0) * (bytes / count + seekBytes) : 0
       if (count === 1 || Math.max(bytes, expectedBytes) <= maxBytes) continue
       const bytesEach = Math.floor(Math.min(bytes / count, this.#sums.bytes / current.size))
       const removal = new Removal(current.clone(), span, bytesEach, keys)
@@ -281,64 +285,37 @@ export class KeySpace {
   }
 }
 
-/** Answers a range request from a map of versions. */
+/** Answers a range request from a map of versions, within the request's limit and the budget. */
 export function rangeOfTree(
   tree: VersionReader,
   request: RangeRequest,
   budget: ReplyBudget,
 ): Omit<RangeReply, 'revision'> {
-  const collector = new RangeCollector(request, budget)
   const end = rangeEnd(request)
+  const limit = request.limit || Infinity
+  const kvs: KeyValue[] = []
   let count = 0
-  const visit = (kv: KeyValue): boolean => collector.add(kv)
+  let more = false
+  const visit = (kv: KeyValue): boolean => {
+    if (request.countOnly === true) return false
+    const shown = request.keysOnly === true ? { ...kv, value: new Uint8Array(0) } : kv
+    const bytes = keyValueBytes(shown)
+    more = kvs.length >= limit || bytes > budget.bytes
+    if (more) return false
+    budget.bytes -= bytes
+    kvs.push(shown)
+    return true
+  }
   if (request.end === undefined) {
     const kv = tree.get(request.key)
     if (kv !== undefined) visit(kv)
     count = kv === undefined ? 0 : 1
-  } else if (!isEmptyRange(request)) {
+  } else if (end === null || end > request.key) {
     count = tree.count(request.key, end)
     if (request.order === 'descending') tree.scanBackwards(request.key, end, visit)
     else tree.scan(request.key, end, visit)
   }
-  return { kvs: collector.kvs, count, more: collector.more }
-}
-
-/** Gathers the keys of one reply within the request's limit and the bytes allowed. */
-class RangeCollector {
-  readonly kvs: KeyValue[] = []
-  more = false
-  readonly #request: RangeRequest
-  readonly #budget: ReplyBudget
-  readonly #limit: number
-
-  constructor(request: RangeRequest, budget: ReplyBudget) {
-    this.#request = request
-    this.#budget = budget
-    this.#limit =
-      request.limit === undefined || request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit
-  }
-
-  /** Returns false when the reply is full. */
-  add(kv: KeyValue): boolean {
-    if (this.#request.countOnly === true) return false
-    const shown = this.#request.keysOnly === true ? { ...kv, value: noBytes() } : kv
-    const bytes = keyValueBytes(shown)
-    if (this.kvs.length >= this.#limit || bytes > this.#budget.bytes) {
-      this.more = true
-      return false
-    }
-    this.#budget.bytes -= bytes
-    this.kvs.push(shown)
-    return true
-  }
-}
-
-function isEmptyRange(range: KeyRange): boolean {
-  return typeof range.end === 'string' && range.end <= range.key
-}
-
-function noBytes(): Uint8Array {
-  return new Uint8Array(0)
+  return { kvs, count, more }
 }
 
 export function compacted(revision: number, compactRevision: number): AlthingError {

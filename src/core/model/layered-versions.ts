@@ -72,9 +72,8 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   constructor(below: Below, changes: Changes = noChanges(), written?: ChangedKeys) {
     this.#below = below
     this.#changes = changes
-    this.#written =
-      written ??
-      (changes.added.size + changes.updated.size + changes.removed.size === 0 ? new ChangedKeys() : undefined)
+    const isEmpty = changes.added.size + changes.updated.size + changes.removed.size === 0
+    this.#written = written ?? (isEmpty ? new ChangedKeys() : undefined)
   }
 
   get changes(): Readonly<Changes> {
@@ -82,12 +81,8 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   }
 
   get size(): number {
-    return (
-      this.#below.versions.size +
-      this.#changes.added.size -
-      this.#changes.removed.size -
-      this.#clearedBefore(null, Infinity)
-    )
+    const { added, removed } = this.#changes
+    return this.#below.versions.size + added.size - removed.size - this.#clearedBefore(null, Infinity)
   }
 
   /** The keys below that this layer removes, in order. There may be millions. */
@@ -110,6 +105,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     )
   }
 
+  /** Writes a key to `updated` if it exists below, and otherwise to `added`. Returns the version that it replaces. */
   set(key: ByteString, kv: KeyValue): KeyValue | undefined {
     const changes = this.#changes
     changes.bytes += versionBytes(kv)
@@ -170,15 +166,9 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   }
 
   clone(): LayeredVersions {
-    const { added, updated, removed, cleared, bytes } = this.#changes
-    const changes = {
-      added: added.clone(),
-      updated: updated.clone(),
-      removed: removed.clone(),
-      cleared,
-      bytes,
-    }
-    return new LayeredVersions(this.#below, changes, this.#written)
+    const { added, updated, removed } = this.#changes
+    const trees = { added: added.clone(), updated: updated.clone(), removed: removed.clone() }
+    return new LayeredVersions(this.#below, { ...this.#changes, ...trees }, this.#written)
   }
 
   /** Moves the changes so far into a layer of their own, to be flushed. The content stays the same. */
@@ -212,6 +202,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     return Math.max(0, (end === null ? this.size : this.rank(end)) - this.rank(from))
   }
 
+  /** Merges the keys below that remain, the added keys, and the keys that were written again in a cleared span. */
   keys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[] {
     if (end !== null && end <= from) return []
     const keys = this.#keptKeys(from, end, limit, isDescending)
@@ -223,7 +214,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
       if (span !== undefined)
         for (const key of updated.keys(span.key, span.end, limit, isDescending)) keys.push(key)
     }
-    if (keys.length > kept) keys.sort((a, b) => (a < b === isDescending ? 1 : -1))
+    if (keys.length > kept) keys.sort((a, b) => ((isDescending ? a > b : a < b) ? -1 : 1))
     return keys.length > limit ? keys.slice(0, limit) : keys
   }
 
@@ -293,7 +284,11 @@ export class LayeredVersions implements VersionMap, FixedVersions {
       for (const key of walkKeys(this.#below.versions, span)) if (!updated.has(key)) yield key
   }
 
-  /** Lists keys below that were not removed: at least `limit`, if there are that many. */
+  /**
+   * Lists keys below that were not removed: at least `limit`, if there are that many. Each round goes on after the
+   * last
+   * key found, and jumps over the cleared span or the run of removed keys that it is in.
+   */
   #keptKeys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[] {
     const { removed } = this.#changes
     const kept: ByteString[] = []
@@ -312,7 +307,8 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   }
 
   /**
-   * Skips a run of removed keys. A queue keeps removing its first keys, so each read of its head would walk them all.
+   * Returns the last key of a run of removed keys, by a search for where the ranks in `removed` and below part ways.
+   * A queue keeps removing its first keys, so each read of its head would otherwise walk them all.
    */
   #endOfRemovedRun(start: ByteString, direction: 1 | -1): ByteString {
     const { removed } = this.#changes
@@ -327,6 +323,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     return keyAt(firstWhere(Math.min(reach, available), hasGap) - 1)
   }
 
+  /** Takes a version that has left this layer out of its size, and returns it. */
   #uncount(kv: KeyValue | undefined): KeyValue | undefined {
     if (kv !== undefined) this.#changes.bytes -= versionBytes(kv)
     return kv
@@ -335,6 +332,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
 
 type KeyIndex = Pick<FixedVersions, 'keys'>
 
+/** Yields the keys of a span, which it lists in growing pages. */
 export function* walkKeys(index: KeyIndex, span: KeySpan, isDescending = false): Generator<ByteString> {
   let { key: from, end } = span
   for (let limit = listedFirst; ; limit = Math.min(4 * limit, maxListed)) {

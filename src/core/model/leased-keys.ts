@@ -38,11 +38,8 @@ export class LeasedKeys {
   move(key: ByteString, from: LeaseId, to: LeaseId): void {
     if (from === to) return
     const formerKeys = this.#keys.get(from)
-    if (
-      formerKeys === key ||
-      (typeof formerKeys === 'object' && formerKeys.delete(key) && formerKeys.size === 0)
-    )
-      this.#keys.delete(from)
+    const isEmptied = typeof formerKeys === 'object' && formerKeys.delete(key) && formerKeys.size === 0
+    if (formerKeys === key || isEmptied) this.#keys.delete(from)
     if (to === 0) return
     const others = this.#keys.get(to)
     const tree = others === undefined ? undefined : treeOf(others)

@@ -1,8 +1,9 @@
 import type { ByteString } from '../base/bytes.ts'
 import { firstWhere } from '../base/first-where.ts'
 import { BinaryReader, BinaryWriter } from '../contracts/binary.ts'
-import type { KeyValue, WatchEvent } from '../contracts/store.ts'
+import type { WatchEvent } from '../contracts/store.ts'
 import { eventKey, type KeySpan } from './key-span.ts'
+import { readVersion, writeVersion } from './reply-codec.ts'
 
 const flags = { put: 1, previous: 2 } as const
 /** Fewer events save too little, and more would stall the event loop. */
@@ -30,9 +31,9 @@ export class PackedEvents {
       valueBytes += (event.type === 'put' ? event.kv.value.length : 0) + (event.previous?.value.length ?? 0)
       if (event.previous !== undefined) replaced++
     }
-    return valueBytes < 2 * maxValueBytes * replaced
-      ? new PackedEvents(revision, events, valueBytes)
-      : undefined
+    // Only events that replaced a version gain from packing. Each has up to two values.
+    if (valueBytes >= 2 * maxValueBytes * replaced) return undefined
+    return new PackedEvents(revision, events, valueBytes)
   }
 
   private constructor(revision: number, events: readonly WatchEvent[], valueBytes: number) {
@@ -58,7 +59,7 @@ export class PackedEvents {
     const from = indexOf(key)
     const to = end === null ? keys.length : indexOf(end)
     if (from >= to) return []
-    const reader = new BinaryReader(this.#bytes, 'a revision of the history')
+    const reader = new BinaryReader(this.#bytes, 'a revision of the history', 'views')
     reader.narrow(this.#offsets[from] as number, this.#bytes.length)
     return keys.slice(from, to).map((each) => this.#read(reader, each))
   }
@@ -69,24 +70,5 @@ export class PackedEvents {
     const previous = (bits & flags.previous) === 0 ? undefined : readVersion(reader, key)
     if (kv === undefined) return { type: 'delete', key, modRevision: this.#revision, previous }
     return previous === undefined ? { type: 'put', kv } : { type: 'put', kv, previous }
-  }
-}
-
-function writeVersion(writer: BinaryWriter, kv: KeyValue): void {
-  writer.bytes(kv.value)
-  writer.uint(kv.createRevision)
-  writer.uint(kv.modRevision)
-  writer.uint(kv.version)
-  writer.uint(kv.lease)
-}
-
-function readVersion(reader: BinaryReader, key: ByteString): KeyValue {
-  return {
-    key,
-    value: reader.bytes(),
-    createRevision: reader.uint(),
-    modRevision: reader.uint(),
-    version: reader.uint(),
-    lease: reader.uint(),
   }
 }

@@ -17,6 +17,7 @@ export class PastVersions implements VersionReader {
   readonly #revision: number
   readonly #isDescending: boolean
   readonly #replaced = new BTree<ByteString, KeyValue>()
+  /** The bytes of the reply that the replaced versions leave free. */
   #roomBytes: number
   /** Set once the reply is sure to end before this key. */
   #edgeKey: ByteString | undefined
@@ -32,6 +33,7 @@ export class PastVersions implements VersionReader {
     this.#roomBytes = request.countOnly === true ? 0 : replyBytes
   }
 
+  /** Undoes all events after the revision. A page on disk that the reply cannot reach is only counted, and not read. */
   undo(history: History, pending: RevisionChanges): this {
     const span = this.#span
     const pages = [...history.pages(span, this.#revision + 1)]
@@ -56,7 +58,7 @@ export class PastVersions implements VersionReader {
     return this.#current.count(this.#span.key, this.#span.end) + this.#netDeleted
   }
 
-  /** Visits the versions in the request's order, whichever scan method is called. */
+  /** Merges the replaced versions into the current ones, in the request's order, whichever scan method is called. */
   scan(from: ByteString, end: ByteString | null, visit: VersionVisitor): void {
     const replaced = [...this.#replaced.values()]
     if (!this.#isDescending) replaced.reverse()
@@ -97,7 +99,9 @@ export class PastVersions implements VersionReader {
     }
   }
 
-  /** Keeps a replaced version for the reply. Returns false if the reply cannot reach its key. */
+  /**
+   * Keeps a replaced version, and drops those that no longer fit in the reply. Returns false if it lies beyond them.
+   */
   #keep(version: KeyValue): boolean {
     if (this.#isBeyond(version.key)) return false
     if (version.modRevision > this.#revision) return true

@@ -1,5 +1,12 @@
 // Encodes the replies that client sessions keep for retries, as part of a snapshot.
-import { type BinaryReader, type BinaryWriter, readFlag } from '../contracts/binary.ts'
+import {
+  type BinaryReader,
+  type BinaryWriter,
+  readFlag,
+  readList,
+  writeFlag,
+  writeList,
+} from '../contracts/binary.ts'
 import { errorCodes, type ErrorJson } from '../contracts/errors.ts'
 import type { KeyValue, OperationReply, TxnReply } from '../contracts/store.ts'
 import { commandForms, readFields, typesByCode, writeFields } from './command-forms.ts'
@@ -35,6 +42,11 @@ export function readReply(reader: BinaryReader): StoreReply {
 
 export function writeKeyValue(writer: BinaryWriter, kv: KeyValue): void {
   writer.byteString(kv.key)
+  writeVersion(writer, kv)
+}
+
+/** Writes all of a key but its name. */
+export function writeVersion(writer: BinaryWriter, kv: KeyValue): void {
   writer.bytes(kv.value)
   writer.uint(kv.createRevision)
   writer.uint(kv.modRevision)
@@ -43,8 +55,12 @@ export function writeKeyValue(writer: BinaryWriter, kv: KeyValue): void {
 }
 
 export function readKeyValue(reader: BinaryReader): KeyValue {
+  return readVersion(reader, reader.byteString())
+}
+
+export function readVersion(reader: BinaryReader, key: string): KeyValue {
   return {
-    key: reader.byteString(),
+    key,
     value: reader.value(),
     createRevision: reader.uint(),
     modRevision: reader.uint(),
@@ -55,16 +71,15 @@ export function readKeyValue(reader: BinaryReader): KeyValue {
 
 function writeTxnReply(writer: BinaryWriter, reply: TxnReply): void {
   writer.uint(reply.revision)
-  writer.byte(reply.succeeded ? 1 : 0)
-  writer.uint(reply.replies.length)
-  for (const part of reply.replies) writeOperationReply(writer, part)
+  writeFlag(writer, reply.succeeded)
+  writeList(writer, reply.replies, writeOperationReply)
 }
 
 function readTxnReply(reader: BinaryReader): TxnReply {
   return {
     revision: reader.uint(),
     succeeded: readFlag(reader),
-    replies: readList(reader, 1, () => readOperationReply(reader)),
+    replies: readList(reader, readOperationReply),
   }
 }
 
@@ -75,8 +90,8 @@ function writeOperationReply(writer: BinaryWriter, reply: OperationReply): void 
     case 'range':
       writer.byte(operationReplies.range)
       writer.uint(reply.count)
-      writer.byte(reply.more ? 1 : 0)
-      return writeKeyValues(writer, reply.kvs)
+      writeFlag(writer, reply.more)
+      return writeList(writer, reply.kvs, writeKeyValue)
     case 'put':
       writer.byte(reply.previous === undefined ? operationReplies.put : operationReplies.putWithPrevious)
       return reply.previous === undefined ? undefined : writeKeyValue(writer, reply.previous)
@@ -85,7 +100,7 @@ function writeOperationReply(writer: BinaryWriter, reply: OperationReply): void 
         reply.previous === undefined ? operationReplies.delete : operationReplies.deleteWithPrevious,
       )
       writer.uint(reply.deleted)
-      return reply.previous === undefined ? undefined : writeKeyValues(writer, reply.previous)
+      return reply.previous === undefined ? undefined : writeList(writer, reply.previous, writeKeyValue)
   }
 }
 
@@ -110,20 +125,9 @@ function readOperationReply(reader: BinaryReader): OperationReply {
   }
 }
 
-function writeKeyValues(writer: BinaryWriter, kvs: readonly KeyValue[]): void {
-  writer.uint(kvs.length)
-  for (const kv of kvs) writeKeyValue(writer, kv)
-}
-
+/** Each of the six fields of a key takes at least one byte. */
 function readKeyValues(reader: BinaryReader): KeyValue[] {
-  return readList(reader, 6, () => readKeyValue(reader))
-}
-
-function readList<T>(reader: BinaryReader, bytesEach: number, read: () => T): T[] {
-  const count = reader.count(bytesEach)
-  const list: T[] = []
-  for (let i = 0; i < count; i++) list.push(read())
-  return list
+  return readList(reader, readKeyValue, 6)
 }
 
 function readError(reader: BinaryReader): ErrorJson {

@@ -151,6 +151,7 @@ export class SessionTable {
     return session
   }
 
+  /** Drops the replies up to a sequence number. It walks the new numbers or the replies, whichever are fewer. */
   #forgetAcknowledged(session: Session, acknowledged: number): void {
     if (acknowledged <= session.acknowledged) return
     if (acknowledged - session.acknowledged <= session.replies.size) {
@@ -172,10 +173,8 @@ export class SessionTable {
   }
 
   #evictLeastRecentlyUsed(): void {
-    for (const id of this.#byUse.keys()) {
-      this.close(id)
-      return
-    }
+    const [oldest] = this.#byUse.keys()
+    if (oldest !== undefined) this.close(oldest)
   }
 
   #unknownSession(id: number): StoreReply {

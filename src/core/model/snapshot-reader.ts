@@ -233,6 +233,7 @@ class StateBuilder {
     this.keySums.add(kv)
   }
 
+  /** Replays an event. A key's first event carries the version that it replaced (`inBase`), as of the compaction. */
   #addEvent(reader: BinaryReader, header: Header): void {
     const event = readEvent(reader, (key, inBase) => {
       const current = this.current.get(key)
@@ -310,19 +311,6 @@ function readHeader(reader: BinaryReader, kind: number): Header {
   return header
 }
 
-function putEvent(
-  key: ByteString,
-  value: Uint8Array,
-  lease: LeaseId,
-  revision: number,
-  previous: KeyValue | undefined,
-): WatchEvent {
-  const createRevision = previous?.createRevision ?? revision
-  const version = (previous?.version ?? 0) + 1
-  const kv: KeyValue = { key, value, createRevision, modRevision: revision, version, lease }
-  return previous === undefined ? { type: 'put', kv } : { type: 'put', kv, previous }
-}
-
 /** Reads an event. `previousOf` returns the version that it replaced, given the one in the record, if any. */
 export function readEvent(
   reader: BinaryReader,
@@ -333,13 +321,16 @@ export function readEvent(
   const key = reader.byteString()
   const value = (flags & eventFlags.put) === 0 ? undefined : reader.value()
   const lease = value === undefined ? 0 : reader.uint()
-  const previous = previousOf(
-    key,
-    (flags & eventFlags.previousInBase) === 0 ? undefined : readKeyValue(reader),
-  )
-  if (value !== undefined) return putEvent(key, value, lease, revision, previous)
-  if (previous === undefined) throw reader.corrupt('deletes a key that is not there')
-  return { type: 'delete', key, modRevision: revision, previous }
+  const inBase = (flags & eventFlags.previousInBase) === 0 ? undefined : readKeyValue(reader)
+  const previous = previousOf(key, inBase)
+  if (value === undefined) {
+    if (previous === undefined) throw reader.corrupt('deletes a key that is not there')
+    return { type: 'delete', key, modRevision: revision, previous }
+  }
+  const createRevision = previous?.createRevision ?? revision
+  const version = (previous?.version ?? 0) + 1
+  const kv: KeyValue = { key, value, createRevision, modRevision: revision, version, lease }
+  return previous === undefined ? { type: 'put', kv } : { type: 'put', kv, previous }
 }
 
 function checkVersion(kv: KeyValue, base: number, reader: BinaryReader): void {

@@ -95,6 +95,7 @@ class RecordStream {
     return this.#writer.finish()
   }
 
+  /** Yields the chunks that are full, and keeps the rest. */
   *takeWhole(): Generator<Uint8Array, void, undefined> {
     if (!this.isFull) return
     let rest = this.written()
@@ -149,6 +150,7 @@ function* keyChunks(stream: RecordStream, keys: FrozenKeySpace): Generator<Uint8
 
 export const eventFlags = { put: 1, previousInBase: 2 } as const
 
+/** Writes an event. The version that it replaced is included only if it dates from `base` or earlier. */
 export function writeEvent(writer: BinaryWriter, revision: number, event: WatchEvent, base: number): void {
   const previous =
     event.previous !== undefined && event.previous.modRevision <= base ? event.previous : undefined

@@ -1,5 +1,5 @@
 import { runToEnd } from '../base/run-to-end.ts'
-import { AlthingError, invalidArgument, isAlthingError, refusal } from '../contracts/errors.ts'
+import { invalidArgument, isAlthingError, refusal } from '../contracts/errors.ts'
 import type {
   KeyRange,
   KeyValue,
@@ -164,7 +164,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
       return withoutChange({ ok: true, type: 'checkpoint', ...this.stateHash() })
     if (command.session === 0) return this.#mutate(command)
     const answered = this.#sessions.admit(command)
-    if (answered !== undefined) return { reply: answered, change: undefined }
+    if (answered !== undefined) return withoutChange(answered)
     const applied = this.#mutate(command)
     this.#sessions.keep(command, applied.reply)
     return applied
@@ -332,7 +332,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
   /** Closing a session twice succeeds too. */
   #closeSession(session: number): Applied {
     this.#sessions.close(session)
-    return { reply: { ok: true, type: 'closeSession' }, change: undefined }
+    return withoutChange({ ok: true, type: 'closeSession' })
   }
 
   #setQuota(bytes: number): Applied {
@@ -346,7 +346,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
       return this.#mutateValid(mutation)
     } catch (error) {
       if (!isAlthingError(error) || error instanceof UnreadableKeys) throw error
-      return { reply: { ok: false, error: error.toJSON() }, change: undefined }
+      return withoutChange({ ok: false, error: error.toJSON() })
     }
   }
 
@@ -361,7 +361,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
       case 'compact':
         return this.#compact(mutation.revision, mutation.isSkip)
       case 'closeSession':
-        return { reply: { ok: true, type: 'closeSession' }, change: undefined }
+        return withoutChange({ ok: true, type: 'closeSession' })
     }
   }
 
@@ -390,7 +390,9 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
   }
 
   #grantLease(ttlMs: number): Applied {
-    if (this.#leases.size >= this.#limits.leasesMax) throw tooManyLeases(this.#limits.leasesMax)
+    const limit = this.#limits.leasesMax
+    if (this.#leases.size >= limit)
+      throw refusal('overloaded', `there are ${limit} leases, the most allowed`, { limit })
     const lease = this.#leases.grant(ttlMs)
     const change = { ...this.#change(undefined), leasesGranted: [{ lease, ttlMs }] }
     return { reply: { ok: true, type: 'grantLease', lease, ttlMs }, change }
@@ -428,20 +430,13 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     else this.#keys.compact(revision)
     const compactRevision = this.compactRevision
     const reply: StoreReply = { ok: true, type: 'compact', compactRevision }
-    return {
-      reply,
-      change: compactRevision === before ? undefined : { ...this.#change(undefined), compactRevision },
-    }
+    if (compactRevision === before) return withoutChange(reply)
+    return { reply, change: { ...this.#change(undefined), compactRevision } }
   }
 
   #change(record: RevisionChanges | undefined): StoreChange {
-    return {
-      revision: this.revision,
-      events: record?.events ?? [],
-      removals: record?.removals,
-      leasesGranted: [],
-      leasesEnded: [],
-    }
+    const events = record?.events ?? []
+    return { revision: this.revision, events, removals: record?.removals, leasesGranted: [], leasesEnded: [] }
   }
 }
 
@@ -470,8 +465,4 @@ function hashOf(
 ): StateHash {
   const hash = keys.text([revision, ...leases.digest.lanes, leases.nextLease])
   return { revision, hash, sessionsHash }
-}
-
-function tooManyLeases(limit: number): AlthingError {
-  return refusal('overloaded', `there are ${limit} leases, the most allowed`, { limit })
 }

@@ -1,6 +1,7 @@
 import type { ByteString } from '../base/bytes.ts'
 import { AlthingError, refusal } from '../contracts/errors.ts'
 import type { KeyRange, LeaseStatus, Operation, WatchEvent } from '../contracts/store.ts'
+import { eventKey } from './key-span.ts'
 import type { StoreMutation } from './types.ts'
 
 /**
@@ -23,7 +24,7 @@ export function isSystemKey(key: ByteString): boolean {
 /** Whether a change touches system keys: its events are ordered by key, and system keys come first. */
 export function touchesSystemKeys(events: readonly WatchEvent[]): boolean {
   const first = events[0]
-  return first !== undefined && isSystemKey(first.type === 'put' ? first.kv.key : first.key)
+  return first !== undefined && isSystemKey(eventKey(first))
 }
 
 export function assertClientKey(key: ByteString): void {
@@ -44,7 +45,7 @@ export function clientRange<Range extends KeyRange>(range: Range): Range {
   throw systemKeyRefused()
 }
 
-/** Cuts a mutation's ranges likewise, or returns the same object. Throws `permission-denied`. */
+/** Applies {@link clientRange} to a transaction. Returns the same object if nothing is cut. */
 export function clientMutation<Mutation extends StoreMutation>(mutation: Mutation): Mutation {
   if (mutation.type !== 'txn') return mutation
   for (const { key } of mutation.compare) assertClientKey(key)
@@ -61,17 +62,12 @@ export function clientLeases(leases: readonly LeaseStatus[]): readonly LeaseStat
 }
 
 function clientOperations(operations: readonly Operation[]): readonly Operation[] {
-  let hasChanged = false
   const visible = operations.map((operation): Operation => {
-    if (operation.op === 'put') {
-      assertClientKey(operation.key)
-      return operation
-    }
-    const cut = clientRange(operation)
-    if (cut !== operation) hasChanged = true
-    return cut
+    if (operation.op !== 'put') return clientRange(operation)
+    assertClientKey(operation.key)
+    return operation
   })
-  return hasChanged ? visible : operations
+  return visible.every((operation, i) => operation === operations[i]) ? operations : visible
 }
 
 function systemKeyRefused(): AlthingError {

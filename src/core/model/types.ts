@@ -86,9 +86,7 @@ export interface StoreChange {
   readonly compactRevision?: number
 }
 
-/**
- * Read-only access to the store's state, at the current or an older revision. Failures throw `AlthingError`.
- */
+/** Read-only access to the store's state, at the current or an older revision. Failures throw `AlthingError`. */
 export interface StoreReader {
   readonly revision: number
   readonly compactRevision: number

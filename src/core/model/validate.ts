@@ -10,9 +10,11 @@ import { validateNumberings, wideLimits } from './wide-txn.ts'
 
 type TxnLimits = Readonly<Record<keyof typeof wideLimits, number>>
 
-const notByteString = /[^\u0000-\u00ff]/
-const compareOps: readonly unknown[] = ['=', '!=', '<', '>']
-const compareTargets: readonly unknown[] = ['value', 'version', 'createRevision', 'modRevision', 'lease']
+const maxFewLeases = 500
+export const notByteString = /[^\u0000-\u00ff]/
+/** The log's format has the positions in these two lists. */
+export const compareOps = ['=', '!=', '<', '>'] as const
+export const compareTargets = ['value', 'version', 'createRevision', 'modRevision', 'lease'] as const
 
 /**
  * Checks a client's mutation against its types and the store's limits. Throws `invalid-argument` or `too-large`,
@@ -62,9 +64,8 @@ export function fewLeases(ids: readonly number[] = []): number[] | undefined {
   if (!Array.isArray(ids)) throw invalidArgument('ids', ids, 'an array of lease ids')
   const distinct = [...new Set<number>(ids)]
   const areExact = distinct.every((id) => Number.isSafeInteger(id) && id > 0)
-  return areExact && distinct.length > 0 && distinct.length <= 500
-    ? distinct.sort((a, b) => a - b)
-    : undefined
+  const areFew = distinct.length > 0 && distinct.length <= maxFewLeases
+  return areExact && areFew ? distinct.sort((a, b) => a - b) : undefined
 }
 
 /** Checks the leases of one call for renewal. Throws `invalid-argument` or `too-large`. */
@@ -178,8 +179,9 @@ function validateOperation(operation: Operation, field: string, limits: TxnLimit
   validateObject(operation, field)
   switch (operation.op) {
     case 'range':
+    case 'delete':
       validateKeyRange(operation, field)
-      validateRangeOptions(operation, field)
+      if (operation.op === 'range') validateRangeOptions(operation, field)
       return operation.key.length + (operation.end?.length ?? 0)
     case 'put':
       validateBytes(`${field}.key`, operation.key)
@@ -190,9 +192,6 @@ function validateOperation(operation: Operation, field: string, limits: TxnLimit
         validateInteger(`${field}.lease`, operation.lease, 0)
       }
       return operation.key.length + operation.value.byteLength
-    case 'delete':
-      validateKeyRange(operation, field)
-      return operation.key.length + (operation.end?.length ?? 0)
     default:
       throw invalidArgument(`${field}.op`, (operation as { op: unknown }).op, `'range', 'put' or 'delete'`)
   }

@@ -13,7 +13,10 @@ export const wideLimits = {
   txnBytesMax: 13 * 1024 * 1024,
 } as const
 
-/** A counter's stored value, as of the key's version `at`. Each later version with this value counts one more. */
+/**
+ * A sequence counter's stored value. `next` is its next number as of the key's version `at`, and each later version
+ * with this value counts one more. `cversion` is ZooKeeper's count of changes to a node's children.
+ */
 export interface Counter {
   readonly cversion: number
   readonly next: number
@@ -35,6 +38,7 @@ export interface Numbering {
 }
 
 const digits = 10
+const zeroCode = 0x30
 const closingBrace = 0x7d
 const counterLabels = ['{"cversion":', ',"next":', ',"at":']
 
@@ -45,23 +49,23 @@ export function encodeCounter(cversion: number, next: number, at: number): Uint8
 /** Parses what {@link encodeCounter} writes. It runs twice for each new child, and `JSON.parse` is far slower. */
 function plainCounter(value: Uint8Array): Counter | undefined {
   const numbers: number[] = []
-  let at = 0
+  let offset = 0
   for (const label of counterLabels) {
-    for (let i = 0; i < label.length; i++) if (value[at++] !== label.charCodeAt(i)) return undefined
-    const start = at
+    for (let i = 0; i < label.length; i++, offset++)
+      if (value[offset] !== label.charCodeAt(i)) return undefined
+    const start = offset
     let number = 0
-    while (isDigit(value[at] ?? 0)) number = 10 * number + (value[at++] ?? 0) - 48
-    if (at === start || !Number.isSafeInteger(number)) return undefined
+    for (; isDigit(value[offset] ?? 0); offset++) number = 10 * number + (value[offset] ?? 0) - zeroCode
+    if (offset === start || !Number.isSafeInteger(number)) return undefined
     numbers.push(number)
   }
-  const [cversion = 0, next = 0, madeFor = 0] = numbers
-  return at === value.length - 1 && value[at] === closingBrace && madeFor > 0
-    ? { cversion, next, at: madeFor }
-    : undefined
+  const [cversion = 0, next = 0, at = 0] = numbers
+  const isWhole = offset === value.length - 1 && value[offset] === closingBrace
+  return isWhole && at > 0 ? { cversion, next, at } : undefined
 }
 
 function isDigit(code: number): boolean {
-  return code >= 48 && code <= 57
+  return code >= zeroCode && code <= zeroCode + 9
 }
 
 /** Returns where the last ten digits of a key begin, or -1 if it has fewer. */
@@ -97,7 +101,7 @@ export function renumbered(key: ByteString, by: number): ByteString {
   return key.slice(0, at) + String(number).padStart(digits, '0') + key.slice(at + digits)
 }
 
-/** Returns a range that contains every key that a numbered one can become. */
+/** Returns a range that contains every key that a numbered one can become. ':' is the character after '9'. */
 export function numberedRange(key: ByteString): KeyRange {
   const stem = key.slice(0, Math.max(0, numberAt(key)))
   return { key: `${stem}0`, end: `${stem}:` }
@@ -107,7 +111,8 @@ export function numberedRange(key: ByteString): KeyRange {
 export function validateNumberings(txn: TxnMutation): void {
   const taken = new Set<number>()
   const take = (list: 'compare' | 'then', index: number, isFit: boolean): void => {
-    const place = list === 'then' ? index : ~index
+    // One set serves both lists: the indexes of conditions are stored as negative numbers.
+    const place = list === 'then' ? index : -1 - index
     if (!isFit || taken.has(place))
       throw invalidArgument(
         'numberings',

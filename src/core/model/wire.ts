@@ -1,6 +1,7 @@
 import type { ByteString } from '../base/bytes.ts'
 import { AlthingError } from '../contracts/errors.ts'
 import type {
+  KeyRange,
   KeyValue,
   LeaseStatus,
   OperationReply,
@@ -13,6 +14,7 @@ import type {
 import { commandForms, type FormedType } from './command-forms.ts'
 import { isErrorJson } from './reply-codec.ts'
 import type { StoreReply } from './types.ts'
+import { notByteString } from './validate.ts'
 
 /**
  * Encodes the store's reads and replies as tuples of plain values, for MessagePack. Commands are in `codec.ts`. Byte
@@ -27,6 +29,7 @@ export type Wire =
   | { readonly [name: string]: unknown }
   | readonly Wire[]
 
+/** The fifth value has flags: 1 for descending order, 2 for `keysOnly`, and 4 for `countOnly`. */
 export function encodeRangeRequest(request: RangeRequest): Wire {
   return [
     ...encodeKeyRange(request),
@@ -204,11 +207,7 @@ function encodeOperationReply(reply: OperationReply): Wire {
     case 'put':
       return [reply.op, reply.previous === undefined ? null : encodeKeyValue(reply.previous)]
     case 'delete':
-      return [
-        reply.op,
-        reply.deleted,
-        reply.previous === undefined ? null : reply.previous.map(encodeKeyValue),
-      ]
+      return [reply.op, reply.deleted, reply.previous?.map(encodeKeyValue) ?? null]
   }
 }
 
@@ -249,11 +248,7 @@ function encodeKeyRange(range: RangeRequest): [string, number, string] {
   return range.end === null ? [range.key, 1, ''] : [range.key, 2, range.end]
 }
 
-function decodeKeyRange(
-  key: unknown,
-  kind: unknown,
-  end: unknown,
-): { key: ByteString; end?: ByteString | null } {
+function decodeKeyRange(key: unknown, kind: unknown, end: unknown): KeyRange {
   const from = byteString(key, 'key')
   const to = byteString(end, 'end')
   if (kind === 0) return { key: from }
@@ -261,8 +256,6 @@ function decodeKeyRange(
   if (kind === 2) return { key: from, end: to }
   throw malformed('the kind of a range', kind)
 }
-
-const notByteString = /[^\u0000-\u00ff]/
 
 export function byteString(value: unknown, what: string): ByteString {
   if (typeof value !== 'string' || notByteString.test(value)) throw malformed(what, value)

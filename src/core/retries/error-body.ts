@@ -103,6 +103,7 @@ function isOfModelSdk(error: object): boolean {
   return 'lacks' in error || sdkNames.test(String((error as Fields)['name'])) || (hasId && 'error' in error)
 }
 
+/** Finds an account problem by its code, or by its message if the response has an error status other than 402. */
 function accountProblemIn(
   parts: readonly Fields[],
   status: number | undefined,
@@ -123,6 +124,7 @@ function accountProblemIn(
   )
 }
 
+/** Whether DynamoDB has cancelled a transaction for temporary reasons only. */
 function isContended({ CancellationReasons: reasons }: { readonly CancellationReasons?: unknown }): boolean {
   const codes = Array.isArray(reasons) ? reasons.map((reason?: Fields) => String(reason?.['Code'])) : []
   return codes.some((code) => code !== 'None') && codes.every((code) => temporaryReasons.test(code))

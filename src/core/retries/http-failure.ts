@@ -38,7 +38,10 @@ export function statusIn(value: unknown): number | undefined {
   return [status, statusCode, response?.status, response?.statusCode].find((each) => typeof each === 'number')
 }
 
-/** Returns the error status that this error or response reports. It ignores causes. */
+/**
+ * Returns the error status that this error or response reports, or `undefined`. It ignores causes. Advice on a retry
+ * comes from a header, then from the SDK. Without either, a service's own 404, 405 or 421 is final.
+ */
 export function httpFailureOf(value: object): HttpFailure | undefined {
   const carrier = value as Carrier
   const serviceCall =

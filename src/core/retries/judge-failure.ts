@@ -51,6 +51,7 @@ export function judgeFailure(failure: unknown): Verdict {
   return judgeFrom(failure, 0)
 }
 
+/** Walks the chain of causes. The first error with a telling name or status decides. Without one, it is retried. */
 function judgeFrom(failure: unknown, firstDepth: number): Verdict {
   try {
     const isOutage = showsOutage(failure, 0)
@@ -140,6 +141,7 @@ function actionFor({ status, isRetryable }: HttpFailure, label: string): Verdict
   return (isRetryable ?? isTemporary) ? 'retry' : 'fail'
 }
 
+/** Whether the error, or any that it wraps, shows that the receiver is down, unreachable or busy. */
 function showsOutage(error: unknown, depth: number): boolean {
   if (!isLink(error) || depth > maxCauses) return false
   const { code, message, retriable, retryable, errors } = error

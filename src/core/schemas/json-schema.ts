@@ -51,16 +51,8 @@ export class JsonSchemaCheck {
     this.#schema = schema
     this.#validator = validatorOf(schema, true)
     const properties = (schema['properties'] ?? {}) as Readonly<Record<string, JsonValue>>
-    const names = Object.keys(properties).filter((name) => {
-      const property = properties[name]
-      return (
-        typeof property === 'object' &&
-        property !== null &&
-        'writeOnly' in property &&
-        property['writeOnly'] === true
-      )
-    })
-    this.#writeOnly = new Set(names)
+    const isWriteOnly = (name: string) => (properties[name] as JsonSchema | null)?.['writeOnly'] === true
+    this.#writeOnly = new Set(Object.keys(properties).filter(isWriteOnly))
   }
 
   /** Whether the schema marks this key `writeOnly`. Such values are kept as secrets. */
@@ -85,11 +77,14 @@ function validatorOf(schema: JsonSchema, isQuick: boolean): Validator {
   return new library.Validator(structuredClone(schema) as Schema, '2020-12', isQuick)
 }
 
+/** Splits a JSON pointer (RFC 6901), such as `#/a/b`, into its names. */
+function pathOf(pointer: string): string[] {
+  const parts = pointer.split('/').slice(1)
+  return parts.map((part) => decodeURIComponent(part).replaceAll('~1', '/').replaceAll('~0', '~'))
+}
+
 function issueOf({ instanceLocation, keyword, error }: OutputUnit): SchemaIssue {
-  const path = instanceLocation
-    .split('/')
-    .slice(1)
-    .map((part) => decodeURIComponent(part).replaceAll('~1', '/').replaceAll('~0', '~'))
+  const path = pathOf(instanceLocation)
   if (keyword === 'required') {
     const missing = /required property "(.*)"/.exec(error)?.[1]
     if (missing !== undefined) return { path: [...path, missing], message: 'it is required' }
@@ -122,8 +117,7 @@ export function jsonSchemaFrom(schema: JsonSchema | StandardSchema): JsonSchema 
     new JsonSchemaCheck(root).issues({})
   } catch (cause) {
     if (isAlthingError(cause)) throw cause
-    const problem = errorText(cause)
-    throw invalidArgument('schema', problem, 'a valid JSON Schema')
+    throw invalidArgument('schema', errorText(cause), 'a valid JSON Schema')
   }
   return root
 }
@@ -135,8 +129,7 @@ function derived(schema: StandardSchema): unknown {
   try {
     return jsonSchema.input({ target: 'draft-2020-12' })
   } catch (cause) {
-    const problem = errorText(cause)
-    throw invalidArgument('schema', problem, 'a schema that JSON Schema can express')
+    throw invalidArgument('schema', errorText(cause), 'a schema that JSON Schema can express')
   }
 }
 
@@ -145,10 +138,8 @@ const nameMaps = new Set(['properties', 'patternProperties', '$defs', 'definitio
 const plainValues = new Set(['const', 'enum', 'default', 'examples', 'required', 'dependentRequired'])
 
 function checkParts(field: string, part: JsonValue, root: JsonSchema): void {
-  if (Array.isArray(part)) {
-    part.forEach((each: JsonValue, i) => checkParts(`${field}.${i}`, each, root))
-    return
-  }
+  if (Array.isArray(part))
+    return part.forEach((each: JsonValue, i) => checkParts(`${field}.${i}`, each, root))
   if (typeof part !== 'object' || part === null) return
   for (const [keyword, value] of Object.entries(part as JsonSchema)) {
     const place = `${field}.${keyword}`
@@ -175,13 +166,12 @@ function checkKeyword(field: string, keyword: string, value: JsonValue): void {
   if (keyword === 'pattern') checkPattern(field, value)
 }
 
-/** Checks that a reference is a JSON pointer (RFC 6901) to a part of the schema itself. */
+/** Checks that a reference points to a part of the schema itself. */
 function checkReference(field: string, value: JsonValue, root: JsonSchema): void {
   const allowed = 'a reference to an existing part of the same schema (#/...)'
   if (typeof value !== 'string' || !/^#(?:\/|$)/.test(value)) throw invalidArgument(field, value, allowed)
   let part: JsonValue | undefined = root
-  for (const name of value.split('/').slice(1)) {
-    const key = decodeURIComponent(name).replaceAll('~1', '/').replaceAll('~0', '~')
+  for (const key of pathOf(value)) {
     const holder: JsonValue = part
     if (typeof holder !== 'object' || holder === null || !Object.hasOwn(holder, key))
       throw invalidArgument(field, value, allowed)
@@ -194,11 +184,7 @@ function checkPattern(field: string, pattern: JsonValue): void {
   try {
     RegExp(pattern, 'u')
   } catch (cause) {
-    throw invalidArgument(
-      field,
-      pattern,
-      `a regular expression (${cause instanceof Error ? cause.message : 'invalid'})`,
-    )
+    throw invalidArgument(field, pattern, `a regular expression (${errorText(cause)})`)
   }
   if (isRiskyPattern(pattern))
     throw invalidArgument(

@@ -3,6 +3,7 @@
  * time, so a schema's author could block the process. Some harmless patterns are flagged too.
  */
 export function isRiskyPattern(pattern: string): boolean {
+  // The open groups. A group is varied if it contains an alternative or a repetition.
   const groups: { isVaried: boolean }[] = []
   let inClass = false
   for (let i = 0; i < pattern.length; i++) {

@@ -64,14 +64,15 @@ export function workLengthMs(clock: Clock, options: WorkOptions): number {
   const { timeout, deadline } = options ?? {}
   if ((timeout === undefined) === (deadline === undefined))
     throw invalidArgument('options', options, 'either { timeout } or { deadline }')
-  const lengthMs =
-    timeout === undefined ? Number(deadline) - clock.wallMs() : durationArgument('timeout', timeout)
+  if (timeout !== undefined) {
+    const lengthMs = durationArgument('timeout', timeout)
+    if (lengthMs >= minLengthMs && lengthMs <= maxLengthMs) return lengthMs
+    throw invalidArgument('timeout', timeout, "from '1s' to '1d'")
+  }
   // A deadline may have just passed, but one from 1970 is a duration given by mistake.
-  if (lengthMs >= (timeout === undefined ? -maxLengthMs : minLengthMs) && lengthMs <= maxLengthMs)
-    return lengthMs
-  throw timeout === undefined
-    ? invalidArgument('deadline', deadline, 'a Date or Unix milliseconds, within a day from now')
-    : invalidArgument('timeout', timeout, "from '1s' to '1d'")
+  const leftMs = Number(deadline) - clock.wallMs()
+  if (Math.abs(leftMs) <= maxLengthMs) return leftMs
+  throw invalidArgument('deadline', deadline, 'a Date or Unix milliseconds, within a day from now')
 }
 
 /** Marks the options of `open` as a binding's, such as BullMQ's, whose user cannot pass `serverless`. */

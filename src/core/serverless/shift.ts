@@ -10,7 +10,7 @@ export type ShiftWorld = Pick<World, 'clock' | 'timers' | 'logger'>
 
 /** Work that is due this soon is awaited, since a new invocation would cost more. */
 const lingerMs = 500
-/** Nothing starts in this last part of a call. */
+/** Nothing starts in this last part of a call. The shift is then "short". */
 const shortShare = 0.2
 const retryMs = 500
 /** While work is running, the workers are checked for due work at least this often. */
@@ -37,6 +37,7 @@ export class Shift {
   readonly #duties: ReadonlySet<Duty>
   readonly #ended = sharedAbortController()
   readonly #serving: Promise<void>[] = []
+  readonly #served = new WeakSet<Duty>()
   #changes = 0
   #interruptPause = new AbortController()
 
@@ -70,8 +71,6 @@ export class Shift {
     return this.isEnding || this.leftMs <= this.lengthMs * shortShare
   }
 
-  readonly #served = new WeakSet<Duty>()
-
   serve(duty: Duty): void {
     if (this.isEnding || duty.serve === undefined || this.#served.has(duty)) return
     this.#served.add(duty)
@@ -100,10 +99,12 @@ export class Shift {
     return this.leftMs - reserveMs(this.lengthMs)
   }
 
+  /** Starts due work until nothing runs and nothing is due soon, or time is up. Returns the delay until more is due. */
   async #work(): Promise<number> {
     while (this.#workMs > 0 && (this.#isBusy || !this.isShort)) {
       const changes = this.#changes
       const dueMs = this.isShort ? Infinity : await this.#startDueWork()
+      // Work that ended during the look may have made more due.
       if (!this.#isBusy && changes !== this.#changes) continue
       if (!this.#isBusy && dueMs > lingerMs) {
         this.isEnding = true

@@ -27,10 +27,12 @@ export class WorkCalls implements Shifts {
   readonly #world: World
   readonly #hook: WakeHook | undefined
   readonly #duties = new Set<Duty>()
+  /** The future times that the hook has already been given. */
   readonly #announced = new Set<number>()
   #shift: Shift | undefined
   /** The earliest due time that has not been passed to the hook yet. */
   #dueMs = Infinity
+  /** When the hook was last asked for a call at once. */
   #announcedAtMs = -Infinity
   #hookCalls: Promise<unknown> = Promise.resolve()
   #tellTimer: Timer | undefined
@@ -93,7 +95,10 @@ export class WorkCalls implements Shifts {
     if (this.#shift?.isEnding !== false) await this.#hookCalls
   }
 
-  /** Works for at most this long. */
+  /**
+   * Works for at most this long. It joins the current shift, or begins one. A call that is too short asks for
+   * another.
+   */
   async work(lengthMs: number): Promise<WorkReport> {
     const world = this.#world
     if (lengthMs < minLengthMs) {

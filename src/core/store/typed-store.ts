@@ -288,12 +288,7 @@ export class TypedStore<Value = unknown> {
     options: Omit<PutOptions, 'lease'> & { readonly lease?: LeaseId | 'keep' },
   ): Promise<number> {
     const { lease, ifRevision, ...call } = callOptions(options, putOptionNames)
-    const put: Operation = {
-      op: 'put',
-      key: keyToPut(key, this.#beforePut),
-      value: encodeValue(this.#codec, key, value),
-      lease,
-    }
+    const put = putOf(key, value, this.#codec, this.#beforePut, lease)
     try {
       const reply = await writeTxn(this.raw, { compare: revisionIs(key, ifRevision), then: [put] }, call)
       assertTaken(reply, key, ifRevision)
@@ -313,14 +308,11 @@ export class TypedStore<Value = unknown> {
    * ```
    */
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
-    options = callOptions(options, deleteOptionNames)
-    const { ifRevision, ...call } = options
+    const { ifRevision, ...call } = callOptions(options, deleteOptionNames)
     try {
-      const reply = await writeTxn(
-        this.raw,
-        { compare: revisionIs(key, ifRevision), then: [{ op: 'delete', key: keyToDelete(key) }] },
-        call,
-      )
+      const compare = revisionIs(key, ifRevision)
+      const then = [{ op: 'delete', key: keyToDelete(key) } as const]
+      const reply = await writeTxn(this.raw, { compare, then }, call)
       assertTaken(reply, key, ifRevision)
       return deletedBy(reply) > 0
     } catch (error) {
@@ -361,25 +353,21 @@ export class TypedStore<Value = unknown> {
     this.#updates ??= clock && timers && new BurstTracker({ clock, timers })
     const update = (pending?: PendingCall): Promise<Value | undefined> => {
       const remaining = this.#withinTime(key, options, pending)
-      return withTurn(this.raw, (turn) =>
-        this.#update(
-          key,
-          change,
-          remaining,
-          () => {
-            const { signal, timeoutMs = updateTimeoutMs } = remaining()
-            const reached = turn(`update ${key}`)
-            const isLimited = pending !== undefined && timeoutMs < Infinity
-            const waited = isLimited ? settledWithin({ timers: pending }, reached, timeoutMs + 1) : reached
-            return untilAborted(waited, signal)
-          },
-          pending,
-        ),
-      )
+      return withTurn(this.raw, (turn) => {
+        const untilTurn = (): Promise<void> => {
+          const { signal, timeoutMs = updateTimeoutMs } = remaining()
+          const reached = turn(`update ${key}`)
+          if (pending === undefined || timeoutMs === Infinity) return untilAborted(reached, signal)
+          // The wait outlasts the timeout, so that the next call of `remaining` throws.
+          return untilAborted(settledWithin({ timers: pending }, reached, timeoutMs + 1), signal)
+        }
+        return this.#update(key, change, remaining, untilTurn, pending)
+      })
     }
     return await (this.#updates?.run(options, update) ?? update())
   }
 
+  /** Reads, changes and writes the key, until no other write comes in between. `turn` waits for earlier updates. */
   async #update(
     key: string,
     change: (current: Value | undefined) => Value | undefined,
@@ -528,13 +516,9 @@ export class Transaction<Value> {
     return transaction.#store
   }
 
-  /**
-   * Adds a condition. The `then` operations run if all conditions hold, and the `else` operations otherwise.
-   */
+  /** Adds a condition. The `then` operations run if all conditions hold, and the `else` operations otherwise. */
   if(key: string, target: 'value', op: CompareOp, value: Value): this
-  /**
-   * Adds a condition. The `then` operations run if all conditions hold, and the `else` operations otherwise.
-   */
+  /** Adds a condition. The `then` operations run if all conditions hold, and the `else` operations otherwise. */
   if(
     key: string,
     target: 'version' | 'createRevision' | 'modRevision' | 'lease',
@@ -542,14 +526,9 @@ export class Transaction<Value> {
     value: number,
   ): this
   if(key: string, target: Condition['target'], op: CompareOp, value: unknown): this {
-    if (target === 'value')
-      this.compare.push({
-        target,
-        key: storedKeyFrom(key),
-        op,
-        value: encodeValue(this.#codec, key, value as Value),
-      })
-    else this.compare.push({ target, key: storedKeyFrom(key), op, value: value as number })
+    const stored = storedKeyFrom(key)
+    const compared = target === 'value' ? encodeValue(this.#codec, key, value as Value) : value
+    this.compare.push({ target, key: stored, op, value: compared } as Compare)
     return this
   }
 
@@ -565,12 +544,7 @@ export class Transaction<Value> {
 
   /** Writes a value if all conditions hold. */
   thenPut(key: string, value: Value, lease: LeaseId = 0): this {
-    this.then.push({
-      op: 'put',
-      key: keyToPut(key, this.#beforePut),
-      value: encodeValue(this.#codec, key, value),
-      lease,
-    })
+    this.then.push(putOf(key, value, this.#codec, this.#beforePut, lease))
     return this
   }
 
@@ -588,11 +562,7 @@ export class Transaction<Value> {
 
   /** Writes a value if a condition fails. */
   elsePut(key: string, value: Value): this {
-    this.else.push({
-      op: 'put',
-      key: keyToPut(key, this.#beforePut),
-      value: encodeValue(this.#codec, key, value),
-    })
+    this.else.push(putOf(key, value, this.#codec, this.#beforePut))
     return this
   }
 
@@ -664,11 +634,17 @@ export function encodeValue<Value>(codec: Codec<Value>, key: string, value: Valu
   }
 }
 
-function keyToPut(key: string, beforePut: (() => void) | undefined): string {
+function putOf<Value>(
+  key: string,
+  value: Value,
+  codec: Codec<Value>,
+  beforePut: (() => void) | undefined,
+  lease?: LeaseId | 'keep',
+): Operation {
   const stored = keyFrom(key)
   refuseOwn('key', key, 'write')
   beforePut?.()
-  return stored
+  return { op: 'put', key: stored, value: encodeValue(codec, key, value), lease }
 }
 
 function keyToDelete(key: string): string {

@@ -28,9 +28,7 @@ const entryTtlMs = { min: 15_000, max: 3_600_000 }
 const maxWrites = 64
 const closeMs = 1_000
 
-/**
- * Stores an entry for this process, and a key (a "mark") on each of its leases. Others can then end them if it dies.
- */
+/** Stores an entry for this process, and a key (a "mark") on each of its leases, so others can end them if it dies. */
 export class Announcer {
   readonly #parts: HolderParts
   readonly #id: string
@@ -39,6 +37,7 @@ export class Announcer {
   /** The leases that still need a mark, each with the caller that waits for it, if any. */
   readonly #unmarked = new Map<LeaseId, Deferred<void> | undefined>()
   #presence: Promise<OwnPresence | undefined> | undefined
+  /** The lease of the process's own entry. */
   #lease: KeptLease | undefined
   #ttlMs = entryTtlMs.min
   #isEntryStale = true
@@ -53,13 +52,14 @@ export class Announcer {
     this.#signal = signal
   }
 
+  /** Marks a lease in the background. */
   add({ id, ttlMs }: KeptLease, marked?: Deferred<void>): void {
     this.#unmarked.set(id, marked)
     this.#ttlMs = Math.min(entryTtlMs.max, Math.max(this.#ttlMs, ttlMs))
     this.#startWriting()
   }
 
-  /** Resolves when the entry and the mark are stored, or a write has failed. */
+  /** Marks a lease without the delay. Resolves when the entry and the mark are stored, or a write has failed. */
   addNow(lease: KeptLease): Promise<void> | undefined {
     const marked = this.#isFailing ? undefined : createDeferred<void>()
     this.add(lease, marked)
@@ -95,9 +95,11 @@ export class Announcer {
     void detached(() => this.#writeAll())
   }
 
+  /** Writes until nothing is pending. `#hurry` cuts the first pause short. */
   async #writeAll(): Promise<void> {
     const { world } = this.#parts
-    await pause(world, delayMs, (this.#hurry = new AbortController()).signal)
+    this.#hurry = new AbortController()
+    await pause(world, delayMs, this.#hurry.signal)
     for (let failures = 0; this.#hasPendingWrites; ) {
       try {
         await this.#write()
@@ -128,24 +130,25 @@ export class Announcer {
     for (const lease of leases) this.forget(lease)
   }
 
+  /** Writes the entry if it is stale. It moves to a new lease if its own is lost, or shorter than a marked one. */
   async #writeEntry(sign: string | undefined): Promise<void> {
     const { store, program, ownsFolder } = this.#parts
     // Other processes may reach the store again before this one knows that it is up.
     const call = { ...despiteOutage, signal: this.#signal }
     const former = this.#lease
-    const isKept = former?.isValid === true && former.ttlMs >= this.#ttlMs
-    if (isKept && !this.#isEntryStale) return
-    const lease = isKept ? former : await this.#keep(this.#ttlMs, call)
+    const keepsLease = former?.isValid === true && former.ttlMs >= this.#ttlMs
+    if (keepsLease && !this.#isEntryStale) return
+    const lease = keepsLease ? former : await this.#keep(this.#ttlMs, call)
     this.#isEntryStale = false
     const entry: ProcessEntry = { program, sign, ownsFolder }
     try {
       await store.txn({ then: [putJson(processesPrefix + this.#id, entry, lease.id)] }, call)
     } catch (error) {
       this.#isEntryStale = true
-      if (!isKept) await lease.release({ timeoutMs: closeMs }).catch(() => {})
+      if (!keepsLease) await lease.release({ timeoutMs: closeMs }).catch(() => {})
       throw error
     }
-    if (isKept) return
+    if (keepsLease) return
     this.#lease = lease
     lease.onLost(() => this.refresh())
     await former?.release(call).catch(() => {})

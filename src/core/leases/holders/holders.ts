@@ -74,6 +74,7 @@ export class Holders {
     await this.#announcer?.close()
   }
 
+  /** Follows the entries of all processes. Resolves once the first ones have been checked, or after a short time. */
   async #start(): Promise<void> {
     const { store, world } = this.#parts
     const { signal } = this.#closing

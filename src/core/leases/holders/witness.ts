@@ -19,7 +19,7 @@ import {
   sealOf,
 } from './holder-records.ts'
 
-/** Another process that holds leases. */
+/** Another process that holds leases. Its entry is in `kv`, and `left` fires when that is deleted. */
 interface OtherProcess {
   kv: KeyValue
   entry: Partial<ProcessEntry>
@@ -112,6 +112,7 @@ export class Witness {
     })
   }
 
+  /** Revokes the leases of a dead process, and deletes its entry. Only marks that were sealed with its secret count. */
   async #endLeases(other: OtherProcess, secret: string): Promise<true> {
     const { store, world } = this.#parts
     const marks = await this.#marksOf(other)
@@ -123,6 +124,7 @@ export class Witness {
     return true
   }
 
+  /** Reports the next processes in the ring whose own lease is overdue. Each is checked only when it could be. */
   async #checkRenewals(remote: readonly OtherProcess[]): Promise<void> {
     const { store, world } = this.#parts
     for (const other of remote.filter(({ entry }) => !entry.isMissed).slice(0, maxChecked)) {
@@ -153,6 +155,7 @@ export class Witness {
       world.logger.log('warn', waitMessage, { program: entry.program, leases: leases.length, waitMs })
   }
 
+  /** Reads a process's marks: the keys that it has put on each of its leases. */
   async #marksOf({ kv }: OtherProcess): Promise<(Partial<LeaseMark> & { readonly lease: LeaseId })[]> {
     const range = prefixRange(marksPrefix(kv.key.slice(processesPrefix.length)))
     const { kvs } = await readWholeRange(this.#parts.store, range, { signal: this.#signal })
@@ -168,7 +171,7 @@ export class Witness {
       await Promise.all(marks.slice(from, from + maxRevokes).map(revoke))
   }
 
-  /** No failure here deserves a warning, because the leases still expire. */
+  /** Logs a failure, and returns whether to go on. None deserves a warning, because the leases still expire. */
   #mayRetry(error: unknown): boolean {
     const fields = { error: errorText(error) }
     if (!this.#signal.aborted)

@@ -150,6 +150,7 @@ export class LeaseRenewal {
     return []
   }
 
+  /** Gives up the leases that are past their deadline, and renews those that are due. */
   #advance(moment: RenewalMoment): RenewalEffect[] {
     const effects: RenewalEffect[] = []
     const isStalled = this.#isApplicationStalled(moment)
@@ -170,6 +171,7 @@ export class LeaseRenewal {
     return effects
   }
 
+  /** Adds the leases that are halfway to their renewal, while the request has room. */
   #renewEarly(effects: RenewalEffect[], nowMs: number): void {
     for (const [lease, entry] of this.#entries) {
       if (effects.length >= storeLimits.renewalsMax) return

@@ -62,13 +62,10 @@ export class LoopWatch {
   longestSince(sinceMs: number): LoopStall | undefined {
     const nowMs = this.#world.clock.monotonicMs()
     const present = this.#timer === undefined ? undefined : this.#stallUntil(nowMs)
-    const stalls = [...this.#stalls, ...(present === undefined ? [] : [present])]
-    return stalls
-      .filter((stall) => stall.endMs > sinceMs)
-      .reduce<LoopStall | undefined>(
-        (longest, stall) => (longest === undefined || stall.lengthMs > longest.lengthMs ? stall : longest),
-        undefined,
-      )
+    let longest: LoopStall | undefined
+    for (const stall of [...this.#stalls, present])
+      if (stall && stall.endMs > sinceMs && stall.lengthMs > (longest?.lengthMs ?? 0)) longest = stall
+    return longest
   }
 
   #arm(): void {
@@ -90,7 +87,6 @@ export class LoopWatch {
   }
 
   #stallUntil(nowMs: number): LoopStall | undefined {
-    const silenceMs = nowMs - this.#tickedMs
-    return nowMs - this.#dueMs < minStallMs ? undefined : { lengthMs: silenceMs, endMs: nowMs }
+    return nowMs - this.#dueMs < minStallMs ? undefined : { lengthMs: nowMs - this.#tickedMs, endMs: nowMs }
   }
 }

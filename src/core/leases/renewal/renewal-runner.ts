@@ -70,6 +70,7 @@ export class RenewalRunner {
     }
   }
 
+  /** Gives events to the state machine, performs its effects, and sets the timer for the next step. */
   #step(...events: RenewalEvent[]): void {
     if (this.#closing.signal.aborted) return
     for (const effect of this.#machine.step(events, this.#moment())) this.#perform(effect)
@@ -85,7 +86,8 @@ export class RenewalRunner {
   #perform(effect: RenewalEffect): void {
     switch (effect.type) {
       case 'renew':
-        if (this.#due.push(effect) === 1) this.#world.timers.immediate(() => this.#renewDue())
+        this.#due.push(effect)
+        if (this.#due.length === 1) this.#world.timers.immediate(() => this.#renewDue())
         return
       case 'recordRenewal': {
         const slot = this.#slotOf.get(effect.lease)
@@ -115,19 +117,16 @@ export class RenewalRunner {
     const sentMs = this.#world.clock.monotonicMs()
     const timeoutMs = Math.min(...due.map((renewal) => renewal.timeoutMs))
     const options = { ...despiteOutage, timeoutMs, signal: this.#closing.signal }
+    const leases = due.map(({ lease }) => lease)
     let results: readonly unknown[]
     try {
-      results =
-        (await this.#store.keepLeasesAlive?.(
-          due.map(({ lease }) => lease),
-          options,
-        )) ?? []
+      results = (await this.#store.keepLeasesAlive?.(leases, options)) ?? []
     } catch (error) {
       if (this.#closing.signal.aborted) return
       results = due.map(() => asAlthingError(error))
     }
     this.#step(
-      ...due.map(({ lease }, i): RenewalEvent => {
+      ...leases.map((lease, i): RenewalEvent => {
         const result = results[i]
         const isRenewed = result !== undefined && !isAlthingError(result)
         return isRenewed ? { type: 'renewalAcknowledged', lease, sentMs } : this.#failed(lease, result)

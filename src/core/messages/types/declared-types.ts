@@ -71,8 +71,7 @@ export async function declaredTypes(store: Store, call?: CallOptions): Promise<r
 
 /** Deletes a declaration, and returns whether it existed. The next process that uses the type declares it again. */
 export async function forgetType(store: Store, name: string, call?: CallOptions): Promise<boolean> {
-  const { replies } = await store.txn({ then: [{ op: 'delete', key: typeKey(name) }] }, call)
-  const [reply] = replies
+  const [reply] = (await store.txn({ then: [{ op: 'delete', key: typeKey(name) }] }, call)).replies
   return reply?.op === 'delete' && reply.deleted > 0
 }
 
@@ -80,6 +79,7 @@ export function typeKey(name: string): string {
   return `${messageTypesPrefix}${keySegment('type', name)}`
 }
 
+/** The form to store for this version: merged with the known one. A new version must be able to read the latest. */
 function nextForm(
   { name, version, oldest }: MessageType,
   before: TypeRecord['forms'],

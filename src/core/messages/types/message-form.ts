@@ -59,6 +59,7 @@ function commonKeyword(known: JsonSchema, declared: JsonSchema, field: string, k
   return samePart(before, now, field, keyword)
 }
 
+/** Merges the `properties` of two forms. A field that only one has must be optional, and allowed by the other. */
 function commonFields(known: JsonSchema, declared: JsonSchema, field: string): JsonSchema {
   const before = objectOf(known['properties'])
   const now = objectOf(declared['properties'])
@@ -71,13 +72,10 @@ function commonFields(known: JsonSchema, declared: JsonSchema, field: string): J
       const wasRequired = requires(known, name)
       const isRequired = requires(declared, name)
       if (old !== undefined && given !== undefined) {
-        if (wasRequired !== isRequired)
-          throw incompatible(
-            place,
-            wasRequired
-              ? 'the field was required, and is now optional'
-              : 'the field was optional, and is now required',
-          )
+        if (wasRequired && !isRequired)
+          throw incompatible(place, 'the field was required, and is now optional')
+        if (isRequired && !wasRequired)
+          throw incompatible(place, 'the field was optional, and is now required')
         return [name, commonPart(old, given, place, 'form') as JsonValue]
       }
       const change = given === undefined ? 'the field was removed' : 'the field was added'

@@ -62,13 +62,11 @@ export class MessageType<Data = unknown> {
    * @throws `invalid-argument` if it does not match the schema.
    */
   async encode(data: Data): Promise<Required<TypedData>> {
-    const text = dataText(
-      checkLoss('data', data, this.schema !== undefined),
-      'data',
-      this.schema ? 'quiet' : valueDialects.internal,
-    )
-    const sent: unknown = text === '' ? undefined : parseExactJson(text)
     const { schema } = this
+    checkLoss('data', data, schema !== undefined)
+    // The schema must see the data as a reader will, so it goes through JSON first.
+    const text = dataText(data, 'data', schema ? 'quiet' : valueDialects.internal)
+    const sent: unknown = text === '' ? undefined : parseExactJson(text)
     const checked = await checkedData(schema, sent)
     const stored = schema === undefined ? sent : await withSchemaDefaults(schema, sent, checked)
     return { data: stored, type: this.name, version: this.version }

@@ -17,11 +17,12 @@ export async function withSchemaDefaults(
   input: unknown,
   output: unknown,
 ): Promise<unknown> {
-  // One check covers a field in all items of a list.
+  // Gaps with one field name are tested together, so that one check covers a field in all items of a list.
   const gapsByName = new Map<string | undefined, Gap[]>()
   for (const gap of gapsOf(input, output, [])) {
     const name = gap.path.at(-1)
-    if (gapsByName.get(name)?.push(gap) === undefined) gapsByName.set(name, [gap])
+    if (!gapsByName.has(name)) gapsByName.set(name, [])
+    gapsByName.get(name)?.push(gap)
   }
   let stored = input
   for (const gaps of gapsByName.values()) {
