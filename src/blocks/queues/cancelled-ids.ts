@@ -36,10 +36,7 @@ export async function freeCancelledIds(
     const changes = found.flatMap((job) =>
       job?.state === 'cancelled' ? [{ id: job.id, ifState: [job.state], state: 'removed' } as const] : [],
     )
-    if (changes.length > 0)
-      await link
-        .run({ commands: [{ queue, type: 'change', changes }] }, { signal, timeoutMs })
-        .catch(ifError('permission-denied'))
+    await link.changeEach(changes, { signal, timeoutMs }).catch(ifError('permission-denied'))
     for (const [i, job] of found.entries())
       if (job === undefined || job.state === 'cancelled') free.add(batch[i] as string)
   }

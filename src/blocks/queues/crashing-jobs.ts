@@ -43,8 +43,10 @@ export async function runAlone(loop: ClaimLoop, claim: Claim, work: () => Promis
   const { store, world } = loop.link
   const { slots } = loop
   const { delivery } = claim.job
-  const holder = isolatingWorkers.get(store)
-  if (holder !== undefined) return await putBack(claim, holder === loop ? undefined : delayForOtherQueueMs)
+  const isolatingWorker = isolatingWorkers.get(store)
+  // Another suspect is running. Unless this worker is suspended for it, a delay keeps it from retaking this job.
+  if (isolatingWorker !== undefined)
+    return await putBack(claim, isolatingWorker === loop ? undefined : delayForOtherQueueMs)
   isolatingWorkers.set(store, loop)
   loop.setSuspended(true)
   let working: Promise<void>
@@ -55,12 +57,12 @@ export async function runAlone(loop: ClaimLoop, claim: Claim, work: () => Promis
       await pause(world, pollMs)
     if (!mayStart()) return await putBack(claim)
     // A full store rejects the mark. The job still runs then, but a crash will not be blamed on it.
-    const isAlone = slots.running.size === 1 && (await claim.change(markAlone(delivery)).catch(() => false))
+    const isAlone = slots.running.size === 1 && (await claim.change(setAloneIn(delivery)).catch(() => false))
     if (!mayStart()) return await putBack(claim)
     if (isAlone) logAlone(loop, claim.job)
     working = work()
     if (isAlone) await settledWithin(world, Promise.race([working, lossOf(claim)]), stuckAfterMs, false)
-    if (isAlone && slots.running.has(claim)) await claim.change(markAlone(undefined)).catch(() => {})
+    if (isAlone && slots.running.has(claim)) await claim.change(setAloneIn(undefined)).catch(() => {})
   } finally {
     isolatingWorkers.delete(store)
     loop.setSuspended(false)
@@ -72,7 +74,7 @@ function lossOf({ lost }: Claim): Promise<unknown> {
   return new Promise((resolve) => lost.listen(resolve))
 }
 
-function markAlone(aloneIn: JobNote['aloneIn']): Decide {
+function setAloneIn(aloneIn: JobNote['aloneIn']): Decide {
   return (job) => ({ change: { ...unchanged(job), note: noteText({ ...noteOf(job), aloneIn }) } })
 }
 

@@ -1,3 +1,5 @@
+// A job as its handler receives it. `ActiveDelivery` implements that on a `Claim`, the worker's hold on the job. Each
+// call that reports something resets `claim.silentSinceMs`, so that the job is not reported as hung.
 import { type WorkWait, workWait } from '../../core/admission/work-wait.ts'
 import { valueDialects } from '../../core/contracts/values.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
@@ -104,7 +106,7 @@ export interface ActiveJob<Payload = unknown> extends Delivery<Payload> {
 
 const bothEndsMessage = 'a job cannot use both complete and atEnd: make those writes in the SQL transaction'
 
-/** Returns how a job may wait for a budget, or `undefined` if its worker does not support that. */
+/** Returns how a job may wait for a budget (a limit on shared spending), or `undefined` if its worker cannot. */
 export type WaitOf = (claim: Claim, delivery: ActiveDelivery<unknown>) => WorkWait | undefined
 
 /** The `job` that a handler receives. Its methods are bound, since handlers destructure it: `({ progress }) => ...`. */
@@ -117,7 +119,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   /** The writes and conditions from `atEnd`, which commit with the job's completion. */
   readonly operations: Operation[] = []
   readonly compare: Compare[] = []
-  /** The attempt fails if one of these rejects. */
+  /** Pending checks that the `atEnd` writes belong to this store. The attempt fails if one rejects. */
   readonly checks: Promise<void>[] = []
   /** When the handler times out, on the monotonic clock. */
   endMs = Infinity
@@ -174,6 +176,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
     return this.#claim.lost.signal
   }
 
+  /** The worker calls this or `refused` once it knows the outcome's fate. They settle `settled`. */
   stored(): void {
     this.#isStored = true
     this.#settlement?.resolve()

@@ -45,6 +45,7 @@ interface WorkPlace extends Pick<Ending, 'kind' | 'name'> {
 
 export type Work = WorkPlace & Ownership & Pick<Ending, 'id'>
 
+/** Opens a hook's queue. It is typed by its shape, since `Queue` imports this file. */
 export type OpenNotices = (
   name: string,
   settings: QueueSettingsOptions,
@@ -64,7 +65,7 @@ interface WorkSource extends WorkPlace {
   erase(id: string): Promise<unknown>
   /** Runs before an owner is told that this work has ended. */
   endOutput?(id: string): Promise<void>
-  /** The shortcuts of this process's hooks, by {@link noticeQueueOf}. */
+  /** The shortcuts of this process's hooks, by their queue's name. A shortcut turns a notice into direct writes. */
   readonly shortcuts?: Map<string, Shortcut> | undefined
   isBusy(): boolean
 }
@@ -73,7 +74,7 @@ const noticeQueue = { perKey: { concurrency: 1 }, attempts: 20, backoff: { max: 
 const noticeWorker = { concurrency: 100 }
 const maxResultChars = 64 * 1024
 const sweep = { everyMs: 10_000, marks: 50 }
-const forgotten: Outcome = { state: 'unknown', error: 'its outcome is no longer stored' }
+const unknownOutcome: Outcome = { state: 'unknown', error: 'its outcome is no longer stored' }
 
 function noticeQueueOf({ queue }: WorkPlace, hook = ''): string {
   return `${queue}/endings/${hook}`
@@ -109,7 +110,7 @@ function noticeOf(world: World, work: Work, { state, error, result }: Outcome): 
   }
 }
 
-/** Like {@link noticeWrites}, for a start's first notice. `undefined` unless its hook has a local shortcut. */
+/** Returns writes that deliver the notice without the queue, or `undefined` unless the hook has a local shortcut. */
 export function shortcutWrites(
   world: World,
   shortcuts: ReadonlyMap<string, Shortcut> | undefined,
@@ -191,12 +192,13 @@ export class Endings implements WorkPort {
     return this.#source.isBusy()
   }
 
+  /** Converts a notice for the user's handler. A large result is not in the notice, and is read from the work. */
   async endingOf(notice: Notice): Promise<Ending> {
     const { kind, name, id, key, atMs, owner } = notice
     await this.#source.endOutput?.(id)
     const hasWholeOutcome = notice.state !== 'completed' || notice.result !== undefined
-    const outcome = hasWholeOutcome ? notice : (await this.#findOwn(id, owner?.start))?.outcome
-    const { state, error, result = '' } = outcome?.state === notice.state ? outcome : forgotten
+    const outcome = hasWholeOutcome ? notice : (await this.#findStart(id, owner?.start))?.outcome
+    const { state, error, result = '' } = outcome?.state === notice.state ? outcome : unknownOutcome
     return { kind, name, id, key, atMs, state, result: valueIn(result), error }
   }
 
@@ -207,6 +209,7 @@ export class Endings implements WorkPort {
     await this.store.txn({ compare: [isAbsent(markOf(work))], then })
   }
 
+  /** `start` identifies one start of the work. Its id alone does not, because ids can be used again. */
   async isStored(id: string, start: string): Promise<boolean> {
     const found = await this.#source.find(id)
     return found !== undefined && (id === start || found.owner?.start === start)
@@ -218,11 +221,12 @@ export class Endings implements WorkPort {
   }
 
   /** Finds the work unless another start has its id. A completed job or a continued run may have lost its owner. */
-  async #findOwn(id: string, start: string | undefined) {
+  async #findStart(id: string, start: string | undefined) {
     const found = await this.#source.find(id)
     return (found?.owner?.start ?? start) === start ? found : undefined
   }
 
+  /** Checks one page of marks at each interval. A serverless client (`shifts`) does so only during `work()`. */
   async #sweep({ prefix, name }: QueueKeys, signal: AbortSignal): Promise<void> {
     const { store, world } = this.#source
     const range = { ...prefixRange(`${prefix}owned/`), limit: sweep.marks, skipCount: true }
@@ -246,7 +250,7 @@ export class Endings implements WorkPort {
 
   /** Writes the missing notice if the marked work has ended. */
   async #notifyIfEnded(work: Work, markedAt: number): Promise<void> {
-    const { outcome } = (await this.#findOwn(work.id, work.owner?.start)) ?? { outcome: forgotten }
+    const { outcome } = (await this.#findStart(work.id, work.owner?.start)) ?? { outcome: unknownOutcome }
     if (outcome === undefined) return
     const then = noticeWrites(this.#source.world, work, outcome)
     await this.store.txn({ compare: [writtenAt(markOf(work), markedAt)], then })

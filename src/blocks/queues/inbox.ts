@@ -1,10 +1,11 @@
 // A queue's inbox: the store keys under `inbox/`. A user's store transaction cannot run a queue command, so it writes
 // its job there. Any process then moves the job into the job store, in commit order.
+// A restricted role, which may only add jobs, writes them under `jobs/` instead. `jobs.migrate` moves those.
 import { textFromBytes } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
-import { deleteKey, isAbsent, writtenAt } from '../../core/block/key-operations.ts'
+import { deleteKey, isAbsent, kvsOf, writtenAt } from '../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
-import type { QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
+import type { QueueStatus } from '../../core/contracts/job-store.ts'
 import type {
   CallOptions,
   Compare,
@@ -35,38 +36,35 @@ interface Entry {
 }
 
 const maxPage = 1_000
-const maxReads = 64
+const maxParallelReads = 64
 export const maxStepBytes = 256 * 1024
 
 /** Returns the writes that put a job into the inbox. With a custom id, they fail where `add` would add nothing. */
 export async function inboxWrites(link: QueueLink, { job }: Addition): Promise<Writes> {
   const key = link.keys.of('inbox', job.id)
-  const compare = job.uniqueForMs === undefined ? [] : await isIdFree(link, job.id)
+  const hasCustomId = job.uniqueForMs !== undefined
+  const compare = hasCustomId ? [isAbsent(key), await idIsFreeCondition(link, job.id)] : []
   return { compare, then: [{ op: 'put', key, value: Buffer.from(job.body) }] }
 }
 
-async function isIdFree(link: QueueLink, id: string): Promise<Compare[]> {
-  return [isAbsent(link.keys.of('inbox', id)), await hasNoJob(link, id)]
-}
-
-// Returns a condition that the id is free. None can say "this job is still finished", so a key under `reuse/` stands
-// in for that: every write that revives the id deletes the key.
-async function hasNoJob(link: QueueLink, id: string): Promise<Compare> {
-  const isUnknown = isAbsent(link.keys.jobKey(id))
-  if (!(await mayReplace(link, await link.get(id)))) return isUnknown
+// Returns a condition that no job in the job store holds the id. A finished job may be replaced, but no condition can
+// say "it is still finished". A key under `reuse/` stands in for that: every write that revives the id deletes it.
+async function idIsFreeCondition(link: QueueLink, id: string): Promise<Compare> {
+  const hasNoJob = isAbsent(link.keys.jobKey(id))
+  if (!(await isJobReplaceable(link, id))) return hasNoJob
   const key = link.keys.of('reuse', id)
-  const { revision, replies } = await link.store.txn({
+  const reply = await link.store.txn({
     compare: [isAbsent(key)],
     then: [{ op: 'put', key, value: new Uint8Array() }],
     else: [{ op: 'range', key }],
   })
-  const known = replies[0]?.op === 'range' ? replies[0].kvs[0] : undefined
-  return (await mayReplace(link, await link.get(id)))
-    ? writtenAt(key, known?.modRevision ?? revision)
-    : isUnknown
+  const revision = kvsOf(reply)[0]?.modRevision ?? reply.revision
+  // The id may have been revived before the key existed, so check the job again.
+  return (await isJobReplaceable(link, id)) ? writtenAt(key, revision) : hasNoJob
 }
 
-async function mayReplace(link: QueueLink, job: StoredJob | undefined): Promise<boolean> {
+async function isJobReplaceable(link: QueueLink, id: string): Promise<boolean> {
+  const job = await link.get(id)
   if (job === undefined || !hasEnded(job)) return false
   return job.state === 'dead' || isReplaceable(job, (await link.status()).nowMs)
 }
@@ -76,11 +74,9 @@ export async function emptyInbox(link: QueueLink, call: CallOptions = {}): Promi
   const { store, keys } = link
   const range = keys.range('inbox')
   const firstPage = { ...range, limit: maxPage, skipCount: true }
-  const [first, restricted] = await readRanges(
-    store,
-    [firstPage, { ...keys.range('jobs'), countOnly: true }],
-    call,
-  )
+  const countRestricted = { ...keys.range('jobs'), countOnly: true }
+  const [first, restricted] = await readRanges(store, [firstPage, countRestricted], call)
+  // Usually one page has all jobs. Otherwise list the keys first, since only the whole list shows the commit order.
   if (first?.more === false && restricted?.count === 0)
     return await moveAll(link, byCreation(first.kvs), call)
   const { kvs } = await readWholeRange(store, { ...range, keysOnly: true }, call)
@@ -97,17 +93,14 @@ export async function moveInboxBefore(link: QueueLink, revision: number): Promis
 }
 
 async function moveListed(link: QueueLink, kvs: readonly KeyValue[], call: CallOptions): Promise<void> {
+  // The jobs of one commit stay in one batch. A batch's size is counted in keys here, not in bytes.
   const commits = [...grouped(byCreation(kvs), (kv) => kv.createRevision).values()]
-  for (const batch of inChunks(commits, ({ length }) => length, { bytesMax: maxReads }))
+  for (const batch of inChunks(commits, ({ length }) => length, { bytesMax: maxParallelReads }))
     await moveAll(link, await readAgain(link, batch.flat(), call), call)
 }
 
 /** Reads the values of those keys that are still in the inbox. */
-async function readAgain(
-  { store }: QueueLink,
-  kvs: readonly KeyValue[],
-  call: CallOptions,
-): Promise<KeyValue[]> {
+async function readAgain({ store }: QueueLink, kvs: readonly KeyValue[], call: CallOptions) {
   const replies = await Promise.all(kvs.map(({ key }) => store.range({ key }, call)))
   return replies.flatMap((reply, i) => reply.kvs.filter((kv) => kv.createRevision === kvs[i]?.createRevision))
 }
@@ -115,14 +108,14 @@ async function readAgain(
 async function moveAll(link: QueueLink, kvs: readonly KeyValue[], call: CallOptions): Promise<void> {
   const entries = parentsFirst(kvs.map(entryOf))
   const hasDelays = entries.some(({ header }) => header.delayMs !== undefined)
-  const watchedFrom = hasDelays ? await firstJoin(link, call) : Infinity
-  const stepLimits = { maxCount: link.maxStepJobs, bytesMax: maxStepBytes }
+  const freshAfterRevision = hasDelays ? await firstJoinRevision(link, call) : Infinity
+  const stepLimits = { maxCount: link.maxAtomicJobs, bytesMax: maxStepBytes }
   for (const chunk of inChunks(entries, ({ kv }) => kv.value.length, stepLimits)) {
-    if (await move(link, chunk, watchedFrom, call)) continue
+    if (await move(link, chunk, call, { freshAfterRevision, mayReplace: false })) continue
     // Another process was faster, or an id is taken. So move the jobs one by one, and drop the duplicates.
     const unmoved = chunk.map(({ kv }) => kv)
     for (const kv of await readAgain(link, unmoved, call)) {
-      if (await move(link, [entryOf(kv)], watchedFrom, call, true)) continue
+      if (await move(link, [entryOf(kv)], call, { freshAfterRevision, mayReplace: true })) continue
       await link.store.txn({ compare: [writtenAt(kv.key, kv.modRevision)], then: [deleteKey(kv.key)] }, call)
     }
   }
@@ -132,26 +125,25 @@ function entryOf(kv: KeyValue): Entry {
   return { id: lastSegment(kv.key), kv, header: headerOf<JobHeader>(kv.value) }
 }
 
-/** The revision at which the oldest worker joined. Later jobs were moved promptly, so their delays run in full. */
-async function firstJoin({ store, keys }: QueueLink, call: CallOptions): Promise<number> {
+/** Returns the revision at which the oldest worker joined. It moves later jobs at once, so their delays run in full. */
+async function firstJoinRevision({ store, keys }: QueueLink, call: CallOptions): Promise<number> {
   const { kvs } = await store.range({ ...keys.range('members'), keysOnly: true }, call)
   return byCreation(kvs)[0]?.createRevision ?? Infinity
 }
 
-/** Adds the jobs and deletes their keys in one atomic step. Resolves with false if the step was refused. */
+/** Adds the jobs and deletes their keys in one step, or returns false. `mayReplace` applies to finished jobs. */
 async function move(
   link: QueueLink,
   entries: readonly Entry[],
-  watchedFrom: number,
   { signal, timeoutMs }: CallOptions,
-  mayReplace = false,
+  { freshAfterRevision, mayReplace }: { freshAfterRevision: number; mayReplace: boolean },
 ): Promise<boolean> {
   const { keys, queue, world } = link
   const then = entries.map(({ kv }) => deleteKey(kv.key))
   const added = entries.map(({ id, kv, header }) => {
-    const isFresh = kv.createRevision > watchedFrom
+    const isFresh = kv.createRevision > freshAfterRevision
     const addition = additionOf(keys, id, textFromBytes(kv.value), world.clock.wallMs(), isFresh, header)
-    then.push(...addition.then)
+    then.push(...addition.writes)
     if (header.uniqueUntilMs !== undefined) then.push(deleteKey(keys.of('reuse', id)))
     return addition.job
   })
@@ -179,7 +171,7 @@ function parentsFirst(entries: readonly Entry[]): Entry[] {
   return sorted
 }
 
-/** Moves the jobs of restricted roles, if the caller may and the store has room. Returns how many jobs are unmoved. */
+/** Moves the jobs under `jobs/`, if the caller may and the store has room. Returns how many jobs are still unmoved. */
 export async function catchUp(link: QueueLink, call?: CallOptions): Promise<number> {
   const { store, keys, jobs, queue } = link
   const ranges = [keys.range('inbox'), keys.range('jobs')].map((range) => ({ ...range, countOnly: true }))
@@ -217,6 +209,7 @@ export async function queueLength(link: QueueLink, call?: CallOptions): Promise<
 export async function isEmpty(link: QueueLink, call?: CallOptions): Promise<boolean> {
   const before = await link.status(call)
   if (openJobsIn(before) > 0 || (await catchUp(link, call)) > 0) return false
+  // A job may have left the inbox, run and added its successor between those two reads. The total reveals that.
   const after = await link.status(call)
   return openJobsIn(after) === 0 && after.totals.added === before.totals.added
 }

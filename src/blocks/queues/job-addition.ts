@@ -9,7 +9,7 @@ import type { QueueKeys } from './queue-keys.ts'
 /** A new job, and the writes that must commit with it. */
 export interface Addition {
   readonly job: JobToAdd & { readonly id: string }
-  readonly then: readonly Operation[]
+  readonly writes: readonly Operation[]
 }
 
 export type Start = Pick<JobToAdd, 'state' | 'delayMs' | 'atMs'>
@@ -31,11 +31,12 @@ export function additionOf(
   const isBlocked = after !== undefined && after.length > 0
   const { state, delayMs, atMs } = isBlocked ? blocked : startOf(header, nowMs, isFresh)
   const uniqueForMs = uniqueUntilMs && Math.max(0, Math.ceil(uniqueUntilMs - Math.max(addedMs, nowMs)))
-  const then = isBlocked ? [putJson(keys.of('after/due/new', id), true)] : none
+  // This key makes a worker look up the job's dependencies.
+  const writes = isBlocked ? [putJson(keys.of('after/due/new', id), true)] : none
   const owned = header.owner && ownedJob(keys, { id, body })
   return {
     job: { id, body, key: key && encodeURIComponent(key), priority, state, delayMs, atMs, uniqueForMs },
-    then: owned === undefined ? then : [...then, ...markWrites(owned)],
+    writes: owned === undefined ? writes : [...writes, ...markWrites(owned)],
   }
 }
 

@@ -1,3 +1,5 @@
+// Batches a process's writes to one queue, in order, with one request in flight. A request is a list of steps, and a
+// step is a group of job store commands. So completions, additions and claims share one round trip and commit.
 import { detached } from '../../core/base/async-context.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type {
@@ -43,17 +45,16 @@ type Group = [Caller, ...Caller[]]
 const maxCallsPerRequest = 2_000
 const maxCharsPerRequest = 512 * 1024
 
-// Batches a process's writes to one queue, in order, with one request in flight. A request is a list of steps, and a
-// step is a group of job store commands. So completions, additions and claims share one round trip and commit.
 export class JobBatcher {
   readonly claimers = new Set<Claimer>()
   readonly #jobs: JobStore
   readonly #world: Pick<World, 'timers'>
   readonly #queue: string
   readonly #waiting: Caller[] = []
+  /** The callers of `sent`. Each waits until `#sentCalls` reaches its `count`. */
   readonly #sentWaiters: { readonly count: number; resolve(): void }[] = []
-  /** The number of calls sent so far. Each caller of `sent` waits until this reaches its `count`. */
   #sentCalls = 0
+  /** True while a request is scheduled or in flight. */
   #isBusy = false
   #needsFlush = false
 
@@ -141,6 +142,7 @@ export class JobBatcher {
 
   /** Sends one request and answers its callers. If one caller may be to blame for a rejection, each retries alone. */
   async #send(groups: readonly Group[], claimers: readonly Claimer[]): Promise<void> {
+    // The request has one step for each group, followed by one for each claim.
     const steps = groups.map((group) => this.#stepOf(group))
     const addsJobs = steps.some(({ commands }) => commands.some(({ type }) => type === 'add'))
     const claiming: Claimer[] = []
@@ -157,6 +159,7 @@ export class JobBatcher {
     const haveAllFailed = steps.length > 1 && replies.every(({ refused }) => refused === 'error')
     for (const [i, group] of groups.entries()) {
       const reply = replies[i] as JobStepReply
+      // An invalid call fails its whole step, or even the whole request.
       const mayBeOthersFault = haveAllFailed || group.length > 1
       if (reply.refused !== 'error') answer(group, reply)
       else if (mayBeOthersFault && isPermanentRejection(reply.error))

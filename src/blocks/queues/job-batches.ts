@@ -46,6 +46,7 @@ export type BatchHandler<Payload, Result = unknown> = (
 
 type Outcome = { readonly result: unknown } | { readonly error: unknown }
 
+// A job from its arrival until its batch ends. `end` settles its handler, and `outcome` comes from `fail` or `succeed`.
 interface Member<Payload> {
   readonly job: BatchJob<Payload> & Pick<ActiveDelivery<Payload>, 'endMs'>
   readonly end: Deferred<unknown>
@@ -92,7 +93,8 @@ export class JobBatches<Payload> {
       throw invalidArgument('timeout', timeout, `longer than wait, which is ${this.#waitMs} ms`)
   }
 
-  /** The number of jobs that the worker may hold now. */
+  // The number of jobs that the worker may hold now: those of the running batches, plus a full batch for each free
+  // place.
   get slots(): number {
     let jobs = Math.max(0, this.#concurrency - this.#running.size) * this.#size
     for (const { held } of this.#running) jobs += held.size
@@ -127,6 +129,7 @@ export class JobBatches<Payload> {
       this.#startBatches()
     }
     this.#gathered.push(member)
+    // A full batch starts in the next turn of the event loop. The first job of a batch starts the wait for others.
     if (this.#gathered.length % this.#size === 0) detached(() => timers.immediate(() => this.#startBatches()))
     if (this.#gathered.length === 1) {
       this.#timer?.cancel()
@@ -156,7 +159,8 @@ export class JobBatches<Payload> {
     const gathered = this.#gathered
     // A paused worker finishes the jobs that it holds.
     while (this.#running.size < Math.max(1, this.#concurrency)) {
-      if (gathered.length < (this.#isDue || this.#isDraining ? 1 : this.#size)) break
+      const minJobs = this.#isDue || this.#isDraining ? 1 : this.#size
+      if (gathered.length < minJobs) break
       // A lost job's signal is about to fire, which calls this method again.
       if (gathered.some(({ job }) => !ActiveDelivery.isHeld(job))) break
       const members = gathered.splice(0, this.#size)
@@ -184,6 +188,7 @@ export class JobBatches<Payload> {
 
   async #outcomeOf(jobs: Member<Payload>['job'][], signal: AbortSignal): Promise<Outcome> {
     const { timeoutMs } = this
+    // The timeout counts from the start of the batch, not from each job's arrival.
     if (timeoutMs !== undefined) for (const job of jobs) job.extend(timeoutMs)
     const scope = {
       /** A getter, since `job.extend` may move the deadline. */

@@ -7,12 +7,13 @@ import { putJson, recordIn, writtenAt } from '../../core/block/key-operations.ts
 import { checkedName, keySegment } from '../../core/block/names.ts'
 import { callOptions, writeNames } from '../../core/contracts/known-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import type { JobChange, JobStep, StoredJob } from '../../core/contracts/job-store.ts'
+import type { JobStep, JobToAdd, StoredJob } from '../../core/contracts/job-store.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
 import { sendOptionNames } from '../../core/messages/message.ts'
 import type { Addition } from './job-addition.ts'
-import { fateOf, type IdOwner } from './job-duplicates.ts'
+import type { IdOwner } from './job-duplicates.ts'
+import { hasEnded } from './job-end.ts'
 import type { JobOptions } from './job-options.ts'
 import { dataTextIn, headerIn, jobBody, noteOf, noteText } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
@@ -50,7 +51,7 @@ export interface DebounceWrite {
 const optionNames = ['delay', 'maxDelay', 'key', 'attempts', 'backoff', 'maxLosses']
 const raceBackoff = { minMs: 2, maxMs: 100 }
 
-/** Throws `invalid-argument`. */
+/** Checks the options, and separates those of the job. Throws `invalid-argument`. */
 export function debounceRule(id: string, given: DebounceOptions): Rule & { job: JobOptions } {
   const known = [...optionNames, ...sendOptionNames, ...writeNames]
   const { delay, maxDelay, ...job } = callOptions({ ...given }, known)
@@ -89,6 +90,7 @@ function hasNoCallOptions({ call }: Request): boolean {
   return (call.fence ?? call.signal ?? call.timeoutMs) === undefined
 }
 
+// Replaces the job that owns the id, or adds a new one behind it. It starts over if another process gets in between.
 async function writeJob(link: QueueLink, key: string, request: Request): Promise<Added> {
   const { world, queue } = link
   const { signal, timeoutMs } = request.call
@@ -97,14 +99,15 @@ async function writeJob(link: QueueLink, key: string, request: Request): Promise
     const owner = kv && recordIn<IdOwner>(kv)
     const earlier = owner && (await link.get(owner.job, { signal, timeoutMs }))
     // A job that its handler has postponed has no attempt, but a failure. It has started, so it is not replaced.
-    const isReplaced =
-      fateOf({ isLossless: true }, owner, earlier) === 'replace' &&
-      noteOf(earlier as StoredJob).failure === undefined
-    const replaced = isReplaced ? earlier : undefined
+    const isUnstarted = earlier?.attempts === 0 && !hasEnded(earlier) && noteOf(earlier).failure === undefined
+    const replaced = isUnstarted ? earlier : undefined
     if (replaced === undefined) await request.makeRoom()
+    // A cancelled owner may itself have been waiting for a job, which the new one must then follow.
     const wasOwnerCancelled = owner?.after !== undefined && (earlier?.state ?? 'cancelled') === 'cancelled'
-    const last = wasOwnerCancelled ? await link.get(owner.after as string, { signal, timeoutMs }) : earlier
-    const after = replaced ? headerIn(replaced.body).after : mayRunAgain(last)
+    const predecessor = wasOwnerCancelled
+      ? await link.get(owner.after as string, { signal, timeoutMs })
+      : earlier
+    const after = replaced ? headerIn(replaced.body).after : jobsToFollow(predecessor)
     const fields = fieldsOf(request, replaced, after, world.clock.wallMs())
     const { id } = replaced ?? request.job
     const dependencyWrites =
@@ -124,7 +127,7 @@ async function writeJob(link: QueueLink, key: string, request: Request): Promise
 }
 
 /** Returns the earlier job's id if that job may still run. The new job waits for it, so that older data never wins. */
-function mayRunAgain(job: StoredJob | undefined): string[] | undefined {
+function jobsToFollow(job: StoredJob | undefined): string[] | undefined {
   return job === undefined || job.state === 'completed' || job.state === 'cancelled' ? undefined : [job.id]
 }
 
@@ -142,11 +145,7 @@ function fieldsOf(
   replaced: StoredJob | undefined,
   after: readonly string[] | undefined,
   nowMs: number,
-): Pick<JobChange, 'delayMs'> & {
-  body: string
-  priority: number
-  state?: 'waiting' | 'delayed' | 'blocked'
-} {
+): Pick<JobToAdd, 'body' | 'priority' | 'state' | 'delayMs'> {
   const before = replaced && headerIn(replaced.body)
   const sinceMs = before?.debounce?.sinceMs ?? nowMs
   const delayMs = Math.max(0, Math.min(quietMs, sinceMs + maxDelayMs - nowMs))

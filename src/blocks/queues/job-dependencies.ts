@@ -1,9 +1,10 @@
 // Implements the `after` option. A job with dependencies (parents) is added as `blocked`. Any worker then unblocks or
-// fails it, in atomic steps over these store keys:
+// fails it, in atomic steps over these store keys. A job's note is its changing JSON record.
 //
 // - `after/due/new/JOB`: the job's parents are still to be looked up.
-// - `after/awaited/PARENT/LIST`: the parent's note names LIST, so its end leaves a notice.
-// - `after/edges/LIST/WAIT/JOB`: the job waits for that parent. Its note names WAIT, and counts such edges.
+// - `after/awaited/PARENT/LIST`: the parent's note names LIST as its `dependents`, so its end leaves a notice.
+// - `after/edges/LIST/WAIT/JOB`: the job waits for that parent. Its note has a `wait`, with the name WAIT, the number
+//   of parents looked up (`linked`), and the number of edges left (`open`).
 // - `after/due/ended/LIST`: the notice, which says whether the parent completed.
 //
 // LIST and WAIT are random, since ids can be used again. Jobs without dependents pay nothing.
@@ -34,12 +35,12 @@ const maxSweep = 100
 /** Unblocks or fails each job once. A parent without a record counts as completed: see `known-dependencies.ts`. */
 export class JobDependencies {
   readonly #link: QueueLink
-  readonly #wallAheadMs: number
+  readonly #wallOffsetAtStartMs: number
   #sweptTo: string | undefined
 
   constructor(link: QueueLink) {
     this.#link = link
-    this.#wallAheadMs = link.world.clock.wallMs() - link.world.clock.monotonicMs()
+    this.#wallOffsetAtStartMs = link.world.clock.wallMs() - link.world.clock.monotonicMs()
   }
 
   /** Handles all keys under `after/due`. Rejects with `conflict` while others keep changing the same jobs. */
@@ -49,11 +50,11 @@ export class JobDependencies {
     for (let conflicts = 0; conflicts < maxConflicts; ) {
       const { kvs } = await store.range({ ...keys.range('after/due'), ...onePage }, { signal })
       if (kvs.length === 0) return
-      const moved = await Promise.all([
+      const progress = await Promise.all([
         this.#passNoticesOn(kvs.filter((kv) => !isNew(kv))),
         ...kvs.filter(isNew).map((kv) => this.#linkToParents(kv)),
       ])
-      conflicts = moved.includes(true) ? 0 : conflicts + 1
+      conflicts = progress.includes(true) ? 0 : conflicts + 1
     }
     throw refusal(
       'conflict',
@@ -88,16 +89,16 @@ export class JobDependencies {
     const compare = [writtenAt(task.key, task.modRevision)]
     if (job?.state !== 'blocked')
       return (await link.store.txn({ compare, then: [deleteKey(task.key)] })).succeeded
-    const { after: named, unseenAfter = [] } = headerIn(job.body)
-    const after = [...new Set(named)]
+    const { after: listed, unseenAfter = [] } = headerIn(job.body)
+    const after = [...new Set(listed)]
     const { name, linked, open } = noteOf(job).wait ?? { name: randomId(world), linked: 0, open: 0 }
-    const parents = await link.jobs.get(link.queue, after.slice(linked, linked + link.maxStepJobs))
+    const parents = await link.jobs.get(link.queue, after.slice(linked, linked + link.maxAtomicJobs))
     const awaited = parents.filter(
       (parent): parent is StoredJob => parent !== undefined && isAwaited(parent, job),
     )
     const wait = { name, linked: linked + parents.length, open: open + awaited.length }
     const then = wait.linked === after.length ? [deleteKey(task.key)] : []
-    const marks: JobUpdate[] = []
+    const parentUpdates: JobUpdate[] = []
     for (const parent of awaited) {
       const note = noteOf(parent)
       const dependents = note.dependents ?? randomId(world)
@@ -106,16 +107,17 @@ export class JobDependencies {
       if (note.dependents !== undefined) compare.push(isPresent(mark))
       else {
         then.push(putJson(mark, true))
-        marks.push({
+        parentUpdates.push({
           change: { id: parent.id, ifVersion: parent.version, note: noteText({ ...note, dependents }) },
         })
       }
     }
+    // A missing parent has completed, unless it was already missing when the job's writes were prepared.
     const hasParentFailed = parents.some((parent, i) =>
       parent ? hasFailed(parent) : unseenAfter.includes(after[linked + i] as string),
     )
     const update = withWrites(this.#nextState(job, wait, hasParentFailed), compare, then)
-    return (await link.run(link.stepOf([update, ...marks]))).refused === undefined
+    return (await link.run(link.stepOf([update, ...parentUpdates]))).refused === undefined
   }
 
   /** Passes these notices on to the next page of their dependents. Resolves with whether it made progress. */
@@ -157,7 +159,7 @@ export class JobDependencies {
     const isUnblocked = wait.open === 0 && wait.linked === new Set(header.after).size
     const { clock } = this.#link.world
     // A clock that was set forward must not end the job's delay.
-    const nowMs = Math.min(clock.wallMs(), clock.monotonicMs() + this.#wallAheadMs)
+    const nowMs = Math.min(clock.wallMs(), clock.monotonicMs() + this.#wallOffsetAtStartMs)
     const start = isUnblocked ? startOf(header, nowMs, false) : {}
     const note = noteText({ ...noteOf(job), wait: isUnblocked ? undefined : wait })
     return { change: { id: job.id, ifVersion: job.version, note, ...start } }

@@ -20,8 +20,6 @@ export interface IdOwner {
 interface DuplicateRule {
   /** A duplicate replaces the job while that is delayed. */
   readonly replace?: boolean | undefined
-  /** A duplicate replaces the job until that starts, and is added as a new job afterwards. None is dropped. */
-  readonly isLossless?: boolean
   /** A duplicate of an active job is added when that ends. */
   readonly keepLastIfActive?: boolean | undefined
 }
@@ -33,19 +31,18 @@ export function holdsId({ untilMs }: IdOwner, state: State | undefined, nowMs: n
   return untilMs === undefined ? isOpen(state) : nowMs < untilMs
 }
 
-/** Decides what becomes of a new job. `owner` holds its deduplication id, and `earlier` is the owner's job. */
+/** Decides what becomes of a new BullMQ job. `owner` holds its deduplication id, and `earlier` is the owner's job. */
 export function fateOf(
   rule: DuplicateRule,
   owner: IdOwner | undefined,
-  earlier: { readonly state: State; readonly attempts: number } | undefined,
+  earlier: { readonly state: State } | undefined,
 ): 'add' | 'replace' | 'follow' | 'drop' {
   if (owner === undefined) return 'add'
-  if (rule.isLossless) return isOpen(earlier?.state) && earlier?.attempts === 0 ? 'replace' : 'add'
   if (rule.replace && earlier?.state === 'delayed') return 'replace'
   return rule.keepLastIfActive && earlier?.state === 'active' ? 'follow' : 'drop'
 }
 
-/** Deletes the keys of ids that are free, and whose jobs have ended. Returns whether any key remains. */
+// Deletes the keys of free ids whose jobs have ended, or with `sparesDead`, are not dead either. True if any remains.
 export async function sweepOwners(link: QueueLink, range: KeySpan, sparesDead = false): Promise<boolean> {
   const nowMs = link.world.clock.wallMs()
   const page: KeyValue[] = []
@@ -68,7 +65,8 @@ export async function sweepOwners(link: QueueLink, range: KeySpan, sparesDead = 
   for await (const kv of keysIn(link.store, range)) {
     remaining += 1
     const { untilMs = 0 } = recordIn<IdOwner>(kv)
-    if (untilMs <= nowMs && page.push(kv) >= link.maxStepJobs) await sweep(page.splice(0))
+    if (untilMs <= nowMs) page.push(kv)
+    if (page.length >= link.maxAtomicJobs) await sweep(page.splice(0))
   }
   if (page.length > 0) await sweep(page)
   return remaining > 0

@@ -1,6 +1,6 @@
-// Builds the updates that end a job or an attempt: completion, cancellation, failure, and the move to the
-// dead-letter queue. Each includes the notices for the job's dependents and its `onEnd` hook. Nothing here writes to
-// the store.
+// Builds the updates that end a job or an attempt: completion, cancellation, failure, and the move to the dead-letter
+// queue. Each includes the notices for the job's dependents and its `onEnd` hook (`ownedJob` finds that hook).
+// Nothing here writes to the store. A job's note is its changing JSON record: see `job-record.ts`.
 import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
 import { limitsOf, type Operation } from '../../core/contracts/store.ts'
@@ -24,7 +24,7 @@ import type { QueueKeys } from './queue-keys.ts'
 import type { JobUpdate, QueueLink } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
 
-/** A completion's event carries the result, as the job may be trimmed before it is read. This marks a large one. */
+// A completion's event carries the result, as the job may be trimmed before it is read. This stands for a large one.
 export const resultInNote = '?'
 const maxEventChars = 4_096
 const maxKeptChars = 16_384
@@ -64,7 +64,8 @@ export function completion(
   const { id, delivery: ifDelivery, version: ifVersion } = job
   const event = resultEvent(result)
   const hasResults = results.most > 0 && results.forMs > 0
-  const isKept = hasResults || job.uniqueUntilMs > job.atMs || ownedJob(link.keys, job) !== undefined
+  const isIdReserved = job.uniqueUntilMs > job.atMs
+  const isKept = hasResults || isIdReserved || ownedJob(link.keys, job) !== undefined
   const keepsData = hasResults && results.data !== false
   const change: JobChange = isKept
     ? {
@@ -90,20 +91,16 @@ function keptBody({ keys }: QueueLink, job: StoredJob): string | undefined {
   return jobBody({ ...headerIn(job.body), isTruncated: true }, JSON.stringify(data.slice(0, maxKeptChars)))
 }
 
-/** The attempts that count, if fewer than stored: a completion drops that note. `undefined` allows the fast path. */
+// A completion drops the note that says which attempts do not count, so it stores the number of those that do. If all
+// count, this returns `undefined`, which keeps the change on the engines' fast path.
 function countedIfFewer(job: StoredJob): number | undefined {
   const counted = attemptsOf(job)
   return counted < job.attempts ? counted : undefined
 }
 
 export function cancellation(link: QueueLink, job: StoredJob): JobUpdate {
-  return withEndNotices(link, job, {
-    id: job.id,
-    ifVersion: job.version,
-    state: 'cancelled',
-    body: '',
-    note: '',
-  })
+  const { id, version: ifVersion } = job
+  return withEndNotices(link, job, { id, ifVersion, state: 'cancelled', body: '', note: '' })
 }
 
 /** Schedules a retry of an active job, or makes it a dead letter if it has no attempt left or a retry cannot help. */
@@ -116,32 +113,36 @@ export function failure(
 ): JobUpdate {
   const { id, delivery: ifDelivery, version: ifVersion } = job
   const { lossesMax = 0 } = headerIn(job.body)
-  const before = noteOf(job)
+  const oldNote = noteOf(job)
+  // An attempt that was lost with its worker does not count, up to the job's `maxLosses`.
   const isLoss = failed.reason === 'worker-lost'
-  const losses = (before.losses ?? 0) + (isLoss ? 1 : 0)
+  const losses = (oldNote.losses ?? 0) + (isLoss ? 1 : 0)
   const isUncounted = retryHint.isUncounted === true || (isLoss && losses <= lossesMax)
-  const earlier = attemptsOf(job) - 1
-  const doublings = Math.max(0, isUncounted ? earlier - 1 : earlier)
+  const earlierAttempts = attemptsOf(job) - 1
+  // An uncounted attempt repeats the previous delay instead of doubling it.
+  const doublings = Math.max(0, isUncounted ? earlierAttempts - 1 : earlierAttempts)
   const backoff = { jitter: link.world.random, doublings }
-  const { attempts: counted, delayMs } = decideRetry(policy, earlier, { ...retryHint, isUncounted }, backoff)
+  const hint = { ...retryHint, isUncounted }
+  const { attempts: counted, delayMs } = decideRetry(policy, earlierAttempts, hint, backoff)
   if (delayMs === undefined) return death(link, { ...job, attempts: counted }, failed)
   // Engines hold back the later jobs of a key only behind a job that has at least one attempt.
   const keepsPlace = retryHint.refusedSinceMs !== undefined || (link.keepsPlaces && job.key !== '')
   const attempts = keepsPlace ? Math.max(1, counted) : counted
   const note = noteText({
-    ...before,
+    ...oldNote,
     progress: undefined,
     failure: failed,
     losses: losses || undefined,
-    crashes: isLoss ? before.crashes : undefined,
+    crashes: isLoss ? oldNote.crashes : undefined,
     isPatient: true,
-    refusedSinceMs: retryHint.refusedSinceMs ?? before.refusedSinceMs,
+    refusedSinceMs: retryHint.refusedSinceMs ?? oldNote.refusedSinceMs,
     uncounted: attempts - counted || undefined,
   })
   const next = { state: 'delayed', delayMs: Math.ceil(delayMs), attempts, note } as const
   return { change: { id, ifDelivery, ifVersion, ...next, ...resumedPriority(link) } }
 }
 
+/** Gives a job that has started the highest priority, in a queue that resumes such jobs first. */
 export function resumedPriority({ resumesFirst }: QueueLink): Pick<JobChange, 'priority'> {
   return resumesFirst ? { priority: maxPriority } : {}
 }

@@ -1,4 +1,5 @@
 // Connects jobs to their `onEnd` hooks. See `endings.ts`.
+import { endsJob } from './model/records.ts'
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
 import type { Outcome, Ownership } from '../../core/block/owned-work.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
@@ -33,8 +34,10 @@ export function jobEndings(
   const find = async (id: string) => {
     const job = await link.get(keySegment('id', id))
     if (job === undefined) return undefined
-    const hasEnded = ['completed', 'cancelled', 'dead'].includes(job.state)
-    return { owner: ownedJob(keys, job)?.owner, outcome: hasEnded ? jobOutcome(job) : undefined }
+    return {
+      owner: ownedJob(keys, job)?.owner,
+      outcome: endsJob({ to: job.state }) ? jobOutcome(job) : undefined,
+    }
   }
   const { name } = keys
   return new Endings({ store, world, kind: 'job', name, queue: name, openQueue, find, ...handle })

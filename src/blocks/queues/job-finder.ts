@@ -84,10 +84,14 @@ export interface JobPage {
   readonly cursor?: string | undefined
 }
 
+/** `name` is that of the job's queue. */
+type FoundJob = { name: string; id: string; state: JobState }
+
 const maxPage = 250
 const maxExamined = 10_000
 
-/** Returns one page of matching jobs. A cursor is a stored state, a colon, and the engine's cursor. */
+// Returns one page of matching jobs. It pages through each stored state that can hold such jobs, and filters them
+// here. A cursor is a stored state, a colon, and the engine's cursor.
 export async function findJobs(
   link: QueueLink,
   { state, key, contains = '', limit: given = 0, cursor }: Partial<JobFilter>,
@@ -104,29 +108,28 @@ export async function findJobs(
   const statesLeft = states.slice(states.indexOf(startState as StoredState)).filter((each) => sizes[each] > 0)
   const matches = (job: JobDetails): boolean =>
     (state ?? job.state) === job.state && (key ?? job.key) === job.key && hasText(job, contains)
+  const isDescending = state === 'completed' || state === 'cancelled'
   const jobs: JobSummary[] = []
   let pageCursor = statesLeft[0] === startState && startCursor !== '' ? startCursor : undefined
   for (let examined = 0; statesLeft[0] !== undefined && jobs.length < limit && examined < maxExamined; ) {
     const wanted = limit - jobs.length
-    const query = {
-      state: statesLeft[0],
-      cursor: pageCursor,
-      isDescending: state === 'completed' || state === 'cancelled',
-    }
+    const query = { state: statesLeft[0], cursor: pageCursor, isDescending }
     const read = async (pageSize: number) => {
       const page = await link.jobs.list(link.queue, { ...query, limit: pageSize }, call)
       const details = page.jobs.map((job) => detailsOf(job, nowMs))
       return { ...page, details, hits: details.filter(matches) }
     }
-    let page = await read(examined === jobs.length ? Math.min(wanted, maxPage) : maxPage)
+    const haveAllMatched = examined === jobs.length
+    let page = await read(haveAllMatched ? Math.min(wanted, maxPage) : maxPage)
     // Only the end of a page has a cursor. So with too many hits, read a shorter page that ends at the last one wanted.
     for (let extra = page.hits[wanted]; extra !== undefined; extra = page.hits[wanted])
       page = await read(page.details.indexOf(extra))
     jobs.push(...page.hits.map(summaryOf))
     examined += page.jobs.length
-    const isPastDue =
+    // Delayed jobs are sorted by time, so none is due after the first that is not.
+    const isPastDueJobs =
       state === 'waiting' && query.state === 'delayed' && page.details.at(-1)?.state === 'delayed'
-    pageCursor = isPastDue ? undefined : page.cursor
+    pageCursor = isPastDueJobs ? undefined : page.cursor
     if (pageCursor === undefined) statesLeft.shift()
   }
   return statesLeft.length === 0 ? { jobs } : { jobs, cursor: `${statesLeft[0]}:${pageCursor ?? ''}` }
@@ -138,7 +141,7 @@ export async function findJobsByPrefix(
   prefix: string,
   limit: number,
   call: CallOptions,
-): Promise<{ name: string; id: string; state: JobState }[]> {
+): Promise<FoundJob[]> {
   const segment = keySegment('prefix', prefix)
   const idsUnder = async (kind: string): Promise<string[]> => {
     const range = prefixRange(`${keys.prefix}${kind}/${segment}`)
@@ -161,7 +164,7 @@ export async function findJobsInAllStates(
   link: QueueLink,
   { limit, ...filter }: Pick<JobFilter, 'key' | 'contains' | 'limit'>,
   call: CallOptions,
-): Promise<{ name: string; id: string; state: JobState }[]> {
+): Promise<FoundJob[]> {
   // A job that changes its state meanwhile is found twice.
   const found = new Map<string, JobState>()
   for (const state of [undefined, 'dead', 'completed', 'cancelled'] as const)
@@ -181,17 +184,8 @@ export function detailsOf(job: StoredJob, nowMs: number): JobDetails {
   const { atMs, key, priority, notBeforeMs, ...otherFields } = headerIn(job.body)
   const { delayMs: _delay, uniqueUntilMs: _unique, firstOrder: _order, ...header } = otherFields
   const data = dataIn(job.body)
-  const common = {
-    id,
-    state,
-    addedAtMs: atMs,
-    key,
-    priority,
-    header,
-    data,
-    attempts: attemptsOf(job),
-    failure,
-  }
+  const attempts = attemptsOf(job)
+  const common = { id, state, addedAtMs: atMs, key, priority, header, data, attempts, failure }
   if (endedAtMs !== undefined) return { ...common, endedAtMs, result }
   if (state === 'active') return { ...common, worker: job.worker, progress }
   return { ...common, notBeforeMs: job.state === 'delayed' ? job.atMs : notBeforeMs }

@@ -1,9 +1,20 @@
+// Adds one process's jobs to a queue, in the order of the calls. Jobs that wait together share one step: a group of
+// commands that the job store applies in one request. A job reaches the queue in one of three ways:
+//
+// - directly, as a rule. Jobs in the inbox are older, so they are moved in first;
+// - through the inbox, a range of store keys, if a user's store transaction adds it (`inbox.ts`);
+// - through the keys under `jobs/`, if the process's role may write only those (`restricted-producer.ts`).
+//
+// An `Addition` is an encoded job, plus the store `writes` that must commit with it for its `after` or `onEnd`
+// option.
+// A user may give a job a custom id. While another job holds that id, the new one is a duplicate and is dropped. A
+// finished job may be replaced, but only in a step of its own.
 import { microtask } from '../../core/base/microtask.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import { flattened } from '../../core/base/flattened.ts'
 import { deleteKey, isAbsent } from '../../core/block/key-operations.ts'
-import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { ifError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { JobStep } from '../../core/contracts/job-store.ts'
 import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
 import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
@@ -13,7 +24,7 @@ import { replacing } from './dead-letter-copy.ts'
 import { emptyInbox, inboxWrites, queueLength, maxStepBytes, type Writes } from './inbox.ts'
 import type { Addition } from './job-addition.ts'
 import { hasEnded } from './job-end.ts'
-import { ownedJob } from './job-endings.ts'
+import { headerIn } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
 import { addRestricted, restrictedWrites } from './restricted-producer.ts'
 
@@ -23,21 +34,22 @@ interface PendingAdd {
   reject(error: unknown): void
 }
 
-const maxStepJobs = 1_000
+type StepResult =
+  /** `ids` has the id of each added job, and none for a duplicate. */
+  | { readonly kind: 'sent'; readonly ids: readonly (string | undefined)[] }
+  /** Nothing was added, because the inbox may get a job with one of the custom ids. Each job must check its own. */
+  | { readonly kind: 'postponed' }
+
+const maxJobsPerStep = 1_000
 const bytesOf = ({ job }: Addition): number => job.body.length
 const hasCustomId = ({ job }: Addition): boolean => job.uniqueForMs !== undefined
 
-// Adds one process's jobs to a queue, in the order of the calls. Jobs that wait together share one step: a group of
-// commands that the job store applies together. A job can reach the queue in three ways:
-//
-// - directly, as a rule. The jobs in the inbox are older, so they are moved in first;
-// - through the inbox, a range of store keys, if a user's store transaction adds it (`inbox.ts`);
-// - through the keys under `jobs/`, if the process's role may write only those (`restricted-producer.ts`).
 export class JobIntake {
   readonly #link: QueueLink
   readonly #batcher: Batcher<PendingAdd>
   /** Set once this process's role has turned out to allow writes only under `jobs/`. */
   #isRestricted = false
+  /** Caches the probe of the role's permissions. */
   #roleCheck: Promise<void> | undefined
 
   constructor(link: QueueLink) {
@@ -46,7 +58,7 @@ export class JobIntake {
       lanes: 1,
       bytesMax: maxStepBytes,
       bytesOf: ({ addition }) => bytesOf(addition),
-      maxCount: (waiting) => this.#stepLength(waiting, false),
+      maxCount: (waiting) => this.#stepLength(waiting),
       defer: (start) => detached(() => microtask(start)),
       run: (batch) =>
         this.#store(batch, {}).catch((error: unknown) => {
@@ -58,6 +70,7 @@ export class JobIntake {
   /** Resolves with false if the job's id is taken. */
   add(addition: Addition): Promise<boolean> {
     const added = new Promise<boolean>((resolve, reject) => this.#batcher.add({ addition, resolve, reject }))
+    // Closing the queue service waits for the last add.
     this.#link.lastAdd = added
     return added
   }
@@ -66,7 +79,7 @@ export class JobIntake {
   async addMany(additions: readonly Addition[], options: WriteOptions): Promise<boolean[]> {
     const canShareBatches = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
     const areNew: boolean[] = []
-    for (const chunk of inChunks(additions, bytesOf, { maxCount: maxStepJobs, bytesMax: maxStepBytes })) {
+    for (const chunk of inChunks(additions, bytesOf, { maxCount: maxJobsPerStep, bytesMax: maxStepBytes })) {
       if (canShareBatches) {
         areNew.push(...(await Promise.all(chunk.map((addition) => this.add(addition)))))
         continue
@@ -74,27 +87,22 @@ export class JobIntake {
       const offset = areNew.length
       const remaining = chunk.map((addition, i) => ({
         addition,
-        resolve: (isNew: boolean): void => {
-          areNew[offset + i] = isNew
-        },
+        resolve: (isNew: boolean): void => void (areNew[offset + i] = isNew),
       }))
       while (remaining.length > 0)
-        await this.#store(
-          remaining.splice(0, this.#stepLength(remaining, options.fence !== undefined)),
-          options,
-        )
+        await this.#store(remaining.splice(0, this.#stepLength(remaining, options.fence)), options)
     }
     return areNew
   }
 
-  /** Adds jobs inside the user's SQL transaction. */
+  /** Adds jobs inside the user's SQL transaction, which can neither check a fence nor write store keys. */
   async addIn(
     transaction: SqlTransaction,
     additions: readonly Addition[],
     { fence, signal }: WriteOptions,
   ): Promise<readonly boolean[]> {
-    if (fence !== undefined || additions.some(({ then }) => then.length > 0)) {
-      const hasHook = additions.some(({ job }) => ownedJob(this.#link.keys, job) !== undefined)
+    if (fence !== undefined || additions.some(({ writes }) => writes.length > 0)) {
+      const hasHook = additions.some(({ job }) => headerIn(job.body).owner?.hook !== undefined)
       const jobOption = hasHook ? 'onEnd' : 'after'
       const field = fence === undefined ? jobOption : 'fence'
       throw refusal('invalid-argument', `${field} cannot be used together with transaction`, { field })
@@ -104,7 +112,7 @@ export class JobIntake {
     return await this.#link.jobs.sql.add(transaction, this.#link.queue, jobs)
   }
 
-  /** Returns the writes for a user's store transaction. That cannot be retried another way, so the role is checked. */
+  /** Returns the writes for a user's store transaction. That cannot fall back on `jobs/`, so check the role first. */
   async writes(addition: Addition): Promise<Writes> {
     if (this.#link.store.hasRole === true) await (this.#roleCheck ??= detached(() => this.#checkRole()))
     return await (this.#isRestricted ? restrictedWrites : inboxWrites)(this.#link, addition)
@@ -122,34 +130,31 @@ export class JobIntake {
   /** Probes the role without writing: a transaction needs the permissions of its unused branch too. */
   async #checkRole(): Promise<void> {
     const { store, keys } = this.#link
-    const mayWrite = (key: string): Promise<boolean> =>
-      store.txn({ then: [], else: [deleteKey(key)] }).then(
-        () => true,
-        (error: unknown) => {
-          // Check again next time. The user's transaction will report this error.
-          if (!isAlthingError(error, 'permission-denied')) this.#roleCheck = undefined
-          return false
-        },
-      )
-    const [mayWriteInbox, mayWriteJobs] = await Promise.all(
-      [keys.of('inbox', '0'), keys.of('jobs', '0')].map(mayWrite),
-    )
-    const isConclusive = this.#roleCheck !== undefined
-    this.#isRestricted ||= isConclusive && !mayWriteInbox && mayWriteJobs === true
+    const mayWrite = (kind: 'inbox' | 'jobs'): Promise<boolean> =>
+      store
+        .txn({ then: [], else: [deleteKey(keys.of(kind, '0'))] })
+        .then(() => true, ifError('permission-denied', false))
+    try {
+      const [mayWriteInbox, mayWriteJobs] = await Promise.all([mayWrite('inbox'), mayWrite('jobs')])
+      if (mayWriteJobs && !mayWriteInbox) this.#isRestricted = true
+    } catch {
+      // Probe again next time. The user's transaction will report this error.
+      this.#roleCheck = undefined
+    }
   }
 
-  // Returns how many of the first jobs can share a step. A step with a fence or with store writes (`then`) is atomic.
-  // There one taken id would reject all jobs, so a job with a custom id goes alone.
-  #stepLength(waiting: readonly Pick<PendingAdd, 'addition'>[], isFenced: boolean): number {
-    const maxAtomic = this.#link.maxStepJobs
+  // Returns how many of the first jobs can share a step. A step with a fence or with store writes is atomic, and has a
+  // lower limit. One taken id would reject all its jobs, so there a job with a custom id goes alone.
+  #stepLength(waiting: readonly Pick<PendingAdd, 'addition'>[], fence?: WriteOptions['fence']): number {
+    const { maxAtomicJobs } = this.#link
     let count = 0
-    let isAtomic = isFenced
+    let isAtomic = fence !== undefined
     let hasCustomIds = false
     for (const { addition } of waiting) {
-      isAtomic ||= addition.then.length > 0
+      isAtomic ||= addition.writes.length > 0
       hasCustomIds ||= hasCustomId(addition)
-      const exceedsAtomicStep = isAtomic && (hasCustomIds || count >= maxAtomic)
-      if (count === maxStepJobs || exceedsAtomicStep) break
+      const exceedsAtomicStep = isAtomic && (hasCustomIds || count >= maxAtomicJobs)
+      if (count === maxJobsPerStep || exceedsAtomicStep) break
       count += 1
     }
     return Math.max(1, count)
@@ -170,6 +175,7 @@ export class JobIntake {
         this.#isRestricted = true
       }
     } catch (error) {
+      // If the role allows neither way, report the error of the usual one.
       throw isAlthingError(error, 'permission-denied') ? (permissionError ?? error) : error
     }
   }
@@ -181,14 +187,14 @@ export class JobIntake {
       for (const pending of batch) await this.#storeInQueue([pending], options)
       return
     }
-    const ids = await this.#addTogether(additions, options)
-    for (let i = 0; i < batch.length; i++) if (ids?.[i] !== undefined) batch[i]?.resolve(true)
-    // The other jobs are duplicates, unless the inbox was in the way or their id belongs to a finished job.
-    for (const pending of batch.filter((_, i) => ids?.[i] === undefined)) {
-      const mayIdBeFree =
-        ids === undefined || (batch.length === 1 && (await this.#reusesFinishedId(additions, options)))
-      pending.resolve(mayIdBeFree && (await this.#addAlone(pending.addition, options)))
+    const result = await this.#addTogether(additions, options)
+    if (result.kind === 'sent') {
+      // A single job that was refused gets a second try below, if its id belongs to a finished job.
+      const isLoneRefusal = batch.length === 1 && result.ids[0] === undefined
+      const mayReplace = isLoneRefusal && (await this.#reusesFinishedId(additions, options))
+      if (!mayReplace) return batch.forEach((pending, i) => pending.resolve(result.ids[i] !== undefined))
     }
+    for (const pending of batch) pending.resolve(await this.#addAlone(pending.addition, options))
   }
 
   async #reusesFinishedId(
@@ -198,18 +204,14 @@ export class JobIntake {
     const { jobs, queue } = this.#link
     const ids = additions.filter(hasCustomId).map(({ job }) => job.id)
     if (ids.length === 0) return false
-    return (await jobs.get(queue, ids, { signal, timeoutMs })).some(
-      (job) => job !== undefined && hasEnded(job),
-    )
+    const stored = await jobs.get(queue, ids, { signal, timeoutMs })
+    return stored.some((job) => job !== undefined && hasEnded(job))
   }
 
-  /** Returns the id of each added job, or adds none and returns `undefined` if the inbox may get one of the ids. */
-  async #addTogether(
-    additions: readonly Addition[],
-    options: WriteOptions,
-  ): Promise<readonly (string | undefined)[] | undefined> {
+  /** Adds the jobs in one step. The job store refuses it while older jobs wait in the inbox or under `jobs/`. */
+  async #addTogether(additions: readonly Addition[], options: WriteOptions): Promise<StepResult> {
     const link = this.#link
-    const writes = flattened(additions, (addition) => addition.then)
+    const writes = flattened(additions, (addition) => addition.writes)
     const step: JobStep = {
       commands: [{ queue: link.queue, type: 'add', jobs: additions.map(({ job }) => job) }],
       txn: writes.length === 0 ? undefined : { compare: [], then: writes },
@@ -218,24 +220,25 @@ export class JobIntake {
     }
     let outcome = await link.run(step, options)
     if (outcome.refused === 'keys') {
-      // Older jobs wait in the inbox or under `jobs/`, and must enter the queue first.
+      // Move the older jobs in, and repeat the step without that condition.
       await emptyInbox(link, { signal: options.signal, timeoutMs: options.timeoutMs })
-      if (additions.some(hasCustomId)) return undefined
+      if (additions.some(hasCustomId)) return { kind: 'postponed' }
       outcome = await link.run({ commands: step.commands, txn: step.txn }, options)
     }
     const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
-    return reply?.type === 'add' ? reply.ids : []
+    return { kind: 'sent', ids: reply?.type === 'add' ? reply.ids : [] }
   }
 
-  /** Adds one job in an atomic step, in which it may replace a finished job with the same id. */
-  async #addAlone({ job, then }: Addition, options: WriteOptions): Promise<boolean> {
+  /** Adds one job, unless the inbox has its id. It may replace a finished job with the same id. */
+  async #addAlone({ job, writes }: Addition, options: WriteOptions): Promise<boolean> {
     const { keys, queue } = this.#link
     const { signal, timeoutMs } = options
     const step: JobStep = {
       commands: [{ queue, type: 'add', jobs: await replacing(this.#link, job, { signal, timeoutMs }) }],
       txn: {
         compare: [isAbsent(keys.of('inbox', job.id))],
-        then: [...then, deleteKey(keys.of('reuse', job.id))],
+        // A `reuse` key tells users' transactions that a finished job's id is free, which this one no longer is.
+        then: [...writes, deleteKey(keys.of('reuse', job.id))],
       },
     }
     return (await this.#link.run(step, options)).refused === undefined

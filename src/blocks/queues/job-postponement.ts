@@ -21,13 +21,14 @@ export async function postponeIfHeld(
   { perKey }: QueueLimits,
 ): Promise<boolean> {
   const atMs = await link.holds.endFor(claim.job)
+  // The job may have been lost during that read, and must then go back too.
   if (atMs === undefined && !claim.lost.fired) return false
   const changes: JobChange[] = [unclaimed(claim.job)]
   const isInOrder = link.keepsPlaces && perKey?.concurrency === 1 && claim.job.key !== ''
-  const place = isInOrder ? keptPlace(claim.job, atMs) : {}
+  const keptOrder = isInOrder ? keptPlace(claim.job, atMs) : {}
   // A single change from `active` to `delayed` would count as a failed attempt.
   if (atMs !== undefined)
-    changes.push({ id: claim.job.id, ifState: ['waiting'], state: 'delayed', atMs, ...place })
+    changes.push({ id: claim.job.id, ifState: ['waiting'], state: 'delayed', atMs, ...keptOrder })
   try {
     await link.run({
       commands: changes.map((each) => ({ queue: link.queue, type: 'change', changes: [each] })),
@@ -39,7 +40,7 @@ export async function postponeIfHeld(
   return true
 }
 
-/** Gives the job an uncounted attempt, because engines hold back a key's later jobs only behind one that has any. */
+// Keeps the later jobs of the key behind this one. Engines do that only for a job with attempts, so it gets a free one.
 function keptPlace(job: StoredJob, heldUntilMs: number | undefined): Pick<JobChange, 'attempts' | 'note'> {
   const attempts = Math.max(1, job.attempts - 1)
   const uncounted = attempts - (attemptsOf(job) - 1) || undefined
@@ -50,13 +51,12 @@ function keptPlace(job: StoredJob, heldUntilMs: number | undefined): Pick<JobCha
 export async function liftHold(link: QueueLink, key: string, options: WriteOptions): Promise<void> {
   const untilMs = await link.holds.lift(key, options)
   if (untilMs === 0) return
-  const { signal, timeoutMs } = options
-  for await (const jobs of link.pages({ state: 'delayed', limit: link.maxStepJobs }, { signal, timeoutMs })) {
+  const call = { signal: options.signal, timeoutMs: options.timeoutMs }
+  for await (const jobs of link.pages({ state: 'delayed', limit: link.maxAtomicJobs }, call)) {
     const changes = jobs
       .filter((job) => (key === '' || job.key === key) && noteOf(job).heldUntilMs === job.atMs)
       .map(({ id, version }): JobChange => ({ id, ifVersion: version, state: 'waiting' }))
-    if (changes.length > 0)
-      await link.run({ commands: [{ queue: link.queue, type: 'change', changes }] }, { signal, timeoutMs })
+    await link.changeEach(changes, call)
     if ((jobs.at(-1)?.atMs ?? 0) > untilMs) return
   }
 }
@@ -77,7 +77,8 @@ export async function failAndHold(
   await claim.end((job) => (atMs === undefined ? decide(job) : rescheduled(decide(job), { atMs })))
 }
 
-/** Fails the attempt at once, which fences its writes, but delays the retry until the handler has ended. */
+// Fails the attempt at once, which fences its writes, but delays the retry until the handler has ended. So the retry
+// is first set for `maxWaitMs`, and is moved to its normal time when the handler ends.
 export async function failAndAwait(
   link: QueueLink,
   claim: Claim,
@@ -92,9 +93,8 @@ export async function failAndAwait(
     if (job?.state !== 'delayed' || job.attempts !== attempts) return
     await ended
     const atMs = job.atMs - maxWaitMs + delayMs
-    await link.update({
-      change: { id: job.id, ifVersion: job.version, ifState: ['delayed'], state: 'delayed', atMs },
-    })
+    const { id, version: ifVersion } = job
+    await link.batcher.change({ id, ifVersion, ifState: ['delayed'], state: 'delayed', atMs })
   }
   // If this fails, the retry comes after `maxWaitMs`.
   bringRetryForward().catch(() => {})

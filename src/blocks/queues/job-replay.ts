@@ -7,7 +7,7 @@ import type { QueueLink } from './queue-link.ts'
 
 const maxRead = 100
 
-/** Returns the header of a dead job that may run again in `pacedMs`. Its `ttl` starts again. */
+/** Returns the header for replaying a dead job. `pacedMs` delays it, to spread many replays. Its `ttl` starts again. */
 export function replayedHeader(
   { world }: QueueLink,
   dead: StoredJob,
@@ -15,12 +15,13 @@ export function replayedHeader(
 ): JobHeader {
   const nowMs = world.clock.wallMs()
   const before = headerIn(dead.body)
-  const header = { ...before, firstOrder: before.after && (before.firstOrder ?? dead.order) }
   const { atMs, replayedAtMs, ttlMs, notBeforeMs: dueMs = 0 } = before
   // A job that died with its dependency may not be due yet.
   const isEarly = dead.attempts === 0 && dueMs > nowMs + (pacedMs ?? 0)
   return {
-    ...header,
+    ...before,
+    // A replay moves the job to the back, but checks for dependency cycles need its first position.
+    firstOrder: before.after && (before.firstOrder ?? dead.order),
     replayedAtMs: nowMs,
     unseenAfter: undefined,
     delayMs: isEarly ? before.delayMs && Math.ceil(dueMs - nowMs) : (pacedMs ?? 0),
@@ -45,6 +46,7 @@ export async function dependenciesFirst(
       if (job?.state === 'dead' && (isNamed || noteOf(job).isSuperseded !== true))
         dependenciesById.set(job.id, headerIn(job.body).after ?? [])
   }
+  // Returns the job after its dependencies, and each job only once.
   const take = (id: string): string[] => {
     const after = dependenciesById.get(id)
     if (after === undefined) return []

@@ -1,9 +1,12 @@
+// Implements `job.result()`. A caller first subscribes to the queue's events, then reads the job's record, so it
+// misses no end. Callers share one stream of all events, which is cheapest while most events are theirs. Once it
+// carries mostly other processes' results, each job gets a stream of its own ("alone") for a while.
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
-import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type {
   JobEventBatch,
   JobEventsOptions,
@@ -34,16 +37,14 @@ interface Waiters {
 const retryMs = 200
 const inboxPollMs = 1_000
 const maxRead = 32
-/** Following one job costs about as much as reading this many ends of other jobs from the shared stream. */
+/** The costs of the two ways. Following one job alone costs about as much as reading `aloneCost` ends of other jobs. */
 const aloneCost = 4
 const maxForeignEnds = 16
 const aloneMs = 60_000
 const maxAlone = 256
 /** The keys where a job waits until it is moved into the job store. */
-const places = ['inbox', 'jobs'] as const
+const inboxKinds = ['inbox', 'jobs'] as const
 
-// Implements `job.result()`. Callers share one stream of the queue's events, which is cheapest while most events are
-// theirs. Once it carries mostly other processes' results, each job gets a stream of its own ("alone") for a while.
 export class JobResults {
   readonly #link: QueueLink
   readonly #waiting = new Map<string, Waiters>()
@@ -110,6 +111,7 @@ export class JobResults {
     this.#shared = shared
     this.#follow({ signal: shared.over.signal }, (batch) => {
       shared.isOpen = true
+      // The stream has just begun, or has missed events.
       if (batch.kind !== 'events') return this.#requestRead(shared.ids)
       for (const event of batch.events) {
         if (!endsJob(event)) continue
@@ -125,8 +127,11 @@ export class JobResults {
     })
   }
 
+  /** With `after`, it continues from that position of the shared stream, so the record need not be read again. */
   #followAlone(id: string, after?: string): void {
-    const { signal } = ((this.#waiting.get(id) as Waiters).alone = new AbortController())
+    const waiters = this.#waiting.get(id) as Waiters
+    waiters.alone = new AbortController()
+    const { signal } = waiters.alone
     let isResumed = after !== undefined
     this.#follow({ endOf: id, after, signal }, (batch) => {
       if (batch.kind === 'events')
@@ -150,13 +155,14 @@ export class JobResults {
             onBatch(batch)
           }
         } catch (error) {
-          if (!signal.aborted) this.#failIfRefused(error)
+          if (!signal.aborted) this.#onReadFailure(error)
         }
         await pause(world, retryMs, signal)
       }
     })
   }
 
+  /** Answers the callers from the event if it has the result, and otherwise reads the job's record. */
   #onEvent({ id, from, to, text, attempts }: StoredJobEvent): void {
     const waiters = this.#waiting.get(id)
     if (waiters === undefined) return
@@ -177,8 +183,9 @@ export class JobResults {
   async #readSome(): Promise<void> {
     const ids: string[] = []
     for (const id of this.#unread) {
+      if (ids.length === maxRead) break
       this.#unread.delete(id)
-      if (ids.push(id) === maxRead) break
+      ids.push(id)
     }
     if (ids.length === 0) return
     const waiters = ids.map((id) => this.#waiting.get(id))
@@ -189,13 +196,14 @@ export class JobResults {
         if (job === undefined || (job !== 'inbox' && hasEnded(job)))
           waiters[i]?.end.resolve(job ?? waiters[i].cancelled)
     } catch (error) {
-      this.#failIfRefused(error)
+      this.#onReadFailure(error)
       for (const id of ids) if (this.#waiting.has(id)) this.#unread.add(id)
       throw error
     }
     this.#reading?.chore.request()
   }
 
+  /** Reads the jobs. `'inbox'` means that a job was added as a store key, and is yet to be moved into the job store. */
   async #find(ids: readonly string[]): Promise<readonly (StoredJob | 'inbox' | undefined)[]> {
     const { store, keys, jobs, queue } = this.#link
     const found = await jobs.get(queue, ids)
@@ -203,10 +211,10 @@ export class JobResults {
     if (found.every((job) => job !== undefined && !(hasEnded(job) && job.uniqueUntilMs > 0))) return found
     const replies = await readRanges(
       store,
-      ids.flatMap((id) => places.map((place) => ({ key: keys.of(place, id), countOnly: true }))),
+      ids.flatMap((id) => inboxKinds.map((place) => ({ key: keys.of(place, id), countOnly: true }))),
     )
     return (await jobs.get(queue, ids)).map((job) =>
-      replies.splice(0, places.length).some(({ count }) => count > 0) ? 'inbox' : job,
+      replies.splice(0, inboxKinds.length).some(({ count }) => count > 0) ? 'inbox' : job,
     )
   }
 
@@ -217,7 +225,7 @@ export class JobResults {
     this.#requestRead(ids.filter((id) => this.#waiting.has(id)))
   }
 
-  #failIfRefused(error: unknown): void {
+  #onReadFailure(error: unknown): void {
     if (isAlthingError(error, 'permission-denied'))
       for (const { end } of this.#waiting.values()) end.reject(error)
     else reportFailure(this.#link.world, 'could not watch for the results of jobs; retrying', error)
@@ -230,15 +238,11 @@ function isResult(text: string): boolean {
 }
 
 function resultIn(name: string, end: End | undefined): unknown {
-  if (end === undefined)
-    throw new AlthingError(
-      'not-found',
-      `job ${name} was not found: it was never added, or its result has expired`,
-    )
+  const reason = 'it was never added, or its result has expired'
+  if (end === undefined) throw new AlthingError('not-found', `job ${name} was not found: ${reason}`)
   const { result, failure } = noteOf(end)
   if (end.state === 'completed') return result
-  if (end.state === 'cancelled')
-    throw new AlthingError('aborted', `job ${name} was cancelled`, { outcome: 'none' })
+  if (end.state === 'cancelled') throw refusal('aborted', `job ${name} was cancelled`)
   const details = { reason: failure?.reason, attempts: end.attempts }
   const cause = failure?.cause && revivedError(failure.cause)
   throw new AlthingError('failed', `job ${name} failed: ${failure?.message}`, { details, cause })

@@ -41,13 +41,13 @@ interface RunnerOptions<Payload> extends Pick<WorkerOptions<Payload>, 'timeoutMs
   /** Whether the start of a job's last attempt must be stored first: see `last-attempt.ts`. */
   readonly recordsLastStarts: boolean
   readonly waitOf: WaitOf
-  /** Returns the worker's handlers that wait for a budget, once one has waited. */
+  /** Returns the tracker of handlers that wait for a budget (a limit on shared spending), once the first has waited. */
   waits(): JobWaits | undefined
   /** Returns a signal that fires when the worker closes. */
   closing(): AbortSignal
 }
 
-/** Resolves once the outcome is stored. A value is the reason why a handler that returned has failed anyway. */
+/** Resolves once the outcome is stored. It gives an error if the handler returned, but its attempt failed anyway. */
 type Stored = Promise<AlthingError | undefined>
 
 const startRetryMs = 500
@@ -75,11 +75,12 @@ export class JobRunner<Payload> {
     this.#refusals = new RefusalLog(link.world)
   }
 
-  /** Runs the attempt and stores its outcome. `delivery.staged` is set if the handler called `job.complete(tx)`. */
+  /** Runs the attempt, and stores its outcome. */
   async run(claim: Claim): Promise<void> {
     const link = this.#link
     const settings = this.#settings
     if (this.#hasLostLastAttempt(claim.job)) return await this.#deadLetterLostJob(claim)
+    // A hold is a temporary pause of the queue or of the job's key.
     if (link.holds.mayApply(claim.job) && (await postponeIfHeld(link, claim, settings.current))) return
     let delivery: ActiveDelivery<Payload>
     try {
@@ -89,10 +90,12 @@ export class JobRunner<Payload> {
       const deadLetter = (job: StoredJob) => death(link, job, failureFrom(error, job.worker, link.world))
       return void (await claim.end((job) => logIfDead(link, deadLetter(job), error)))
     }
+    // This makes the queue's upkeep sweep the debounce ids.
     if (delivery.header.debounce !== undefined) link.hasDebounced = true
     const mustRecordStart =
       this.#options.recordsLastStarts && delivery.attempt >= settings.retriesOf(delivery.header).attempts
     if (mustRecordStart && !(await this.#recordStart(claim))) return
+    // `staged` is set if the handler called `job.complete(tx)`. That SQL transaction then decides the outcome.
     let stored: Stored
     try {
       const result = await this.#callHandler(claim, delivery)
@@ -113,11 +116,13 @@ export class JobRunner<Payload> {
       const message = 'could not store the outcome of a job; it will be delivered again'
       link.world.logger.log('warn', message, { job: delivery.id, error: String(error) })
     } finally {
+      // A handler that lent its slot while it waited for a budget may now take this one.
       this.#options.waits()?.slots.admit()
     }
   }
 
-  /** Finds a job that a migration has requeued beyond its last attempt, not knowing the queue's `attempts`. */
+  // Whether the job has no attempt left. A storage migration requeues the jobs of lost workers without knowing the
+  // queue's `attempts`, so that can happen. A retry by a worker, which does know them, sets `isPatient`.
   #hasLostLastAttempt(job: StoredJob): boolean {
     if (job.attempts === 1 || !job.note.includes(workerLost.reason)) return false
     const { failure: lastFailure, isPatient: wasRetriedByWorker } = noteOf(job)
@@ -151,13 +156,16 @@ export class JobRunner<Payload> {
     if (type !== undefined) delivery.data = await decodeData(delivery, type)
     else if (schema !== undefined)
       delivery.data = acceptedData(await checkReceived(schema, delivery.data, delivery.header))
+    // A debounced job has newer data than the job that it follows, so that one must not be replayed.
     if (debounce !== undefined && after !== undefined) await markSuperseded(this.#link, after).catch(() => {})
     // Nothing may be awaited between this check and the handler.
     if (!claim.isHeld) throw retryAfter(0, 'its worker lost it before the handler began', { counts: false })
     if (timeoutMs !== undefined) delivery.endMs = clock.monotonicMs() + timeoutMs
+    // The handler's own calls inherit the earlier of its timeout and the end of its `ttl`.
     const ttlEndMs = ttlMs === undefined ? Infinity : clock.monotonicMs() + atMs + ttlMs - clock.wallMs()
     const scope = jobScope(delivery, ttlEndMs)
     const work = handleTraced(this.#traceFields(delivery), () => {
+      // Remember the trace, so that a failure is logged in it.
       noteFailure(claim, currentOperation())
       return withinScope(scope, () => asAttempt(delivery, () => handler(delivery)))
     })
@@ -181,12 +189,12 @@ export class JobRunner<Payload> {
     } while (!isDone && leftMs() > 0)
     if (isDone) return await work
     const message = `the handler took longer than ${timeoutMs} ms`
-    const timeoutError = new AlthingError('timeout', message, { outcome: 'none' })
+    const timeoutError = refusal('timeout', message)
     claim.lost.abort(timeoutError)
     work.catch((error: unknown) => {
       if (!isAbortOf(delivery.signal, error)) this.#logFailure(delivery, error, false)
     })
-    // Most handlers stop within this turn of the event loop.
+    // Most handlers stop within this turn of the event loop. For others, `#fail` delays the retry to avoid an overlap.
     await settledWithin(world, ended, 0)
     const maxWaitMs = Math.min(maxOverrunMs, Math.ceil(overrunTimeouts * timeoutMs))
     if (!isDone) this.#overruns.set(claim, { ended, maxWaitMs })
@@ -253,7 +261,8 @@ export class JobRunner<Payload> {
     const { world, keys } = link
     const failed = failureFrom(error, claim.job.worker, world)
     const policy = this.#settings.retriesOf(headerIn(claim.job.body))
-    // If a resilience policy has refused one of the handler's calls, the job waits until the policy may allow it.
+    // If a resilience policy, such as a circuit breaker, refused one of the handler's calls, wait until it may allow
+    // it.
     const refusals = { maxAttempts: policy.attempts, refusedSinceMs: noteOf(claim.job).refusedSinceMs }
     const refusalHint = refusalWait(world, refusalIn(error), refusals)
     const decide = (job: StoredJob) => failure(link, job, policy, failed, refusalHint ?? retryHintFor(error))
@@ -294,11 +303,9 @@ export class JobRunner<Payload> {
 
 /** Logs `error` if the update makes its job a dead letter. Returns the update. */
 export function logIfDead({ world, keys }: QueueLink, update: JobUpdate, error: unknown): JobUpdate {
-  if (update.change.state === 'dead')
-    logUserError(world, 'error', deadMessage, error, {
-      queue: keys.name,
-      job: nameOfSegment(update.change.id),
-    })
+  const { id, state } = update.change
+  if (state === 'dead')
+    logUserError(world, 'error', deadMessage, error, { queue: keys.name, job: nameOfSegment(id) })
   return update
 }
 

@@ -4,7 +4,8 @@ import type { Clock } from '../../core/contracts/world.ts'
 import type { Claim } from './claims/claim.ts'
 import type { ActiveDelivery } from './delivery.ts'
 
-/** Tracks a worker's handlers that wait for a budget. Meanwhile each lends its slot, and its timeout is paused. */
+// Tracks a worker's handlers that wait for a budget, a limit on shared spending. Meanwhile each lends its slot to
+// another job, and its timeout is paused. One handler may have several waits at once, which `count` counts.
 export class JobWaits {
   readonly slots: LentSlots
   readonly #clock: Clock

@@ -1,5 +1,6 @@
 // Checks a new job's `after` option. Workers count a dependency without a record as completed, since records expire.
-// So a producer refuses a dependency that may never have been added, or may have failed.
+// So a producer refuses a dependency that may never have been added, or may have failed. A job is "promised" once
+// this process has put it into a user's transaction, which may not have committed yet.
 import { putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
 import { ifError, refusal } from '../../core/contracts/errors.ts'
@@ -16,7 +17,6 @@ const idOf = (job: Dependency): string => (typeof job === 'string' ? job : job.i
 /** The key that says when the queue last deleted the record of a job that had not completed, in Unix milliseconds. */
 export const forgottenKey = ({ keys }: QueueLink): string => `${keys.prefix}forgotten`
 
-/** Remembers a job whose transaction may not have committed yet. */
 export function notePromised(link: QueueLink, id: string): void {
   if (link.promisedAtMs.size >= maxPromised) link.promisedAtMs.clear()
   link.promisedAtMs.set(id, link.world.clock.wallMs())
@@ -28,14 +28,14 @@ export function afterEarlierAdds<T>(
   { id, after }: JobOptions,
   add: () => Promise<T>,
 ): Promise<T> {
-  const byId = link.pendingAdds
+  const pendingById = link.pendingAdds
   const jobs = [after ?? []].flat()
-  const earlier = jobs.flatMap((job) => byId.get(job && idOf(job)) ?? [])
+  const earlier = jobs.flatMap((job) => pendingById.get(job && idOf(job)) ?? [])
   const added = earlier.length === 0 ? add() : Promise.all(earlier).then(add)
   if (id === undefined) return added
-  const forget = () => byId.get(id) === ended && byId.delete(id)
+  const forget = () => pendingById.get(id) === ended && pendingById.delete(id)
   const ended: Promise<unknown> = added.then(forget, forget)
-  byId.set(id, ended)
+  pendingById.set(id, ended)
   return added
 }
 
@@ -88,12 +88,17 @@ async function lookUp(
     const id = keySegment('after', idOf(job))
     await link.lastAdd.catch(() => {})
     const places = [keys.of('inbox', id), keys.of('jobs', id)]
-    const [forgotten, ...unmoved] = await readKeys(store, [forgottenKey(link), ...places], call)
+    const [lastDeletion, ...unmoved] = await readKeys(store, [forgottenKey(link), ...places], call)
     if (unmoved.some(Boolean) || (await link.get(id, call)) !== undefined) continue
-    // A job that was really added has completed or is yet to commit, unless a failure's record was deleted since.
+    // A job that is known to have been added has completed or is yet to commit, unless a failure's record was deleted
+    // since.
     const isResultOfAdd = typeof job !== 'string' && 'isNew' in job
-    const sinceMs = link.promisedAtMs.get(id) ?? (isResultOfAdd ? addedAtMs(id) - clockErrorMs : undefined)
-    if (sinceMs === undefined || (forgotten !== undefined && recordIn<number>(forgotten) > sinceMs))
+    const knownSinceMs =
+      link.promisedAtMs.get(id) ?? (isResultOfAdd ? addedAtMs(id) - clockErrorMs : undefined)
+    if (
+      knownSinceMs === undefined ||
+      (lastDeletion !== undefined && recordIn<number>(lastDeletion) > knownSinceMs)
+    )
       unknown.push(id)
   }
   return unknown

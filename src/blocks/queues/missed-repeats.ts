@@ -10,7 +10,7 @@ export interface MissedRule {
   readonly maxMissed?: number | undefined
 }
 
-/** Throws `invalid-argument`. */
+/** Checks the options. Throws `invalid-argument`. */
 export function missedRule({ missed, maxMissed }: MissedRule): MissedRule {
   return {
     ...(missed !== undefined && { missed: missedPolicy(missed) }),

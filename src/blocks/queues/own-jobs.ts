@@ -8,7 +8,7 @@ import { dataTextIn } from './job-record.ts'
 
 type Work = (claim: Claim) => Promise<void>
 
-/** Recognizes the data of a block's jobs by their JSON. */
+/** Recognizes a block's jobs by their JSON: a cache's refresh, or a workflow's run path, end notice or schedule. */
 function blockDataTest({ block }: NameOwner, queue: string): (text: string) => boolean {
   if (block === 'caches') return (text) => text.startsWith('{"key":') && text.includes('"extraMs":')
   const run = encodeURIComponent(queue.split('/')[1] ?? '')

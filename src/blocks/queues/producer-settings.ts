@@ -1,18 +1,21 @@
+// Stores the queue options that this process has set, as a statement, before it adds jobs. Workers merge all
+// statements (`stored-statements.ts`). A statement has two keys: one on the process's lease, which shows that its
+// producer is running, and a copy without a lease. A worker's own record is a statement too.
 import { detached } from '../../core/base/async-context.ts'
 import { textHash } from '../../core/base/text-hash.ts'
 import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
-import { isAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
+import { isAlthingError, refusal, unchanged } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { JobHeader } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
-import type { StatedSettings } from './queue-settings.ts'
+import { hasLimits, limitsFrom, type StatedSettings } from './queue-settings.ts'
 import { limitsChange, mergedSettings, readStatements } from './stored-statements.ts'
 
-/** The options of one queue handle. Handles with equal options share one statement: see `stored-statements.ts`. */
+/** The options of one queue handle. Handles with equal options share one statement. */
 export interface OwnSettings {
   readonly link: QueueLink
   readonly stated: StatedSettings
@@ -21,7 +24,7 @@ export interface OwnSettings {
   readonly key: string
 }
 
-/** A statement that this process has written, or is writing. It is written again at `againAtMs`. */
+/** A statement that this process has written, or is writing (`stored`). It is written again at `againAtMs`. */
 interface Published {
   readonly link: QueueLink
   stored: Promise<void> | undefined
@@ -41,7 +44,6 @@ export function ownSettings(link: QueueLink, stated: StatedSettings): OwnSetting
   return { link, stated, hash, key: link.keys.of('member-options', String(hash)) }
 }
 
-/** Stores this process's queue options for the workers, before it adds jobs. One lease serves all queues. */
 export class ProducerSettings {
   readonly #keeper: () => LeaseKeeper
   readonly #program: string
@@ -60,8 +62,8 @@ export class ProducerSettings {
     return this.#workers.has(key) ? undefined : { statedBy: hash, queueAttempts: stated.attempts }
   }
 
-  /** Publishes the settings, or returns `undefined` if they apply. It writes once, and again after an outage. */
-  state(own: OwnSettings, { signal, timeoutMs }: CallOptions): Promise<void> | undefined {
+  // Publishes the settings, or returns `undefined` if that is done. It writes once, and again after losing the lease.
+  publish(own: OwnSettings, { signal, timeoutMs }: CallOptions): Promise<void> | undefined {
     const stored = this.#publishOnce(own)
     if (stored === undefined) return undefined
     const limit = new WaitLimit().endWith(signal)
@@ -84,7 +86,7 @@ export class ProducerSettings {
       // A role that may only add jobs has no say in the queue's settings.
       if (isAlthingError(error, 'permission-denied')) return
       published.againAtMs = -Infinity
-      throw isAlthingError(error) ? withOutcome(error, 'none') : error
+      unchanged(error)
     })
     published.stored = stored
     stored.then(() => (published.stored = undefined)).catch(() => {})
@@ -130,6 +132,7 @@ export class ProducerSettings {
     const { store, world } = link
     const record = { program: this.#program, stated }
     if (world.isServerless === true) {
+      // A serverless client has no lease, so it renews an expiry time instead.
       published.againAtMs = world.clock.monotonicMs() + serverlessRenewalMs
       const untilMs = world.clock.wallMs() + 2 * serverlessRenewalMs
       await store.txn({ then: [putJson(key, { ...record, untilMs })] })
@@ -139,7 +142,7 @@ export class ProducerSettings {
       await store.txn({ then: [putJson(key, record), putJson(published.leasedKey, record, lease.id)] })
       published.lease = lease
     }
-    if (!Object.keys(stated).some((name) => /concurrency|rate/.test(name))) return
+    if (!hasLimits(limitsFrom(stated))) return
     // The first job must not reach an idle worker before its limits do.
     const { status, statements } = await readStatements(link, {})
     const change = limitsChange(status, mergedSettings(statements).stated)

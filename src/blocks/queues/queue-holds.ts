@@ -1,3 +1,8 @@
+// Holds are temporary pauses of a queue, or of one job key. Each is an entry `hold/UNTIL/KEY` in the queue's
+// metadata. The end time is part of the name, so concurrent holds never overwrite each other, and the latest end
+// applies.
+//
+// The engine enforces a hold on the whole queue. Workers enforce a hold on a key, by postponing its jobs.
 import { detached } from '../../core/base/async-context.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { refusal } from '../../core/contracts/errors.ts'
@@ -6,6 +11,7 @@ import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { QueueLink } from './queue-link.ts'
 
+/** `entry` is the name of the hold's metadata entry. */
 interface Hold {
   readonly entry: string
   /** A job key as it is stored, or empty for the whole queue. */
@@ -20,13 +26,9 @@ const freshMs = 250
 const stepMs = 100
 export const maxHeldKeys = 1_000
 
-// Holds are temporary pauses of a queue, or of one job key. Each is an entry `hold/UNTIL/KEY` in the queue's
-// metadata. The end time is part of the name, so concurrent holds never overwrite each other, and the latest end
-// applies.
-//
-// The engine enforces a hold on the whole queue. Workers enforce a hold on a key, by postponing its jobs.
 export class QueueHolds {
   readonly #link: QueueLink
+  /** The cached end of each key's hold, as of `#readAtMs`. The key `''` stands for the whole queue. */
   #ends = new Map<string, number>()
   #readAtMs = -Infinity
   #reading: { readonly sinceMs: number; readonly done: Promise<unknown> } | undefined
@@ -35,7 +37,7 @@ export class QueueHolds {
     this.#link = link
   }
 
-  /** Whether a hold may affect this job. If false, the job can start without a call of {@link endFor}. */
+  // Whether a hold may affect this job: the cache is too old, or has one. If not, there is no need to call `endFor`.
   mayApply(job: StoredJob): boolean {
     return (job.key !== '' && this.#nowMs - this.#readAtMs > freshMs) || this.#knownEnd(job) !== undefined
   }
@@ -85,7 +87,7 @@ export class QueueHolds {
   async lift(key: string, options: WriteOptions = {}): Promise<number> {
     const { holds } = await this.#read(options)
     const meta = removalOf(holds.filter((hold) => hold.key === key))
-    // A hold of 0 would also reset the queue's rate limit.
+    // End the engine's hold in 1 ms, because a hold of 0 would also reset the queue's rate limit.
     await this.#link.configure({ meta, ...(key === '' && { holdMs: 1 }) }, options)
     await pause(this.#link.world, freshMs, undefined, true)
     return endOf(holds, key)
@@ -100,7 +102,8 @@ export class QueueHolds {
     await this.#link.run({ commands, isAtomic: true }, call)
   }
 
-  /** Waits until the hold applies. The engine keeps only a queue's last hold, so this restores a longer one. */
+  // Waits until the hold applies: for a key, until the workers' caches have expired. For the queue, the engine keeps
+  // only the last hold written, so this restores a longer one that another process placed meanwhile.
   async #confirm(key: string, writtenMs: number, options: WriteOptions): Promise<void> {
     const { nowMs, holds } = await this.#read(options)
     if (key !== '') return await pause(this.#link.world, freshMs, undefined, true)
@@ -110,7 +113,7 @@ export class QueueHolds {
     await this.#confirm(key, untilMs, options)
   }
 
-  /** Compares with the time of the claim, so that no job overtakes a postponed one as the hold ends. */
+  // Returns the cached end of the job's hold. It compares with the claim's time, so no job overtakes a postponed one.
   #knownEnd({ key, atMs }: StoredJob): number | undefined {
     if (this.#ends.size === 0) return undefined
     const untilMs = Math.max(this.#ends.get('') ?? 0, this.#ends.get(key) ?? 0)

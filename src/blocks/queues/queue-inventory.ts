@@ -7,7 +7,7 @@ import { decodeJob } from './model/records.ts'
 
 const decode = ({ value }: KeyValue): unknown => headerOf(value)
 const byCreation = { by: 'createRevision', mayTie: () => true } as const
-/** Whether a job may share its revision with another. Dependencies compare revisions alone, to rule out cycles. */
+/** A job with `after` must not share its revision with another, since the check for cycles compares revisions. */
 const isIndependent = ({ value }: KeyValue): boolean => headerOf<JobHeader>(value).after === undefined
 
 const inCommitOrder = { ...byCreation, mayTie: isIndependent }
@@ -37,6 +37,7 @@ export const queueInventory: BlockData = {
     { prefix: '/althing/queues/*/turns/', lifetime: 'local' },
     { prefix: '/althing/queue-home', lifetime: 'local' },
     { prefix: '/althing/queue-calls/', lifetime: 'local' },
+    // From here on, all but `bullmq/` and `jobs/` belong to the older layout: see `migrations/`.
     { prefix: '/althing/queues/*/workers/', lifetime: 'process' },
     { prefix: '/althing/queues/*/dispatcher', lifetime: 'process' },
     { prefix: '/althing/queues/*/upgrade-lender', lifetime: 'process' },

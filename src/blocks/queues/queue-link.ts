@@ -1,3 +1,5 @@
+// A `QueueLink` is one process's connection to one queue in the job store. Producers, workers and operators' commands
+// all read and write through it. It takes job ids escaped, as they appear in store keys.
 import { nameOfSegment } from '../../core/block/names.ts'
 import { fenceCompare, fencedTxn, fencesOf } from '../../core/contracts/fenced-txn.ts'
 import type {
@@ -21,6 +23,7 @@ import {
 } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { type MigratingJobs, openJobs } from './adapters/open-jobs.ts'
+import { pagesOf } from './adapters/queue-copy.ts'
 import { JobBatcher, type StepOutcome } from './job-batcher.ts'
 import { moveDispatchedQueue } from './migrations/dispatched-queue.ts'
 import type { DebounceWrite } from './job-debouncer.ts'
@@ -91,7 +94,7 @@ export async function withLinks<T>(
   return await endingWith(use(links), () => links.close())
 }
 
-/** A process's connection to one queue in the job store, and the state that its handles share. Ids must be escaped. */
+/** Sends a queue's requests, and holds the state that its handles in this process share. */
 export class QueueLink {
   readonly store: Store
   readonly world: World
@@ -125,8 +128,8 @@ export class QueueLink {
     this.batcher = new JobBatcher(jobs, world, keys.segment)
   }
 
-  /** The maximum number of jobs in one atomic step, allowing for a few store writes per job. */
-  get maxStepJobs(): number {
+  /** The most jobs in one atomic step. Each may bring a second job, such as a dead letter, and four store writes. */
+  get maxAtomicJobs(): number {
     const { txnOperationsMax } = limitsOf(this.store.capabilities)
     return Math.max(1, Math.floor(Math.min(this.jobs.atomicJobsMax / 2, txnOperationsMax / 4)))
   }
@@ -138,6 +141,7 @@ export class QueueLink {
     if (fence !== undefined) {
       const compare = [...fencesOf(fence).map(fenceCompare), ...(step.txn?.compare ?? [])]
       const outcome = await this.run({ ...step, txn: { compare, then: step.txn?.then ?? [] } }, call)
+      // An empty fenced transaction throws `stale-token` if the fence has caused the refusal.
       if (outcome.refused !== undefined) await fencedTxn(this.store, fence, {}, call)
       return outcome
     }
@@ -150,6 +154,12 @@ export class QueueLink {
   /** Changes the queue's own settings. Without a change, it only creates the queue. */
   async configure(change: QueueChange, options?: WriteOptions): Promise<void> {
     await this.run({ commands: [{ queue: this.queue, type: 'configure', ...change }] }, options)
+  }
+
+  /** Changes jobs in one command, which skips those whose preconditions fail. */
+  async changeEach(changes: readonly JobChange[], call: CallOptions): Promise<void> {
+    if (changes.length > 0)
+      await this.run({ commands: [{ queue: this.queue, type: 'change', changes }] }, call)
   }
 
   /** Combines job updates into one atomic step. */
@@ -182,13 +192,8 @@ export class QueueLink {
     return this.jobs.status(this.queue, call)
   }
 
-  async *pages(query: JobQuery, call?: CallOptions): AsyncGenerator<readonly StoredJob[]> {
-    let { cursor } = query
-    do {
-      const page = await this.jobs.list(this.queue, { ...query, cursor }, call)
-      yield page.jobs
-      cursor = page.cursor
-    } while (cursor !== undefined)
+  pages(query: JobQuery, call?: CallOptions): AsyncGenerator<readonly StoredJob[]> {
+    return pagesOf(this.jobs, this.queue, query, call)
   }
 
   /** Deletes the finished jobs that exceed the given count or age limits. Returns their number. */
@@ -197,14 +202,14 @@ export class QueueLink {
     bounds: { readonly keep?: number; readonly ageMs?: number },
     options: WriteOptions = {},
   ): Promise<number> {
-    const most = options.fence === undefined ? maxTrim : this.maxStepJobs
+    const most = options.fence === undefined ? maxTrim : this.maxAtomicJobs
     const command = { queue: this.queue, type: 'trim', state, most, ...bounds } as const
     for (let count = 0; ; ) {
       const outcome = await this.run({ commands: [command] }, options)
       const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
       const trimmed = reply?.type === 'trim' ? reply.ids.length : 0
       count += trimmed
-      if (trimmed < Math.min(most, this.maxStepJobs)) return count
+      if (trimmed < Math.min(most, this.maxAtomicJobs)) return count
     }
   }
 }

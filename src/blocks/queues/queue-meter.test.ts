@@ -18,7 +18,7 @@ describe('the meter of a queue', () => {
   test('has nothing to report while nothing changes', () => {
     const meter = new QueueMeter()
     const total = { added: 5, completed: 4, failed: 1 }
-    for (const atMs of [0, 10_000]) expect(meter.isNews(meter.sample(atMs, total))).toBe(false)
-    expect(meter.isNews(meter.sample(11_000, { ...total, added: 6 }))).toBe(true)
+    for (const atMs of [0, 10_000]) expect(meter.differsFromReported(meter.sample(atMs, total))).toBe(false)
+    expect(meter.differsFromReported(meter.sample(11_000, { ...total, added: 6 }))).toBe(true)
   })
 })

@@ -27,7 +27,7 @@ export class QueueMeter {
     return { added: rate('added'), completed: rate('completed'), failed: rate('failed') }
   }
 
-  isNews(rates: QueueCounts): boolean {
+  differsFromReported(rates: QueueCounts): boolean {
     return kinds.some((kind) => rates[kind] !== this.reported[kind])
   }
 }

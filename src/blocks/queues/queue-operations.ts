@@ -127,7 +127,8 @@ const adding = operationsOn(({ store, world }) => ({
   nowMs: () => world.clock.wallMs(),
 }))
 
-const onLinks = operationsOn(({ store, world }) => ({
+/** For operations that read `each` queue, or `change` one that exists. */
+const acrossQueues = operationsOn(({ store, world }) => ({
   each: <T>(call: CallOptions, read: (link: QueueLink) => Promise<T[]>) =>
     withLinks(store, world, async (links) => (await readEachQueue(links, call, read)).flat()),
   change: (name: string, call: CallOptions, change: (link: QueueLink) => Promise<unknown>) =>
@@ -196,7 +197,7 @@ export const operations = {
     },
     show: (found, _, nowMs) => formatJob(found, nowMs),
   }),
-  find: onLinks.read({
+  find: acrossQueues.read({
     http: 'GET /queues/find',
     summary:
       'find jobs in all queues by their id or its start, key or data; on Redis, a generated or numeric id must be whole',
@@ -317,7 +318,7 @@ export const operations = {
     },
     show: (_, { name }) => textLines([`${name} is removed`]),
   }),
-  repeats: onLinks.read({
+  repeats: acrossQueues.read({
     http: 'GET /queues/repeats',
     summary: 'list the repeating jobs of all queues, and the schedules of workflows',
     answer: z.array(
@@ -340,7 +341,7 @@ export const operations = {
         ...found.map((each) => [each.name, each.id, repeatText(each), formatTime(each.nextAtMs)]),
       ]),
   }),
-  stopRepeating: onLinks.change({
+  stopRepeating: acrossQueues.change({
     http: 'DELETE /queues/{name}/repeats/{id}',
     summary: 'remove a repeating job, or the schedule of a workflow; jobs that it has added remain',
     input: { name, id: text(256).describe('the id of the repeat') },
@@ -354,7 +355,7 @@ export const operations = {
       }),
     show: (_, { name, id }) => textLines([`${id} of ${name} no longer repeats`]),
   }),
-  limits: onLinks.read({
+  limits: acrossQueues.read({
     http: 'GET /queues/limits',
     summary: 'list the rate limits of all queues',
     answer: z.array(
@@ -372,7 +373,7 @@ export const operations = {
         ...rates.map((each) => [each.name, each.scope, rateText(each), rateText(each.inCode)]),
       ]),
   }),
-  limit: onLinks.change({
+  limit: acrossQueues.change({
     summary: "change a queue's rate limit; 0 restores the limit set in code",
     input: {
       name,
@@ -386,7 +387,7 @@ export const operations = {
     show: ({ name }, { max }) =>
       textLines([`the rate limit of ${name} is ${max === 0 ? 'as set in code' : `${max} jobs per period`}`]),
   }),
-  resetLimit: onLinks.change({
+  resetLimit: acrossQueues.change({
     http: 'POST /queues/{name}/reset-limit',
     summary: "forget the jobs that count against the whole queue's rate limit, or one key's",
     input: { name, key: text(256).optional().describe('reset the per-key rate limit for this key') },

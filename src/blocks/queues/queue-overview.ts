@@ -1,3 +1,7 @@
+// Reads and changes stored jobs on behalf of operators, and of `Queue` methods such as `cancel` and `replay`. A
+// `Change` computes one job's update, and `changeJobs` commits such updates in batches, retrying after conflicts.
+// `refuseOwn` protects the queues that Althing's own blocks, such as workflows, keep their work in.
+import { hasKeys } from '../../core/block/range-pages.ts'
 import { valueDialects } from '../../core/contracts/values.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { counted } from '../../core/base/counted.ts'
@@ -78,6 +82,9 @@ export interface PurgeOptions extends Selection {
 /** Returns a job's update, or `undefined` to skip the job. `conflicts`: how often its batch had to be retried. */
 type Change = (link: QueueLink, job: StoredJob, conflicts: number) => JobUpdate | undefined
 
+/** `isFromBack` changes each page's last jobs first. */
+type BulkOptions = Selection & { readonly isFromBack?: boolean }
+
 const selectionNames = ['id', 'key', 'contains', 'limit', 'dryRun', ...writeNames]
 export const replayNames = [...selectionNames, 'perSecond', 'data']
 const filterNames = ['state', 'key', 'contains', 'limit', 'cursor', ...callNames]
@@ -129,8 +136,9 @@ export class QueueOverview {
   async cancel(queue: string, id: string, options: WriteOptions = {}): Promise<boolean> {
     options = callOptions(options, writeNames)
     refuseOwn('queue', queue, 'cancel a job of')
-    const isPlain = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
-    const burst = isPlain ? this.#joinBurst(queue, id) : undefined
+    const canBeBatched = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
+    const burst = canBeBatched ? this.#joinBurst(queue, id) : undefined
+    // The batch skips active and unknown jobs, which are then tried alone.
     if (burst !== undefined && (await burst).delete(id)) return true
     return await this.#withQueue(queue, options, async (link, call) => {
       const [cancelled] = await changeJobs(link, [id], cancelling, options)
@@ -178,10 +186,11 @@ export class QueueOverview {
     let count = 0
     const replaying: Change = (link, job) =>
       job.state === 'dead'
-        ? revival(link, job, data, perSecond && Math.floor((count++ * 1_000) / perSecond))
+        ? replayUpdate(link, job, data, perSecond && Math.floor((count++ * 1_000) / perSecond))
         : undefined
     return await this.#withQueue(queue, options, async (link) => {
       const { signal, fence, dryRun } = options
+      // Select all ids first, so that they can be sorted.
       const ids = await changeAll(link, 'dead', replaying, { ...options, dryRun: true })
       const ordered = await dependenciesFirst(link, ids, { signal }, id !== undefined)
       if (dryRun) return ordered
@@ -207,7 +216,7 @@ export class QueueOverview {
         return await changeAll(link, state, change, options)
       const hasWorkers = async () =>
         (await link.store.range({ ...link.keys.range('members'), countOnly: true }, { signal })).count > 0
-      const purged = await changeAll(link, state, change, options, await hasWorkers())
+      const purged = await changeAll(link, state, change, { ...options, isFromBack: await hasWorkers() })
       if (await hasWorkers()) return purged
       // Without workers, nothing trims cancelled jobs, and a purge should free room. Their dependents must see them
       // first.
@@ -230,7 +239,7 @@ export class QueueOverview {
     if (force && ownerOf('queue', queue)?.block === 'workflows')
       refuseOwn('queue', queue, 'force the removal of')
     await this.#withQueue(queue, rest, async (link, call) => {
-      const assertIdle = async (mayHaveJobs: boolean): Promise<void> => {
+      const assertIdle = async ({ mayHaveJobs }: { mayHaveJobs: boolean }): Promise<void> => {
         const { workers, waiting, delayed = 0, active, retrying, dead } = await summaryOf(link, call)
         const jobs = waiting + delayed + active + retrying + dead
         if (workers > 0)
@@ -240,7 +249,7 @@ export class QueueOverview {
         throw refusal('conflict', `queue ${queue} has ${counted(jobs, 'unfinished or dead job')}; ${advice}`)
       }
       await assertKnown(link, call)
-      await assertIdle(force)
+      await assertIdle({ mayHaveJobs: force })
       const clear = (kind: 'repeats' | 'declared' | 'duplicates') =>
         link.store.txn({ then: [{ op: 'delete', ...link.keys.range(kind) }] }, call)
       await clear('repeats')
@@ -248,7 +257,7 @@ export class QueueOverview {
         await changeAll(link, state, cancelling, call)
       await new JobDependencies(link).resolve(call.signal)
       if (force) await changeAll(link, 'dead', removing('dead'), call)
-      await assertIdle(false)
+      await assertIdle({ mayHaveJobs: false })
       for (const state of ['completed', 'cancelled'] as const)
         for await (const jobs of link.pages({ state, limit: 500 }, call)) {
           const ids = jobs.map(({ id }) => nameOfSegment(id))
@@ -257,6 +266,7 @@ export class QueueOverview {
       await clear('declared')
       await clear('duplicates')
       const { kvs } = await link.store.range({ ...link.keys.range('member-options'), limit: 100 }, call)
+      // Producers' settings without a lease would stay for ever. The others end with their processes.
       const unleasedKeys = kvs.filter(({ lease }) => lease === 0).map(({ key }) => key)
       await link.store.txn({ then: [forgottenKey(link), ...unleasedKeys].map(deleteKey) }, call)
       await link.run({ commands: [{ queue: link.queue, type: 'drop' }] }, call)
@@ -345,22 +355,21 @@ const removing =
       : undefined
 
 /** Returns the update that replays a dead letter, optionally with new data. */
-function revival(link: QueueLink, dead: StoredJob, data: unknown, delayMs: number | undefined): JobUpdate {
+function replayUpdate(link: QueueLink, dead: StoredJob, data: unknown, delayMs?: number): JobUpdate {
   const { id, version: ifVersion } = dead
   const atMs = link.world.clock.wallMs()
   const header = replayedHeader(link, dead, delayMs)
-  const body = jobBody(
+  let body = jobBody(header, dataTextIn(dead.body))
+  if (data !== undefined) {
     // New data counts as a schema's output, whatever the old data was.
-    data === undefined ? header : { ...header, isInput: undefined, checkedBy: undefined },
-    data === undefined
-      ? dataTextIn(dead.body)
-      : dataText(checkLoss('data', data), 'data', valueDialects.internal),
-  )
-  if (data !== undefined) assertFits('data', Buffer.byteLength(body), limitsOf(link.store.capabilities))
-  const { job, then } = additionOf(link.keys, id, body, atMs, true, header)
+    const text = dataText(checkLoss('data', data), 'data', valueDialects.internal)
+    body = jobBody({ ...header, isInput: undefined, checkedBy: undefined }, text)
+    assertFits('data', Buffer.byteLength(body), limitsOf(link.store.capabilities))
+  }
+  const { job, writes } = additionOf(link.keys, id, body, atMs, true, header)
   const start = { state: job.state, delayMs: job.delayMs, atMs: job.atMs }
   const change = { id, ifVersion, body, ...start, attempts: 0, note: '', place: 'back' } as const
-  return withoutReuseKey(link, dead, withWrites({ change }, [], then))
+  return withoutReuseKey(link, dead, withWrites({ change }, [], writes))
 }
 
 /** Also deletes the key that lets a user's transaction reuse this finished job's id: see `inbox.ts`. */
@@ -369,9 +378,8 @@ function withoutReuseKey({ keys }: QueueLink, { id }: StoredJob, update: JobUpda
 }
 
 export async function assertKnown({ store, keys, jobs, queue }: QueueLink, call: CallOptions): Promise<void> {
-  const anyKey = { ...prefixRange(keys.prefix), limit: 1, skipCount: true, keysOnly: true }
-  const { kvs } = await store.range(anyKey, call)
-  if (kvs.length > 0 || (await jobs.queues(call)).includes(queue)) return
+  if ((await hasKeys(store, prefixRange(keys.prefix), call)) || (await jobs.queues(call)).includes(queue))
+    return
   const names = await queueNames({ store, jobs }, call).catch(ifError('permission-denied', []))
   const hint = didYouMean(keys.name, names)
   const reason = 'nobody has added a job to it or works on it'
@@ -408,8 +416,7 @@ async function changeAll(
   link: QueueLink,
   state: JobState,
   change: Change,
-  { id, key, contains, limit = Infinity, dryRun = false, signal, fence }: Selection,
-  isFromBack = false,
+  { id, key, contains, limit = Infinity, dryRun = false, signal, fence, isFromBack }: BulkOptions,
 ): Promise<readonly string[]> {
   if (limit !== Infinity) wholeNumber('limit', limit, 0)
   const apply = async (ids: readonly string[]): Promise<Iterable<string>> =>
@@ -443,8 +450,8 @@ async function changeFromBack(
   options: WriteOptions,
   changed = new Set<string>(),
 ): Promise<readonly string[]> {
-  for (let end = ids.length; end > 0; end -= link.maxStepJobs) {
-    const step = ids.slice(Math.max(0, end - link.maxStepJobs), end)
+  for (let end = ids.length; end > 0; end -= link.maxAtomicJobs) {
+    const step = ids.slice(Math.max(0, end - link.maxAtomicJobs), end)
     await changeJobs(link, step, change, options, changed)
   }
   return ids.filter((id) => changed.has(id))
@@ -458,16 +465,17 @@ async function changeJobs(
   options: WriteOptions,
   changed = new Set<string>(),
 ): Promise<ReadonlySet<string>> {
-  const { signal, timeoutMs } = options
+  const call = { signal: options.signal, timeoutMs: options.timeoutMs }
   const remaining = [...new Set(ids)].map((id) => keySegment('id', id))
   for (let conflicts = 0; remaining.length > 0; ) {
-    const read = await link.jobs.get(link.queue, remaining.slice(0, link.maxStepJobs), { signal, timeoutMs })
+    const read = await link.jobs.get(link.queue, remaining.slice(0, link.maxAtomicJobs), call)
     const [jobs = []] = inChunks(read, (job) => job?.body.length ?? 0, { bytesMax: maxStepBytes })
     const updates = jobs.flatMap((job) => (job && change(link, job, conflicts)) ?? [])
-    const isDone =
-      updates.length === 0 || (await link.run(link.stepOf(updates), options)).refused === undefined
-    conflicts = isDone ? 0 : conflicts + 1
-    if (!isDone) continue
+    if (updates.length > 0 && (await link.run(link.stepOf(updates), options)).refused !== undefined) {
+      conflicts += 1
+      continue
+    }
+    conflicts = 0
     for (const update of updates) changed.add(nameOfSegment(update.change.id))
     remaining.splice(0, jobs.length)
   }

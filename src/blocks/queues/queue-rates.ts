@@ -22,10 +22,10 @@ interface QueueRate extends Rate {
 export function configuration(inCode: QueueLimits, meta: Meta): QueueChange {
   let change: QueueChange & { limits: QueueLimits } = { limits: inCode }
   for (const scope of rateScopes) {
-    const changed = entryIn(meta, `rate/${scope}`)
-    if (changed === undefined) continue
-    const recorded = { [`rate-in-code/${scope}`]: textOf(rateIn(inCode, scope)) }
-    change = { limits: withRate(change.limits, scope, changed), meta: { ...change.meta, ...recorded } }
+    const override = rateInMeta(meta, `rate/${scope}`)
+    if (override === undefined) continue
+    const recorded = { [`rate-in-code/${scope}`]: jsonOf(rateIn(inCode, scope)) }
+    change = { limits: withRate(change.limits, scope, override), meta: { ...change.meta, ...recorded } }
   }
   return change
 }
@@ -62,7 +62,7 @@ export async function changeRate(
     })
   const rate = max === 0 || per === undefined ? undefined : rateOf('rate', { max, per })
   const inCode = rateInCode(status, scope)
-  const meta = { [`rate/${scope}`]: textOf(rate), [`rate-in-code/${scope}`]: textOf(rate && inCode) }
+  const meta = { [`rate/${scope}`]: jsonOf(rate), [`rate-in-code/${scope}`]: jsonOf(rate && inCode) }
   const limits = withRate(status.limits, scope, rate ?? inCode)
   await link.configure({ limits, meta }, call)
 }
@@ -77,7 +77,7 @@ export async function resetRate(link: QueueLink, key: string | undefined, call: 
 }
 
 function rateInCode({ limits, meta }: QueueStatus, scope: Scope): Rate | undefined {
-  return `rate/${scope}` in meta ? entryIn(meta, `rate-in-code/${scope}`) : rateIn(limits, scope)
+  return `rate/${scope}` in meta ? rateInMeta(meta, `rate-in-code/${scope}`) : rateIn(limits, scope)
 }
 
 function rateIn(limits: QueueLimits, scope: Scope): Rate | undefined {
@@ -88,10 +88,10 @@ function withRate(limits: QueueLimits, scope: Scope, rate: Rate | undefined): Qu
   return scope === 'queue' ? { ...limits, rate } : { ...limits, perKey: { ...limits.perKey, rate } }
 }
 
-function entryIn(meta: Meta, name: string): Rate | undefined {
+function rateInMeta(meta: Meta, name: string): Rate | undefined {
   return meta[name] === undefined ? undefined : (JSON.parse(meta[name]) as Rate)
 }
 
-function textOf(rate: Rate | undefined): string | null {
+function jsonOf(rate: Rate | undefined): string | null {
   return rate === undefined ? null : JSON.stringify(rate)
 }

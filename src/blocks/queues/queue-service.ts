@@ -52,7 +52,8 @@ export class QueueService extends Service {
   readonly #links: QueueLinks
   readonly #producers: ProducerSettings
   readonly #declarers = new Map<string, Declarer>()
-  readonly #queuesOfWorkers = new WeakMap<object, string>()
+  /** The open workers, each with the name of its queue. */
+  readonly #workers = new Map<Pick<JobWorker, 'drain'>, string>()
 
   constructor(options: QueueServiceOptions) {
     super('queues', queueRequirements, options, [Queue])
@@ -63,6 +64,7 @@ export class QueueService extends Service {
     this.#ids = new Uuids(options.world)
     this.#links = new QueueLinks(options.store, options.world)
     this.#producers = this.#closeWithService(new ProducerSettings(() => this.keeper, program))
+    // `held` maps each open object to how the service closes it. The links wait for the workers, which write to them.
     this.held.set(this.#links, async () => {
       const workers = [...this.held.keys()].filter(
         (each) => each instanceof JobWorker || each instanceof ClaimLoop,
@@ -110,10 +112,10 @@ export class QueueService extends Service {
     this.assertOpen()
     const link = this.#links.to(name)
     const stated = statedSettings(options)
-    const own = ownSettings(link, stated)
+    const settings = ownSettings(link, stated)
     const parts: QueueParts = {
       link,
-      own,
+      ownSettings: settings,
       producers: this.#producers,
       overview: this.overview,
       newId: () => this.#ids.v7(),
@@ -124,14 +126,18 @@ export class QueueService extends Service {
       work: (handler, options) => {
         const { keeper } = this
         const workerParts = { link, keeper, stated, program: this.#program, ttlMs: this.#ttlMs, isOfUser }
-        if (options.replace === true) this.#producers.withdraw(link)
-        for (const old of options.replace === true ? this.held.keys() : [])
-          if (this.#queuesOfWorkers.get(old) === name) void (old as JobWorker).drain()
+        if (options.replace === true) {
+          this.#producers.withdraw(link)
+          for (const [old, queue] of this.#workers) if (queue === name) void old.drain()
+        }
         const worker = new JobWorker(workerParts, handler, options)
         this.held.set(worker, () => worker[interrupt]())
-        this.#queuesOfWorkers.set(worker, name)
-        if (own !== undefined) this.#producers.handOver(own, worker.closed)
-        void worker.closed.then(() => this.held.delete(worker))
+        this.#workers.set(worker, name)
+        if (settings !== undefined) this.#producers.handOver(settings, worker.closed)
+        void worker.closed.then(() => {
+          this.held.delete(worker)
+          this.#workers.delete(worker)
+        })
         return worker
       },
     }
@@ -152,6 +158,7 @@ export class QueueService extends Service {
     })
   }
 
+  /** Returns the object that lists, in the store, the repeats that this process's code sets on the queue. */
   #declarerOf(link: QueueLink): Declarer {
     const { name } = link.keys
     const declarer =

@@ -43,6 +43,7 @@ export async function summaryOf(link: QueueLink, call: CallOptions): Promise<Que
   const { store, keys, jobs, queue } = link
   await catchUp(link, call)
   const { nowMs, counts, retrying, prioritized, isPaused } = await link.status(call)
+  // The inbox has the jobs that users' transactions have added, and no process has moved in yet.
   const [members, inbox] = await Promise.all([
     store.range(keys.range('members'), call),
     store.range({ ...keys.range('inbox'), limit: maxSample, skipCount: true }, call),
@@ -59,19 +60,20 @@ export async function summaryOf(link: QueueLink, call: CallOptions): Promise<Que
   const sample = (await Promise.all(queries.map((query) => jobs.list(queue, query, call)))).flatMap(
     (page) => page.jobs,
   )
-  const unmoved = inbox.kvs.map(({ value }) => headerOf<JobHeader>(value))
+  const inboxHeaders = inbox.kvs.map(({ value }) => headerOf<JobHeader>(value))
   const inboxCount = inbox.more
     ? await store.range({ ...keys.range('inbox'), countOnly: true }, call)
     : undefined
-  const inInbox = Math.max(unmoved.length, inboxCount?.count ?? 0)
-  const nowDue = sample.filter((job) => isPostponed(job) && job.atMs <= nowMs).length
-  const notYetDue = unmoved.filter(({ notBeforeMs = 0 }) => notBeforeMs > nowMs).length
-  const sinceMs = Math.min(
-    ...unmoved.map(dueMsOf),
-    ...sample.map((job) => (isPostponed(job) ? job.atMs : dueMsOf(headerIn(job.body)))),
+  const inInbox = Math.max(inboxHeaders.length, inboxCount?.count ?? 0)
+  // A due job stays `delayed` in the store until the next claim, but is shown as waiting.
+  const nowDue = sample.filter((job) => awaitsFirstAttempt(job) && job.atMs <= nowMs).length
+  const notYetDue = inboxHeaders.filter(({ notBeforeMs = 0 }) => notBeforeMs > nowMs).length
+  const oldestDueMs = Math.min(
+    ...inboxHeaders.map(dueMsOf),
+    ...sample.map((job) => (awaitsFirstAttempt(job) ? job.atMs : dueMsOf(headerIn(job.body)))),
   )
   const owner = ownerOf('queue', keys.name)
-  const [oldest] = byCreation(members.kvs)
+  const [oldestWorker] = byCreation(members.kvs)
   return {
     name: keys.name,
     ...(owner && { keptBy: owner.block }),
@@ -82,12 +84,12 @@ export async function summaryOf(link: QueueLink, call: CallOptions): Promise<Que
     dead: counts.dead,
     workers: members.count,
     isPaused,
-    dueSinceMs: sinceMs <= Math.max(nowMs, link.world.clock.wallMs()) ? sinceMs : undefined,
-    perSecond: oldest && (recordIn<MemberRecord>(oldest).perSecond ?? zeroRates),
+    dueSinceMs: oldestDueMs <= Math.max(nowMs, link.world.clock.wallMs()) ? oldestDueMs : undefined,
+    perSecond: oldestWorker && (recordIn<MemberRecord>(oldestWorker).perSecond ?? zeroRates),
   }
 }
 
-function isPostponed({ state, attempts }: StoredJob): boolean {
+function awaitsFirstAttempt({ state, attempts }: StoredJob): boolean {
   return state === 'delayed' && attempts === 0
 }
 

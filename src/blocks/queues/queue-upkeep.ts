@@ -1,3 +1,7 @@
+// The background maintenance of a queue, which its workers share: they move the inbox in, unblock dependent jobs, add
+// repeating jobs, and delete old results and debounce ids. Each task is a chore, which runs after a `request` or a
+// change of the keys that it follows. The few oldest workers are senior, and only they watch those keys.
+import { sum } from '../../core/base/sum.ts'
 import type { QueueStatus } from '../../core/contracts/job-store.ts'
 import type { Membership } from './claims/membership.ts'
 import { emptyInbox } from './inbox.ts'
@@ -10,7 +14,7 @@ import { Repeats, type SeenRepeats } from './repeats.ts'
 
 /** The oldest worker trims at each status poll. The others do so this often, in case it is blocked or falls behind. */
 const spareTrimMs = 10_000
-const ownerSweepMs = 30_000
+const debounceSweepMs = 30_000
 /** Without `results.max`, the completed jobs of a queue may take this much. */
 const resultBytes = 64 * 2 ** 20
 /** What an engine stores for each job, beside its body and note. */
@@ -21,8 +25,7 @@ export const bullWorkerMeta = 'bullmq-worker'
 /** BullMQ's options decide how long its completed jobs stay, until this long after its last worker has left. */
 const bullGraceMs = 86_400_000
 
-// Starts a worker's maintenance of its queue: the inbox, dependencies, repeats and old results. Returns the part that
-// runs at each poll of the queue's status.
+/** Starts one worker's part. Returns the function to call at each poll of the queue's status. */
 export function startUpkeep(
   link: QueueLink,
   member: Membership,
@@ -41,7 +44,7 @@ export function startUpkeep(
   void new Repeats(link, member, repeats).follow()
   let completed = 0
   let hasBullWorkers = false
-  const sweeping = member.chore(() => dependencies.sweep())
+  const sweepingDependencies = member.chore(() => dependencies.sweep())
   const trimming = member.chore(() => trimResults(link, stated(), completed, hasBullWorkers))
   const trimmingCancelled = member.chore(async () => {
     // Dependents go first: without its record, a cancelled job would count as completed for them.
@@ -50,8 +53,8 @@ export function startUpkeep(
     if ((await link.trim('cancelled', boundsOf(stated()))) > 0) await noteForgotten(link)
   })
   const { clock } = link.world
-  let sweepAtMs = clock.monotonicMs() + ownerSweepMs
-  const sweepingOwners = member.chore(async () => {
+  let sweepAtMs = clock.monotonicMs() + debounceSweepMs
+  const sweepingDebounceIds = member.chore(async () => {
     link.hasDebounced = false
     const mayRemain = await sweepOwners(link, link.keys.range('duplicates'), true).catch(() => true)
     link.hasDebounced ||= mayRemain
@@ -61,14 +64,15 @@ export function startUpkeep(
     // Only the senior workers watch for this work, and they may all be blocked.
     if (!member.isSenior) emptying.request()
     if (!member.isSenior && counts.blocked > 0) resolving.request()
-    if (counts.blocked > 0) sweeping.request()
+    if (counts.blocked > 0) sweepingDependencies.request()
     // Only queues that may have debounce ids pay for this read. No worker sees a job that is cancelled during its
     // delay.
     if ((link.hasDebounced || counts.cancelled > 0) && clock.monotonicMs() >= sweepAtMs) {
-      sweepAtMs = clock.monotonicMs() + ownerSweepMs
-      sweepingOwners.request()
+      sweepAtMs = clock.monotonicMs() + debounceSweepMs
+      sweepingDebounceIds.request()
     }
-    if (member.rank > 0 && clock.monotonicMs() < trimAtMs) return
+    const isOldest = member.rank === 0
+    if (!isOldest && clock.monotonicMs() < trimAtMs) return
     trimAtMs = clock.monotonicMs() + spareTrimMs
     completed = counts.completed
     hasBullWorkers = nowMs - Number(meta[bullWorkerMeta]) < bullGraceMs
@@ -82,14 +86,10 @@ function boundsOf(stated: StatedSettings): { readonly keep: number; readonly age
   return { keep: most, ageMs: Math.ceil(forMs) }
 }
 
-async function trimResults(
-  link: QueueLink,
-  stated: StatedSettings,
-  count: number,
-  hasBullWorkers: boolean,
-): Promise<void> {
+/** Trims by age, unless BullMQ's options decide that, and by count: to `results.max`, or else to as many as fit. */
+async function trimResults(link: QueueLink, stated: StatedSettings, count: number, hasBull: boolean) {
   const { keep, ageMs: usualMs } = boundsOf(stated)
-  const ageMs = hasBullWorkers && stated.keepFor === undefined ? undefined : usualMs
+  const ageMs = hasBull && stated.keepFor === undefined ? undefined : usualMs
   if (ageMs === undefined && count <= keep) return
   if (stated['results.max'] !== undefined) await link.trim('completed', { keep, ageMs })
   else if (count <= keep) await link.trim('completed', { ageMs })
@@ -99,6 +99,6 @@ async function trimResults(
 /** Estimates how many results fit into `resultBytes`, from the size of the newest ones. */
 async function resultsThatFit({ jobs, queue }: QueueLink): Promise<number> {
   const { jobs: newest } = await jobs.list(queue, { state: 'completed', limit: 20, isDescending: true })
-  const bytes = newest.reduce((sum, { body, note }) => sum + body.length + note.length + jobOverheadBytes, 1)
-  return Math.floor((resultBytes * newest.length) / bytes)
+  const bytes = sum(newest.map(({ body, note }) => body.length + note.length + jobOverheadBytes))
+  return Math.floor((resultBytes * newest.length) / (bytes + 1))
 }

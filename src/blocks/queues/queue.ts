@@ -1,5 +1,8 @@
 // The `Queue` handle that `queues.open` returns. It checks each call's options and encodes its data. `JobIntake`
 // then adds the jobs, `JobWorker` runs them, `JobResults` waits for them, and `QueueOverview` changes stored jobs.
+//
+// Only a serverless client has `world.shifts`. After an add, `shifts.tell()` calls the user's `wake` hook, so that a
+// worker runs. A pending start is a job that an actor has stored but not yet added: calls by id check for one.
 import { type Ending, type EndingHook, ownershipIn, type WorkPort } from '../../core/block/owned-work.ts'
 import { awaitingPendingStarts, reachingPendingStarts } from '../../core/block/pending-starts.ts'
 import { valueDialects } from '../../core/contracts/values.ts'
@@ -41,7 +44,6 @@ import { type Addition, additionOf } from './job-addition.ts'
 import { type BatchHandler, JobBatches, type JobBatchOptions } from './job-batches.ts'
 import { debounceJob, type DebounceOptions, debounceRule } from './job-debouncer.ts'
 import { jobEndings } from './job-endings.ts'
-import type { JobIntake } from './job-intake.ts'
 import { headerFrom, jobOptionNames, type JobOptions } from './job-options.ts'
 import { liftHold } from './job-postponement.ts'
 import { assertFits, encodeRecord, jobBody, type JobHeader } from './job-record.ts'
@@ -164,7 +166,7 @@ export interface TypedQueue<Payload, Result> extends Queue<Payload, Result> {
   processBatch(handler: BatchHandler<Payload, Result>, options?: JobBatchOptions): JobWorker<Payload>
 }
 
-/** A payload as JSON, with the header fields that say how it was checked and under which settings. */
+/** A payload as JSON. `typed` and `marks` are header fields: its message type, its schema and the queue's settings. */
 interface Encoded {
   readonly text: string
   readonly typed?: { readonly type: string; readonly version: number }
@@ -175,7 +177,7 @@ interface Encoded {
 export interface QueueParts {
   readonly link: QueueLink
   /** The settings that this handle was opened with, if any. */
-  readonly own: OwnSettings | undefined
+  readonly ownSettings: OwnSettings | undefined
   readonly producers: ProducerSettings
   readonly overview: QueueOverview
   newId(): string
@@ -193,9 +195,8 @@ const queueOptionNames = [...settingNames, 'keepFor', 'schema', 'type', 'maxJobs
 const maxHoldMs = 30 * 86_400_000
 /** How often `drained()`, and an `add` that waits for room, count the jobs. */
 const pollMs = 50
-/** After counting the jobs, a handle may fill this share of the free places for this long without a new count. */
-const freeShare = 0.1
-const countedForMs = 1_000
+/** After counting the jobs, a handle may fill this share of the free places, for this long, without a new count. */
+const uncounted = { share: 0.1, forMs: 1_000 }
 
 /**
  * A durable job queue. Each job runs at least once and is owned by one worker at a time, so make handlers idempotent.
@@ -209,12 +210,10 @@ export class Queue<Payload = unknown, Result = unknown> {
   #isTypeDeclared = false
   readonly #maxJobs: number | undefined
   readonly #waitTimeoutMs: number
-  readonly #intake: JobIntake
   readonly #results: JobResults
   readonly #endings: Endings
-  readonly #overview: QueueOverview
   /** Rejects the pending waits when this handle closes. */
-  #waits = new AbortController()
+  #waitsAborter = new AbortController()
   #receiver: Receiver<Payload> | undefined
   /** How many more jobs may be added without counting the queue again, and until when. */
   #room = { places: 0, untilMs: 0 }
@@ -227,9 +226,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     this.#options = options
     this.#maxJobs = maxJobs === undefined ? undefined : wholeNumber('maxJobs', maxJobs, 1, 100_000_000)
     this.#waitTimeoutMs = durationArgument('waitTimeout', waitTimeout)
-    this.#intake = parts.link.intake
     this.#results = new JobResults(parts.link)
-    this.#overview = parts.overview
     const erase = async (id: string) =>
       (await this.cancel(id)) || (await this.dropDeadLetter(id).catch(ifError('not-found')))
     const isBusy = (): boolean => [...this.#workers].some((worker) => worker.hasBacklog)
@@ -266,6 +263,7 @@ export class Queue<Payload = unknown, Result = unknown> {
       const [job] = await this.addMany([entry], { signal, timeoutMs, fence, transaction })
       return job as AddedJob<Result>
     }
+    // A job with `after` must not overtake this process's pending adds of its dependencies.
     const add = () => this.#add(data, options)
     return await (options.after === undefined ? add() : afterEarlierAdds(this.#parts.link, options, add))
   }
@@ -275,9 +273,10 @@ export class Queue<Payload = unknown, Result = unknown> {
     const ready = this.#beforeAdd([options], {})
     if (ready !== undefined) await ready
     await this.#waitForRoom(1, undefined)
-    let isNew = await this.#intake.add(addition)
+    let isNew = await this.#parts.link.intake.add(addition)
+    // The id may belong to a cancelled job, which does not count as a duplicate.
     if (!isNew && (await this.#freeCancelledIds([options], {})).size > 0)
-      isNew = await this.#intake.add(addition)
+      isNew = await this.#parts.link.intake.add(addition)
     if (this.#world.shifts) await this.#world.shifts.tell()
     return this.#addedJob(options.id ?? addition.job.id, isNew)
   }
@@ -303,23 +302,26 @@ export class Queue<Payload = unknown, Result = unknown> {
     const additions: Addition[] = []
     const isOneOfMany = jobs.length > 1 && isTraced()
     for (const { data, ...options } of jobs) {
-      const encoded = await this.#encode(data, transaction === undefined)
+      const encoded = await this.#encode(data, { declaresType: transaction === undefined })
       additions.push(this.#toAddition(encoded, options, isOneOfMany))
     }
     const ready = this.#beforeAdd(jobs, { signal, timeoutMs })
-    // The user's transactions may hold all connections of the pool, so `ready` may never get one.
-    if (ready !== undefined)
-      await (transaction === undefined ? ready : withinSecondConnection(this.#world, ready))
-    if (transaction === undefined) await this.#waitForRoom(additions.length, signal)
-    else {
+    if (transaction === undefined) {
+      if (ready !== undefined) await ready
+      await this.#waitForRoom(additions.length, signal)
+    } else {
+      // The user's transactions may hold all connections of the pool, so `ready` may never get one.
+      if (ready !== undefined)
+        await Promise.race([ready, settledWithin(this.#world, ready, secondConnectionMs)])
       this.#assertOpen()
+      // Other jobs may name these in `after` before the transaction commits.
       for (const { job } of additions) notePromised(this.#parts.link, job.id)
     }
     const added = new Set<Addition>()
     const store = async (batch: readonly Addition[]): Promise<void> => {
       const areNew = await (transaction === undefined
-        ? this.#intake.addMany(batch, { signal, timeoutMs, fence })
-        : this.#intake.addIn(transaction, batch, { signal, fence }))
+        ? this.#parts.link.intake.addMany(batch, { signal, timeoutMs, fence })
+        : this.#parts.link.intake.addIn(transaction, batch, { signal, fence }))
       for (const [i, each] of batch.entries()) if (areNew[i] === true) added.add(each)
     }
     await store(additions)
@@ -335,10 +337,10 @@ export class Queue<Payload = unknown, Result = unknown> {
   /** Publishes this handle's settings to the workers, and checks the jobs' dependencies. Usually no wait is needed. */
   #beforeAdd(jobs: readonly JobOptions[], { signal, timeoutMs }: CallOptions): Promise<void> | undefined {
     this.#assertOpen()
-    const { link, own: ownSettings, producers } = this.#parts
-    const stated = ownSettings && producers.state(ownSettings, { signal, timeoutMs })
-    if (jobs.every(({ after }) => after === undefined)) return stated
-    return Promise.resolve(stated).then(() => assertDependenciesKnown(link, jobs, { signal, timeoutMs }))
+    const { link, ownSettings, producers } = this.#parts
+    const published = ownSettings && producers.publish(ownSettings, { signal, timeoutMs })
+    if (jobs.every(({ after }) => after === undefined)) return published
+    return Promise.resolve(published).then(() => assertDependenciesKnown(link, jobs, { signal, timeoutMs }))
   }
 
   /** Frees the ids that cancelled jobs still hold. Returns the ids that may be free now. */
@@ -373,7 +375,7 @@ export class Queue<Payload = unknown, Result = unknown> {
       addition = this.#toAddition({ ...encoded, marks: { ...encoded.marks, unseenAfter } }, options)
     await this.#freeCancelledIds([options], options)
     notePromised(this.#parts.link, addition.job.id)
-    const writes = { id: options.id ?? addition.job.id, ...(await this.#intake.writes(addition)) }
+    const writes = { id: options.id ?? addition.job.id, ...(await this.#parts.link.intake.writes(addition)) }
     if (options.fence === undefined) return writes
     return { ...writes, compare: [...fencesOf(options.fence).map(fenceCompare), ...writes.compare] }
   }
@@ -447,18 +449,19 @@ export class Queue<Payload = unknown, Result = unknown> {
     }
     checkRepeatId(id)
     assertFits('data', encodeRecord(header, text).length, limitsOf(store.capabilities))
-    const code = { declarer: () => this.#parts.declarer(), nowMs: () => world.clock.wallMs() }
-    // A declaration lasts as long as its process's lease, and a serverless process holds none.
+    const declaredBy = { declarer: () => this.#parts.declarer(), nowMs: () => world.clock.wallMs() }
+    // A process declares the repeats in its code on its lease, so that stale ones show. A serverless one has no lease.
     const isStandalone = standalone || options.fence !== undefined || world.isServerless === true
     const key = keys.of('repeats', keySegment('id', id))
     const { cron, timeZone, every, missed, maxMissed } = options
     const schedule: RepeatOption = { cron, timeZone, every, missed, maxMissed }
     if (missedRule(schedule).missed === 'run-all') {
+      // Validate the new schedule, then add the jobs that the old one still owes.
       repeatTimes(schedule)
       await addOverdue(this.#parts.link, key, { signal: options.signal, timeoutMs: options.timeoutMs })
     }
     await this.#beforeAdd([], options)
-    await setRepeat(store, key, schedule, header, text, options, isStandalone ? undefined : code)
+    await setRepeat(store, key, schedule, header, text, options, isStandalone ? undefined : declaredBy)
     if (isStandalone) this.#parts.withdraw(id)
     if (world.shifts === undefined) return
     const nowMs = world.clock.wallMs()
@@ -596,7 +599,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     this.#assertOpen()
     const work = { kind: 'job', name: this.name, id, handle: this } as const
     return await reachingPendingStarts(this.#parts.link, work, options, () =>
-      this.#overview.cancel(this.name, id, options).catch(ifError('not-found', false)),
+      this.#parts.overview.cancel(this.name, id, options).catch(ifError('not-found', false)),
     )
   }
 
@@ -632,7 +635,7 @@ export class Queue<Payload = unknown, Result = unknown> {
       throw invalidArgument('options', options, 'either { delay } or { at }')
     const { delay: _, at: __, ...call } = callOptions(options, ['delay', 'at', ...writeNames])
     const { notBeforeMs, delayMs } = headerFrom({ delay, at }, this.#world.clock.wallMs())
-    const move = () => this.#overview.reschedule(this.name, id, { notBeforeMs, delayMs }, call)
+    const move = () => this.#parts.overview.reschedule(this.name, id, { notBeforeMs, delayMs }, call)
     const work = { kind: 'job', name: this.name, id } as const
     return await reachingPendingStarts(this.#parts.link, work, call, move, 'wait')
   }
@@ -667,14 +670,14 @@ export class Queue<Payload = unknown, Result = unknown> {
   async pause(options?: WriteOptions): Promise<void> {
     options = callOptions(options, writeNames)
     this.#assertOpen()
-    await this.#overview.setPaused(this.name, true, options)
+    await this.#parts.overview.setPaused(this.name, true, options)
   }
 
   /** Resumes a paused queue. */
   async resume(options?: WriteOptions): Promise<void> {
     options = callOptions(options, writeNames)
     this.#assertOpen()
-    await this.#overview.setPaused(this.name, false, options)
+    await this.#parts.overview.setPaused(this.name, false, options)
   }
 
   /** Resolves once the queue has no unfinished jobs. */
@@ -697,18 +700,19 @@ export class Queue<Payload = unknown, Result = unknown> {
   async replay(options: ReplayOptions = {}): Promise<readonly string[]> {
     options = callOptions(options, replayNames)
     this.#assertOpen()
-    return await this.#overview.replay(this.name, options)
+    return await this.#parts.overview.replay(this.name, options)
   }
 
   /** Lists the jobs in the dead-letter queue, oldest first. `await` gives the first `limit` (default 100), and `for await` gives all. */
   deadLetters(
     options: CallOptions & Pick<Partial<JobFilter>, 'contains' | 'limit'> = {},
   ): Listing<JobSummary> {
+    // `await` gives the jobs of a page without its cursor, so the cursors are kept aside.
     const cursors = new WeakMap<object, string | undefined>()
     const page = async (cursor?: string): Promise<readonly JobSummary[]> => {
       this.#assertOpen()
       const { limit = 100, ...filter } = callOptions(options, ['contains', 'limit', ...callNames])
-      const found = await this.#overview
+      const found = await this.#parts.overview
         .jobs(this.name, { ...filter, limit, cursor, state: 'dead' })
         .catch(ifError('not-found'))
       const jobs = found?.jobs ?? []
@@ -735,7 +739,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   async #changeDead(action: 'replay' | 'purge', id: string, options: WriteOptions): Promise<boolean> {
     this.#assertOpen()
     const selection = { ...callOptions(options, writeNames), id: checkedName('id', id) }
-    const ids = await this.#overview[action](this.name, selection)
+    const ids = await this.#parts.overview[action](this.name, selection)
       .catch(ifError('not-found', []))
       .catch(ifError('conflict', []))
     return ids.length > 0
@@ -746,9 +750,9 @@ export class Queue<Payload = unknown, Result = unknown> {
    * the workers that this handle started. You can still add jobs.
    */
   async close(): Promise<void> {
-    this.#waits.abort(refusal('closed', `queue ${this.name} was closed`))
-    this.#waits = new AbortController()
-    const { own: ownSettings, producers } = this.#parts
+    this.#waitsAborter.abort(refusal('closed', `queue ${this.name} was closed`))
+    this.#waitsAborter = new AbortController()
+    const { ownSettings, producers } = this.#parts
     if (ownSettings !== undefined) producers.withdraw(ownSettings)
     const receiver = this.#receiver
     this.#receiver = undefined
@@ -768,7 +772,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   async #whileOpen<T>(signal: AbortSignal | undefined, wait: (any: AbortSignal) => Promise<T>): Promise<T> {
     this.#assertOpen()
     if (signal?.aborted === true) throw abortedError(signal)
-    const waits = this.#waits.signal
+    const waits = this.#waitsAborter.signal
     try {
       return await keepingAlive(this.#world, withAnySignal([signal, waits, this.#parts.closing], wait))
     } catch (error) {
@@ -790,9 +794,9 @@ export class Queue<Payload = unknown, Result = unknown> {
     this.#isTypeDeclared = await declareInTransaction(link, type, readKey)
   }
 
-  /** Validates and serializes a payload. With `declares`, it first registers the queue's message type in the store. */
-  async #encode(payload: Payload, declares = true): Promise<Encoded> {
-    const { own: ownSettings, producers } = this.#parts
+  /** Validates and serializes a payload. By default, it first registers the queue's message type in the store. */
+  async #encode(payload: Payload, options?: { declaresType: boolean }): Promise<Encoded> {
+    const { ownSettings, producers } = this.#parts
     const { type, schema } = this.#options
     const checked = type !== undefined || schema === undefined ? payload : await checkedData(schema, payload)
     checkLoss('data', checked)
@@ -801,7 +805,7 @@ export class Queue<Payload = unknown, Result = unknown> {
       ...(ownSettings && producers.markOf(ownSettings)),
     }
     if (type === undefined) return { text: dataText(checked, 'data', valueDialects.internal), marks }
-    if (declares) {
+    if (options?.declaresType !== false) {
       this.#declaringType ??= declareType(this.#parts.link.store, type)
       await this.#declaringType.catch((error: unknown) => {
         this.#declaringType = undefined
@@ -824,11 +828,11 @@ export class Queue<Payload = unknown, Result = unknown> {
         this.#room.places -= count
         return
       }
-      const jobs = await this.#intake.length({ signal })
+      const jobs = await this.#parts.link.intake.length({ signal })
       const free = this.#maxJobs - jobs
       if (free >= count) {
-        const places = Math.max(0, Math.floor(free * freeShare) - count)
-        this.#room = { places, untilMs: nowMs + countedForMs }
+        const places = Math.max(0, Math.floor(free * uncounted.share) - count)
+        this.#room = { places, untilMs: nowMs + uncounted.forMs }
         return
       }
       const message = `queue ${this.name} is full: ${jobs} jobs, and ${this.#maxJobs} are allowed`
@@ -837,11 +841,6 @@ export class Queue<Payload = unknown, Result = unknown> {
       if (signal?.aborted === true) throw abortedError(signal)
     }
   }
-}
-
-/** Lets the caller go on if `work` takes long, and rejects if it fails before then. */
-async function withinSecondConnection(world: World, work: Promise<void>): Promise<void> {
-  await Promise.race([work, settledWithin(world, work, secondConnectionMs)])
 }
 
 function heldKeyOf(options: HoldTarget): string {

@@ -42,7 +42,7 @@ export class Receiver<Payload> {
   readonly #world: World
   readonly #worker: JobWorker<Payload>
   #concurrency = 1
-  readonly #waiting: Deferred<ReceivedJob<Payload>>[] = []
+  readonly #callers: Deferred<ReceivedJob<Payload>>[] = []
   readonly #unrequested: ReceivedJob<Payload>[] = []
 
   constructor(world: World, work: (handler: JobHandler<Payload>) => JobWorker<Payload>) {
@@ -55,14 +55,16 @@ export class Receiver<Payload> {
     const at = this.#unrequested.findIndex((job) => ActiveDelivery.isHeld(job))
     if (at >= 0) return this.#unrequested.splice(at, 1)[0]
     const waiting = createDeferred<ReceivedJob<Payload>>()
-    this.#waiting.push(waiting)
-    const wanted = this.#waiting.length + this.#worker.active
+    this.#callers.push(waiting)
+    // The worker needs one slot for each waiting caller, and for each job that is not acknowledged yet.
+    const wanted = this.#callers.length + this.#worker.active
     if (wanted > this.#concurrency) this.#setConcurrency(wanted)
     try {
       const given = untilAborted(waiting.promise, signal)
       if (timeoutMs === undefined) return await given
       await settledWithin(this.#world, given, timeoutMs)
-      if (!this.#removeWaiter(waiting)) return await waiting.promise
+      const hasGotJob = !this.#removeWaiter(waiting)
+      if (hasGotJob) return await waiting.promise
       if (signal?.aborted === true) throw abortedError(signal)
       return undefined
     } finally {
@@ -76,8 +78,8 @@ export class Receiver<Payload> {
   }
 
   #removeWaiter(waiting: Deferred<ReceivedJob<Payload>>): boolean {
-    const at = this.#waiting.indexOf(waiting)
-    if (at >= 0) this.#waiting.splice(at, 1)
+    const at = this.#callers.indexOf(waiting)
+    if (at >= 0) this.#callers.splice(at, 1)
     return at >= 0
   }
 
@@ -101,19 +103,20 @@ export class Receiver<Payload> {
       },
       reject: (reason) => failWith(reject(reason)),
     } satisfies Pick<ReceivedJob, 'ack' | 'nack' | 'reject'>)
-    const first = this.#waiting.shift()
+    const first = this.#callers.shift()
     if (first === undefined) void this.#keepBriefly(received)
     else first.resolve(received)
     return await end.promise
   }
 
+  // Keeps a job whose caller has stopped waiting. If no other asks for it, its slot goes, and it returns to the queue.
   async #keepBriefly(job: ReceivedJob<Payload>): Promise<void> {
     this.#unrequested.push(job)
     await pause(this.#world, keptMs, job.signal)
     const at = this.#unrequested.indexOf(job)
     if (at < 0) return
     this.#unrequested.splice(at, 1)
-    this.#setConcurrency(Math.max(0, this.#waiting.length + this.#worker.active - 1))
+    this.#setConcurrency(Math.max(0, this.#callers.length + this.#worker.active - 1))
     await job.nack('nobody asked for it', { delay: 0, counts: false }).catch(() => {})
   }
 }

@@ -71,10 +71,7 @@ export interface RepeatedJob {
 }
 
 /** The header of the record in `repeats/ID`. The job's payload follows it. */
-interface RepeatHeader extends MissedRule {
-  readonly cron?: string | undefined
-  readonly timeZone?: string | undefined
-  readonly everyMs?: number | undefined
+interface RepeatHeader extends RepeatTimes, MissedRule {
   /** The last occurrence for which a job was added, or else the time when the repeat was set. */
   readonly lastMs: number
   readonly job: JobHeader
@@ -97,12 +94,14 @@ export type SeenRepeats = Map<ByteString, KeyValue>
 
 /** The wall clock is read at least this often, since it may be set. */
 const maxSleepMs = 1_000
+const recheckMs = 6 * settleMs
 /** Leaves room for `@<time>` in the id of a job. */
 const maxIdChars = 242
-/** Twice the largest `maxMissed`. Only an interval of milliseconds owes more, and those follow the new schedule. */
+/** The most overdue jobs that a redefinition adds: twice the largest `maxMissed`. The rest follow the new schedule. */
 const maxOverdue = 1_000
 
-/** Stores a repeat. If its times are unchanged, a job that was due meanwhile still comes. Throws `invalid-argument`. */
+// Stores a repeat. If its times are unchanged, a job that was due meanwhile still comes. With `declaredBy`, the
+// process also declares it, and can put its own definition back in place of another. Throws `invalid-argument`.
 export async function setRepeat(
   store: Store,
   key: ByteString,
@@ -110,25 +109,31 @@ export async function setRepeat(
   job: JobHeader,
   body: string,
   options?: CallOptions,
-  code?: { readonly declarer: () => Declarer; readonly nowMs: () => number },
+  declaredBy?: { readonly declarer: () => Declarer; readonly nowMs: () => number },
 ): Promise<void> {
   const times = { ...repeatTimes(option), ...missedRule(option) }
   const { key: jobKey, priority, attemptsMax, backoff } = job
-  const declared = code && textHash(exactJson({ ...times, jobKey, priority, attemptsMax, backoff, body }))
+  const declared =
+    declaredBy && textHash(exactJson({ ...times, jobKey, priority, attemptsMax, backoff, body }))
   const put = (known: KeyValue | undefined, nowMs: number) => {
     const before = known && headerOf<RepeatHeader>(known.value)
-    const isSame =
+    const hasSameTimes =
       before?.cron === times.cron && before?.timeZone === times.timeZone && before?.everyMs === times.everyMs
-    const header: RepeatHeader = { ...times, lastMs: isSame && before ? before.lastMs : nowMs, job, declared }
+    const header: RepeatHeader = {
+      ...times,
+      lastMs: hasSameTimes && before ? before.lastMs : nowMs,
+      job,
+      declared,
+    }
     return { op: 'put', key, value: encodeRecord(header, body) } as const
   }
   await compareAndWrite(store, key, (known) => ({ write: put(known, job.atMs), result: undefined }), options)
-  if (code === undefined || declared === undefined) return
+  if (declaredBy === undefined || declared === undefined) return
   const definition = { name: nameOfSegment(lastSegment(key)), times: repeatText(times), hash: declared }
-  code.declarer().declare(definition, (hash) =>
+  declaredBy.declarer().declare(definition, (hash) =>
     compareAndWrite(store, key, (known) => {
       const isSameDefinition = known !== undefined && headerOf<RepeatHeader>(known.value).declared === hash
-      return { write: isSameDefinition ? put(known, code.nowMs()) : undefined, result: undefined }
+      return { write: isSameDefinition ? put(known, declaredBy.nowMs()) : undefined, result: undefined }
     }),
   )
 }
@@ -175,12 +180,11 @@ export async function stuckRepeats(
   return stuckSchedules(repeatSchedules(keys, settled, kvs, isServed), nowMs)
 }
 
-/** Throws `invalid-argument`. */
 export function checkRepeatId(id: string): void {
   shortText('id', checkedName('id', id), maxIdChars)
 }
 
-/** Throws `invalid-argument`. */
+/** Checks a schedule's options. Throws `invalid-argument`. */
 export function repeatTimes({ cron, timeZone, every }: RepeatOption): RepeatTimes {
   if ((cron === undefined) === (every === undefined))
     throw invalidArgument('cron', cron, 'set if `every` is not, and omitted if it is')
@@ -197,6 +201,7 @@ export class Repeats {
   readonly #signal: AbortSignal
   readonly #adding: Chore
   readonly #known = new Map<ByteString, KnownRepeat>()
+  /** Unlike `#known`, this keeps repeats that vanish without a delete event, as after the store has lost data. */
   readonly #seen: SeenRepeats | undefined
   readonly #restoring: Chore
   readonly #checking: Chore
@@ -228,9 +233,8 @@ export class Repeats {
     const onState = (state: RangeState): void => this.#onRepeatsChanged(state)
     while (!signal.aborted) {
       await followRange({ store, world, range, signal, onState }).catch(async (error: unknown) => {
-        await loopFailed(world, signal, 'could not watch repeating jobs; retrying', error, {
-          queue: keys.name,
-        })
+        const message = 'could not watch repeating jobs; retrying'
+        await loopFailed(world, signal, message, error, { queue: keys.name })
         await pause(world, maxSleepMs, signal)
       })
     }
@@ -273,7 +277,7 @@ export class Repeats {
   /** Logs stale repeats. Workers do this, because the process that set a repeat may be gone. */
   async #logUndeclared(): Promise<void> {
     const { world } = this.#link
-    this.#checkAtMs = world.clock.monotonicMs() + 6 * settleMs
+    this.#checkAtMs = world.clock.monotonicMs() + recheckMs
     const repeats = [...this.#known.values()].map(({ kv }) => kv)
     const found = await stuckRepeats(this.#link, repeats, true, { signal: this.#signal })
     for (const each of found) if (!this.#logged.has(each.subject)) logStuck(world, each)
@@ -313,11 +317,11 @@ async function addOccurrence(
   const { atMs, isSkipped } = dueOccurrence(times, header, header.lastMs, nowMs)
   const id = lastSegment(key) + encodeURIComponent(`@${atMs}`)
   const body = jobBody({ ...header.job, atMs: nowMs }, textFromBytes(data))
-  const { job, then } = additionOf(keys, id, body, nowMs, true)
+  const { job, writes } = additionOf(keys, id, body, nowMs, true)
   const compare = [writtenAt(key, modRevision)]
   const advance = { op: 'put', key, value: encodeRecord({ ...header, lastMs: atMs }, data) } as const
   const commands = [{ queue, type: 'add', jobs: [job] } as const]
-  const add = () => link.run({ commands, txn: { compare, then: [...then, advance] } }, call)
+  const add = () => link.run({ commands, txn: { compare, then: [...writes, advance] } }, call)
   // If the occurrence is skipped, or its id is taken, only the schedule advances.
   if (isSkipped || (await add()).refused === 'job') await store.txn({ compare, then: [advance] }, call)
 }

@@ -18,6 +18,7 @@ export class SilentJobs {
     membershipEnded.addEventListener('abort', () => this.check(new Set()), { once: true })
   }
 
+  /** Runs at each status poll. It starts the clock of a job that has none, and a sign of life clears that clock. */
   check(running: ReadonlySet<Claim>, isWaiting?: (claim: Claim) => boolean): void {
     const nowMs = this.#link.world.clock.monotonicMs()
     for (const [claim, report] of this.#reports)

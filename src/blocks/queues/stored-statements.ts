@@ -22,6 +22,7 @@ import { limitsFrom, type QueueSettings, type StatedSettings, statedLimits } fro
 interface StatementRecord {
   readonly program: string
   readonly stated?: StatedSettings | undefined
+  /** An older worker stores all settings instead, with their defaults. */
   readonly settings?: QueueSettings | undefined
   /** See {@link CoStatement}. */
   readonly workflow?: object | undefined
@@ -97,17 +98,19 @@ export async function readStatements(link: QueueLink, call: CallOptions) {
   return { status, statements: statementsIn(link.keys, kvs) }
 }
 
-/** Returns the change that gives the queue the stated limits, if it lacks them. Others stay unless `mayLift`. */
+/** Returns the change that gives the queue the stated limits, if it lacks them. Other limits stay, unless `mayLift`. */
 export function limitsChange(
   status: QueueStatus,
   stated: StatedSettings,
   mayLift: (name: string) => boolean = () => false,
 ): QueueChange | undefined {
-  const others = Object.entries(statedLimits(limitsInCode(status))).filter(([name]) => !mayLift(name))
-  const inCode = limitsFrom({ ...Object.fromEntries(others), ...stated })
+  const keptLimits = Object.entries(statedLimits(limitsInCode(status))).filter(([name]) => !mayLift(name))
+  const inCode = limitsFrom({ ...Object.fromEntries(keptLimits), ...stated })
   const { limits = {}, meta } = configuration(inCode, status.meta)
-  const isRecorded = Object.entries(meta ?? {}).every(([name, text]) => (status.meta[name] ?? null) === text)
-  return isRecorded && isSame(limits, status.limits) ? undefined : { limits, meta }
+  const isMetaCurrent = Object.entries(meta ?? {}).every(
+    ([name, text]) => (status.meta[name] ?? null) === text,
+  )
+  return isMetaCurrent && isSame(limits, status.limits) ? undefined : { limits, meta }
 }
 
 function isSame(a: QueueLimits, b: QueueLimits): boolean {

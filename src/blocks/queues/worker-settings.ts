@@ -1,3 +1,6 @@
+// A worker's view of its queue's settings. Each process stores the options that it has set as a statement (see
+// `stored-statements.ts`). This merges the statements, writes the resulting limits to the job store, and lifts a
+// limit that no process states any more. A statement of kind `left` outlasts its producer until its jobs have ended.
 import { deleteKey, writtenAt } from '../../core/block/key-operations.ts'
 import { conflictAfterMs, conflictFinding, type OptionConflict } from '../../core/block/stated-options.ts'
 import { commandLine, reportStuck } from '../../core/block/stuck-work.ts'
@@ -18,8 +21,6 @@ const orderOption = 'perKey.concurrency'
 /** The states in the order in which a job passes them, so that a search misses no job that moves on. */
 const searchedStates = ['blocked', 'delayed', 'waiting', 'active', 'delayed'] as const
 
-// A worker's view of its queue's settings. Each process stores the options that it has set as a statement (see
-// `stored-statements.ts`). This merges the statements, and writes the resulting limits to the job store.
 export class WorkerSettings {
   /** The merged options of all processes. `current` has the defaults filled in. */
   stated: StatedSettings
@@ -31,10 +32,10 @@ export class WorkerSettings {
   #conflict: { readonly sinceMs: number; report?: AbortController } | undefined
   /** The options that no process states any more. Other limits may come from a BullMQ client, and must stay. */
   readonly #withdrawn = new Set<string>()
-  /** How many jobs had been added when the last process that orders jobs by key left. It may only be restarting. */
+  // The queue's total of added jobs when the last process that orders jobs by key left. Those jobs keep their order.
   #orderedJobs: number | undefined
   /** For each statement whose producers have left, by its key: an unfinished job that was added under it. */
-  readonly #witnesses = new Map<string, string>()
+  readonly #lastFoundJobs = new Map<string, string>()
   #applying: Chore | undefined
 
   constructor(link: QueueLink, own: StatedSettings, program: string) {
@@ -109,7 +110,7 @@ export class WorkerSettings {
     const isRunning = ({ kv, untilMs }: StoredStatement): boolean =>
       nowMs < untilMs || statements.some((other) => other.kv.key.startsWith(`${kv.key}/`))
     return statements.filter(
-      (each) => each.kind === 'left' && (isCovered(each, statements) || !isRunning(each)),
+      (each) => each.kind === 'left' && (isStatedByWorkers(each, statements) || !isRunning(each)),
     )
   }
 
@@ -119,12 +120,12 @@ export class WorkerSettings {
     let { status, statements } = await readStatements(link, call)
     for (const obsolete of this.#obsolete(statements)) {
       const { key, modRevision } = obsolete.kv
-      if (!isCovered(obsolete, statements) && (await this.#hasJobsOf(key, call))) continue
+      if (!isStatedByWorkers(obsolete, statements) && (await this.#hasJobsOf(key, call))) continue
       await link.store.txn({ compare: [writtenAt(key, modRevision)], then: [deleteKey(key)] }, call)
       ;({ status, statements } = await readStatements(link, call))
     }
     const { stated } = mergedSettings(statements)
-    // Only a join adopts this reading. Later ones could overtake the watch.
+    // Only a join, which passes `mayLift`, adopts this reading. A later one could overtake the watch.
     if (mayLift !== undefined) this.#merge(statements)
     const lifted = [...this.#withdrawn].filter((name) => name !== orderOption || !this.#keepsOrder(status))
     const change = limitsChange(status, stated, mayLift ?? ((name) => lifted.includes(name)))
@@ -137,9 +138,8 @@ export class WorkerSettings {
     const { limits, totals, counts, retrying } = status
     this.#orderedJobs ??= totals.added
     const hasBacklog = counts.waiting + counts.active + retrying.delayed > 0
-    return (
-      limits.perKey?.concurrency === 1 && hasBacklog && totals.added - openJobsIn(status) < this.#orderedJobs
-    )
+    const endedJobs = totals.added - openJobsIn(status)
+    return limits.perKey?.concurrency === 1 && hasBacklog && endedJobs < this.#orderedJobs
   }
 
   /** Whether an unfinished job was added under this statement. Later calls first read the job that was found. */
@@ -147,23 +147,23 @@ export class WorkerSettings {
     const link = this.#link
     const isAddedUnderIt = (job: StoredJob | undefined): boolean =>
       job !== undefined && !hasEnded(job) && String(headerIn(job.body).statedBy) === lastSegment(key)
-    const witness = this.#witnesses.get(key)
-    if (witness !== undefined && isAddedUnderIt(await link.get(witness, call))) return true
+    const lastFound = this.#lastFoundJobs.get(key)
+    if (lastFound !== undefined && isAddedUnderIt(await link.get(lastFound, call))) return true
     await emptyInbox(link, call)
     for (const state of searchedStates)
       for await (const jobs of link.pages({ state, limit: 500, isDescending: true }, call)) {
         const found = jobs.find(isAddedUnderIt)
         if (found === undefined) continue
-        this.#witnesses.set(key, found.id)
+        this.#lastFoundJobs.set(key, found.id)
         return true
       }
-    this.#witnesses.delete(key)
+    this.#lastFoundJobs.delete(key)
     return false
   }
 }
 
 /** Whether workers state all of this statement's options. A deploy of the workers then decides about them. */
-function isCovered({ options }: StoredStatement, statements: readonly StoredStatement[]): boolean {
+function isStatedByWorkers({ options }: StoredStatement, statements: readonly StoredStatement[]): boolean {
   return Object.keys(options).every((name) =>
     statements.some((each) => each.kind === 'worker' && name in each.options),
   )

@@ -102,7 +102,7 @@ export class JobWorker<Payload = unknown> {
     this.#settings = settings
     this.#options = options
     this.#concurrency = options.concurrency
-    // To size claims is to choose the prefetch by the handlers' speed. A crash costs prefetched jobs an attempt too.
+    // To size claims is to choose the prefetch by the handlers' speed. A crash costs each prefetched job an attempt.
     const maySizeClaims = (): boolean => settings.current.attempts > 1 && !hasLimits(settings.current)
     const sizesClaims = options.sizesClaims === true && maySizeClaims()
     const recordsLastStarts = sizesClaims || options.prefetch > 0
@@ -203,10 +203,7 @@ export class JobWorker<Payload = unknown> {
 
   /** Stops without waiting for the running jobs. `althing.close()` calls this for you. */
   [interrupt](): Promise<void> {
-    return keepingAlive(
-      this.#link.world,
-      this.#loop.close().then(() => this.closed),
-    )
+    return keepingAlive(this.#link.world, this.#loop.close())
   }
 
   /** Calls `drain()` at the end of an `await using` block. */
@@ -221,7 +218,7 @@ export class JobWorker<Payload = unknown> {
     if (!this.#isDraining) this.#loop.setConcurrency(concurrency === 0 ? 0 : concurrency + lentSlots)
   }
 
-  /** Tells a budget how this job may wait for it. */
+  /** Tells a budget, a limit on shared spending, how this job may wait for it. */
   readonly #waitOf: WaitOf = (claim, delivery) => {
     if (this.#options.batches !== undefined) return undefined
     const load = () => ({ concurrency: this.#concurrency, running: this.active })

@@ -54,6 +54,7 @@ class LazyJobs implements MigratingJobs {
     const run = (): ReturnType<JobStore['run']> => this.#use(call, (jobs) => jobs.run(steps, call))
     const areMigrated = steps.every(({ commands }) => commands.every(({ queue }) => this.#isMigrated(queue)))
     const running = areMigrated ? run() : this.#ensureAllMigrated(steps, call).then(run)
+    // Only a serverless client has shifts. It must tell the user's `wake` hook when jobs become due.
     if (this.#world.shifts === undefined) return running
     return running.then((replies) => {
       noteDueJobs(this.#world, steps, replies)
@@ -101,6 +102,7 @@ class LazyJobs implements MigratingJobs {
   }
 
   async migrate(queue: string, call?: CallOptions): Promise<void> {
+    // The migration gets a view of the same job store that does not migrate, or its calls would wait for themselves.
     const direct = new LazyJobs(this.#store, this.#world)
     direct.#jobs = await this.#use(call, (jobs) => Promise.resolve(jobs))
     await this.#migration?.(direct, queue, call)
@@ -119,6 +121,7 @@ class LazyJobs implements MigratingJobs {
   async #ensureMigrated(queue: string, call?: CallOptions): Promise<void> {
     if (this.#isMigrated(queue)) return
     await this.migrate(queue, call).catch((error: unknown) => {
+      // Without permission or room to migrate, go on. A worker completes the migration later.
       if (!isLeftToWorker(error)) throw isAlthingError(error) ? withOutcome(error, 'none') : error
       this.#markMigrated(queue)
     })

@@ -1,18 +1,19 @@
+// Copies a queue from one job store to another: for a migration between engines, or from store keys to tables.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import type {
   JobCommand,
+  JobQuery,
   JobStore,
   JobToAdd,
   StoredJob,
-  StoredState,
 } from '../../../core/contracts/job-store.ts'
-import type { Operation } from '../../../core/contracts/store.ts'
+import type { CallOptions, Operation } from '../../../core/contracts/store.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
 import { modelKinds, prefixOf } from '../model/layout.ts'
 
 export type JobReads = Pick<JobStore, 'get' | 'list' | 'status'>
 
-const maxPage = 500
+export const maxPage = 500
 const addLimits = { bytesMax: 256 * 1024 }
 
 /** Yields the commands that rebuild a queue in another job store. An unchanged queue gives the same commands. */
@@ -25,30 +26,27 @@ export async function* copyOfQueue(from: JobReads, queue: string): AsyncGenerato
       yield { queue, type: 'add', jobs: chunk.map((job) => copyOf(job, nowMs)) }
   }
   for (const state of ['completed', 'cancelled', 'dead'] as const)
-    for await (const page of pagesOf(from, queue, state)) yield* adding(page)
+    for await (const page of pagesOf(from, queue, { state, limit: maxPage })) yield* adding(page)
   // Unfinished jobs share one order, whatever their state and priority.
   const orders = new Map<string, number>()
   for (const state of ['active', 'waiting', 'delayed', 'blocked'] as const)
-    for await (const page of pagesOf(from, queue, state))
+    for await (const page of pagesOf(from, queue, { state, limit: maxPage }))
       for (const { id, order } of page) orders.set(id, order)
   const ids = [...orders].sort((a, b) => a[1] - b[1]).map(([id]) => id)
   for (let at = 0; at < ids.length; at += maxPage)
     yield* adding(await from.get(queue, ids.slice(at, at + maxPage)))
 }
 
-export async function* pagesOf(
-  jobs: JobReads,
-  queue: string,
-  state: StoredState,
-): AsyncGenerator<readonly StoredJob[]> {
-  let cursor: string | undefined
+export async function* pagesOf(jobs: JobReads, queue: string, query: JobQuery, call?: CallOptions) {
+  let { cursor } = query
   do {
-    const page = await jobs.list(queue, { state, limit: maxPage, cursor })
+    const page = await jobs.list(queue, { ...query, cursor }, call)
     yield page.jobs
     cursor = page.cursor
   } while (cursor !== undefined)
 }
 
+/** Returns the writes that delete a queue's jobs from store keys, where engines without a job store keep them. */
 export function deleteModelKeys(queue: string): Operation[] {
   return [...modelKinds, 'news/', 'turns/'].map((kind) => ({
     op: 'delete',

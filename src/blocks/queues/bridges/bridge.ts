@@ -20,7 +20,7 @@ export interface BridgeOptions {
   readonly signal?: AbortSignal
 }
 
-const backoff = { minMs: 100, maxMs: 5_000 }
+const forever = { timeoutMs: Infinity, backoff: { minMs: 100, maxMs: 5_000 } }
 /** When a bridge closes, the messages in flight have this long to arrive. */
 const graceMs = 5_000
 
@@ -67,15 +67,13 @@ export class Bridge {
   async #move(to: BridgeEnd, message: BridgedMessage, lost: AbortSignal): Promise<void> {
     const mayRepeat = (error: unknown): boolean => {
       if (isRefused(error) || lost.aborted) return false
-      if (!this.#isStuck)
-        logUserError(this.#world, 'warn', 'a queue bridge could not deliver a message; retrying', error, {
-          id: message.id,
-        })
+      const warning = 'a queue bridge could not deliver a message; retrying'
+      if (!this.#isStuck) logUserError(this.#world, 'warn', warning, error, { id: message.id })
       this.#isStuck = true
       return true
     }
     const { signal } = this.#closing
-    await retry(this.#world, () => to.send(message), { timeoutMs: Infinity, backoff, mayRepeat, signal })
+    await retry(this.#world, () => to.send(message), { ...forever, mayRepeat, signal })
     this.#isStuck = false
     this.#moved += 1
   }
@@ -114,10 +112,5 @@ async function connected(
     world.logger.log('warn', message, { error: error.message })
     return true
   }
-  return await retry(world, () => place.connect(world, role), {
-    timeoutMs: Infinity,
-    backoff,
-    mayRepeat,
-    signal,
-  })
+  return await retry(world, () => place.connect(world, role), { ...forever, mayRepeat, signal })
 }

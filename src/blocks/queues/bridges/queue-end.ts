@@ -35,10 +35,8 @@ export class QueueEnd implements BridgeEnd {
     const { traceparent, contentType, headers } = header
     const messageOptions = { subject, type, version, source, correlationId, priority, ttl }
     // The id makes the queue ignore a message that it has already got.
-    await this.#queue.add(
-      data as never,
-      relayed({ ...messageOptions, traceparent, contentType, headers, id }),
-    )
+    const options = relayed({ ...messageOptions, traceparent, contentType, headers, id })
+    await this.#queue.add(data as never, options)
   }
 
   async receive(take: Take, { concurrency, signal }: BridgeReceiveOptions): Promise<void> {

@@ -52,9 +52,8 @@ export class Chore {
         await this.#work()
       } catch (error) {
         if (this.#signal.aborted || isAlthingError(error, 'closed')) break
-        await loopFailed(world, this.#signal, 'background maintenance of a queue failed; retrying', error, {
-          queue: keys.name,
-        })
+        const message = 'background maintenance of a queue failed; retrying'
+        await loopFailed(world, this.#signal, message, error, { queue: keys.name })
         this.#isDue = true
         await pause(world, retryMs, this.#signal)
       }

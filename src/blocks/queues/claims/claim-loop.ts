@@ -62,8 +62,9 @@ export class ClaimLoop {
 
   constructor(options: ClaimLoopOptions) {
     const { link, concurrency, prefetch, sizesClaims, work } = options
+    // Only a serverless client has shifts.
     const { shifts } = link.world
-    const giveBack = (job: StoredJob, hasStarted?: boolean) => this.#reconciler.giveBack(job, hasStarted)
+    const giveBack = (job: StoredJob) => this.#reconciler.giveBack(job)
     const wake = (): void => this.#fetcher.wake()
     this.link = link
     this.closing = this.#closer.signal
@@ -75,7 +76,7 @@ export class ClaimLoop {
       concurrency,
       member: () => this.#fetcher.member,
       work,
-      giveBack,
+      giveBackStarted: (job) => this.#reconciler.giveBack(job, { hasStarted: true }),
       onFree: () => this.#fetcher.slotFreed(),
       onUnblocked: wake,
     })
@@ -128,6 +129,7 @@ export class ClaimLoop {
       let delayMs = retryDelayMs
       try {
         const lease = await keeper.keep(outlastingTtlMs(this.link.world, ttlMs, isTtlGiven), { signal })
+        // `#serve` fires `leaving` when it returns, which stops the membership's background work.
         const leaving = new AbortController()
         await withAnySignal([signal, lease.lost, leaving.signal], (any) => this.#serve(lease, any, leaving))
       } catch (error) {
@@ -155,21 +157,21 @@ export class ClaimLoop {
       signal.addEventListener('abort', () => this.#abandonJobs(signal.reason), { once: true })
       batcher.claimers.add(fetcher)
       // With a backlog, claim first: the subscriptions and background work below would delay the first job.
-      const sizesClaims = this.#buffer.sizer !== undefined
-      if (sizesClaims && statusAtJoin.counts.waiting > 0) {
+      const choosesPrefetch = this.#buffer.sizer !== undefined
+      if (choosesPrefetch && statusAtJoin.counts.waiting > 0) {
         fetcher.wakeups = undefined
-        fetcher.claimAfter(0)
+        fetcher.claimNow()
         await batcher.sent()
         if (signal.aborted) return
       }
       this.#options.onServe?.(member)
       const wakeups = new Wakeups(this.link, member, {
         wake: () => fetcher.wake(),
-        checkForLoss: (isUnlikely) => this.#reconciler.requestCheck(isUnlikely),
+        checkForLoss: (isLossUnlikely) => this.#reconciler.requestCheck({ isLossUnlikely }),
       })
       fetcher.wakeups = wakeups
       this.shift?.joining?.resolve(member)
-      fetcher.claimAfter(0)
+      fetcher.claimNow()
       await member.serve(
         (status) => this.#onStatus(status, member, wakeups),
         (countBefore) => wakeups.membersChanged(countBefore),
@@ -182,33 +184,37 @@ export class ClaimLoop {
     }
   }
 
-  /** The periodic status is the safety net for notices that did not arrive. */
+  /** Makes up for notices that did not arrive. The periodic status shows whether jobs wait, or were taken away. */
   #onStatus(status: QueueStatus, member: Membership, wakeups: Wakeups): void {
     const heldJobs = this.slots.running.size + this.#buffer.claims.length
+    // A worker that gets all of the queue's notices would have heard of a loss.
     const mayHaveLostJobs = !wakeups.hearsAll && (status.workers[member.name] ?? 0) < heldJobs
-    if (this.#reconciler.isInDoubt && member.name in status.workers) this.#reconciler.requestCheck()
+    const mayHaveUnknownJobs = this.#reconciler.isInDoubt && member.name in status.workers
+    if (mayHaveUnknownJobs) this.#reconciler.requestCheck()
     // A loss is unlikely, because a status that is older than the last claim also shows too few jobs.
-    else if (mayHaveLostJobs) this.#reconciler.requestCheck(true)
+    else if (mayHaveLostJobs) this.#reconciler.requestCheck({ isLossUnlikely: true })
     if (status.counts.waiting + status.counts.delayed > 0) wakeups.checkForWork()
     this.#options.onStatus?.(status, member)
   }
 
+  /** Returns the worker's jobs to the queue (`takeBack`), and releases its lease. */
   async #leave(member: Membership): Promise<void> {
     const hasJobs = this.slots.unfinished.size > 0
     // Wait for the claim in flight, and then for the request that returns its jobs.
     await this.link.batcher.sent()
     await this.link.batcher.sent()
     if (this.#reconciler.isInDoubt) await this.#reconciler.check(member).catch(() => {})
-    // Once the lease is gone, another worker would take the jobs back, and count that as a crash.
+    // A closing worker returns its jobs first. Without its lease, another worker would count them as lost in a crash.
     if (hasJobs && this.closing.aborted)
       await settledWithin(this.link.world, member.takeBack(member.name), returnTimeoutMs)
     await member.lease.release()
+    // This catches the jobs that remain after a timeout, or after a lost lease.
     if (hasJobs) await member.takeBack(member.name)
   }
 
   #abandonJobs(reason: unknown): void {
     this.#fetcher.member = undefined
-    this.#fetcher.claimAfter(undefined)
+    this.#fetcher.setAlarm(undefined)
     this.#buffer.abandon()
     this.slots.abortAll(reason)
   }

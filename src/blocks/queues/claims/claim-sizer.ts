@@ -47,6 +47,7 @@ export class ClaimSizer {
   /** Returns how many jobs to prefetch: none unless a job has just finished, since the next ones may be slow. */
   prefetch(concurrency: number): number {
     if (this.#jobs < minJobs || this.#clock.monotonicMs() - this.#finishedAtMs > maxBufferedMs) return 0
+    // At the sampled speed, this many jobs start within `plannedMs`.
     const startable = Math.floor(this.#jobs * Math.min(maxGrowth, plannedMs / this.#busyMs))
     return Math.max(0, Math.min(maxPrefetch, startable - concurrency))
   }

@@ -1,3 +1,5 @@
+// A `Claim` is a worker's hold on one delivery of a job: the time from the claim until the job's outcome is stored.
+// It writes the job's changes in order. After the delivery has ended, writes reject with `stale-token`.
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { staleToken } from '../../../core/contracts/fenced-txn.ts'
@@ -25,8 +27,6 @@ export interface ClaimOwner {
 const endTimeoutMs = 60_000
 const endBackoff = { minMs: 50, maxMs: 2_000 }
 
-// A worker's hold on one delivery of a job: the time from the claim until the job's outcome is stored. It writes the
-// job's changes in order. After the delivery has ended, writes reject with `stale-token`.
 export class Claim {
   /** The job as this process last saw it. */
   job: ClaimedJob
@@ -57,7 +57,7 @@ export class Claim {
     return this.lost.fired === undefined && this.#owner.hasLeaseOf(this)
   }
 
-  /** Updates the job and keeps it active. Returns false if a condition of `txn` fails. */
+  /** Updates the job and keeps it active. Returns false if one of the update's conditions on store keys fails. */
   change(decide: Decide): Promise<boolean> {
     this.silentSinceMs = undefined
     const changed = this.#lastChange?.then(() => this.#write(decide)) ?? this.#write(decide)
@@ -66,9 +66,8 @@ export class Claim {
   }
 
   /**
-   * Stores the outcome of this attempt, retrying while the store is unavailable or full. The job's
-   * concurrency slot is freed at once, so the same request can fetch the next job. Returns false if a
-   * condition of `txn` fails.
+   * Stores the outcome of this attempt, retrying while the store is unavailable or full. The job's slot is freed at
+   * once, so the same request can fetch the next job. Returns false as {@link change} does.
    */
   async end(decide: Decide): Promise<boolean> {
     if (this.#lastChange !== undefined) await this.#lastChange
@@ -99,13 +98,16 @@ export class Claim {
     return isTransient && !isStoreFull(error) && !this.#owner.closing.aborted
   }
 
+  /** Writes the update that `decide` computes. If the job has changed meanwhile, it reads it and decides again. */
   async #write(decide: Decide): Promise<boolean> {
     const { link } = this.#owner
     while (!this.isOver) {
       const decided = decide(this.job)
+      // Await only a promise, so that a plain update joins the request that is being gathered.
       const update = 'change' in decided ? decided : await decided
       const version = await link.update(update)
-      if (version === 'compare') return false
+      const hasConditionFailed = version === 'compare'
+      if (hasConditionFailed) return false
       if (version !== undefined) {
         this.#applyLocally(update.change, version)
         return true

@@ -1,6 +1,8 @@
 // Decides when a worker claims jobs and how many, and puts the claimed jobs into its buffer. It sends nothing itself:
-// the batcher asks it for a claim before each request. An idle worker claims again after a notice from the engine
-// (see `wakeups.ts`), or when its alarm rings: a timer for the next delayed job, or for a retry after a failure.
+// the batcher calls `nextClaim` before each request, and `claimed` with the reply.
+//
+// An idle worker claims again when its alarm rings, which is a timer for the next delayed job or for a retry after a
+// failure. It also claims after an offer, which is the engine's notice of new jobs to one idle worker (`wakeups.ts`).
 import { microtask } from '../../../core/base/microtask.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { forUpkeep } from '../../../core/contracts/beat.ts'
@@ -50,6 +52,7 @@ export class JobFetcher implements Claimer {
   /** How many claims in a row have shared their request with an add. */
   #claimsWithAdds = 0
   #isRateLimited = false
+  /** False from a claim until something suggests that another claim would find jobs. */
   #mayFindJobs = true
   /** The error of the last claim, while the worker backs off. */
   #failure: { readonly error: unknown } | undefined
@@ -66,6 +69,7 @@ export class JobFetcher implements Claimer {
     this.#hooks = hooks
   }
 
+  /** Returns a claim if the worker has room, and jobs may be waiting or are added by the same request. */
   nextClaim(addsJobs: boolean): JobCommand | undefined {
     const { member, wakeups } = this
     if (this.#failure !== undefined || member?.lease.isValid !== true) return undefined
@@ -89,20 +93,30 @@ export class JobFetcher implements Claimer {
   claimed(reply: ClaimReply): void {
     // Holds are stored in the queue's metadata, so a queue without any has no hold.
     if (reply.hasNoMeta) this.#link.holds.foundNone(this.#requestedAtMs)
-    const { clock, timers, shifts } = this.#link.world
+    const { clock, shifts } = this.#link.world
     const isServerless = shifts !== undefined
     if (isServerless) {
       this.#nextClaimAtMs = clock.monotonicMs() + (reply.retryAfterMs ?? Infinity)
-      // The call of `work()` is ending, so these jobs go back. It may not poll again, so report them as due.
-      if (reply.jobs.length > 0 && shifts.isShort) shifts.due(0)
+      // If the call of `work()` is ending, these jobs go back to the queue. Report them as due, so that another call
+      // comes.
+      const isWorkCallEnding = shifts.isShort
+      if (isWorkCallEnding && reply.jobs.length > 0) shifts.due(0)
     }
     this.#addToBuffer(reply)
     this.#isRateLimited = reply.isRated
     const isShort = reply.jobs.length < this.#requestedJobs
     this.isCaughtUp = isShort
     this.wakeups?.claimed(reply)
-    this.claimAfter(isShort ? this.#nextAlarmMs(reply) : 0)
+    // After a full claim, more jobs may be waiting.
+    const nextClaimMs = isShort ? this.#nextAlarmMs(reply) : 0
+    if (nextClaimMs === 0) this.claimNow()
+    else this.setAlarm(nextClaimMs)
     this.#hasAlarmRung = false
+    this.#startJobsSoon(reply, isShort)
+  }
+
+  #startJobsSoon(reply: ClaimReply, isShort: boolean): void {
+    const { timers } = this.#link.world
     const startJobs = (): void => {
       this.#slots.fill()
       this.#slots.returnExcess()
@@ -111,7 +125,7 @@ export class JobFetcher implements Claimer {
     }
     const isAddExpected = isShort && this.#claimsWithAdds >= addLoopThreshold
     const isSecondHalfDue = !isShort && this.#buffer.prefetch > maxWholePrefetch
-    // Let the next request leave in the first of two turns, so that the store works on it while the handlers run.
+    // Another request is about to follow. Wait two turns of the event loop, so that it leaves before the handlers run.
     if ((isAddExpected || isSecondHalfDue) && this.#slots.room > 0)
       timers.immediate(() => timers.immediate(startJobs))
     // Callers whose writes shared this request get their replies before a handler can block the thread.
@@ -119,10 +133,11 @@ export class JobFetcher implements Claimer {
   }
 
   claimFailed(error: unknown): void {
-    if (!isAlthingError(error) || error.outcome !== 'none') this.#reconciler.doubt()
+    const mayHaveClaimed = !isAlthingError(error) || error.outcome !== 'none'
+    if (mayHaveClaimed) this.#reconciler.doubt()
     if (isAlthingError(error, 'closed')) return
     this.#failure = { error }
-    this.claimAfter(retryDelayMs + reportFetchFailure(this.#link, error))
+    this.setAlarm(retryDelayMs + reportFetchFailure(this.#link, error))
     microtask(() => this.#hooks.onError?.(error))
   }
 
@@ -133,25 +148,28 @@ export class JobFetcher implements Claimer {
       this.#link.batcher.schedule()
   }
 
-  /** Claims a replacement for a job that has ended. */
+  // Claims a replacement for a job that has ended. A worker that gets all notices also keeps its status polls frequent.
   slotFreed(): void {
     if (this.member !== undefined && this.wakeups?.hearsAll === true) this.member.isActive = true
     this.wake()
   }
 
-  /** Replaces the alarm. A delay of 0 ends a backoff and claims at once, and `undefined` only cancels the alarm. */
-  claimAfter(delayMs: number | undefined): void {
+  /** Replaces the alarm. `undefined` only cancels it. */
+  setAlarm(delayMs: number | undefined): void {
     this.#alarm?.cancel()
     if (delayMs === undefined || this.member === undefined) return
-    if (delayMs > 0) {
-      this.#alarm = forUpkeep(this.#link.world, delayMs).timers.after(Math.min(delayMs, maxAlarmMs), () => {
-        this.#hasAlarmRung = true
-        // If the worker was paused meanwhile, it passes the due job on to another.
-        this.wakeups?.checkForWork()
-        this.claimAfter(0)
-      })
-      return
-    }
+    this.#alarm = forUpkeep(this.#link.world, delayMs).timers.after(Math.min(delayMs, maxAlarmMs), () => {
+      this.#hasAlarmRung = true
+      // If the worker was paused meanwhile, it passes the due job on to another.
+      this.wakeups?.checkForWork()
+      this.claimNow()
+    })
+  }
+
+  /** Cancels the alarm, ends a backoff, and schedules a claim. */
+  claimNow(): void {
+    this.#alarm?.cancel()
+    if (this.member === undefined) return
     this.#failure = undefined
     this.wake()
   }
@@ -194,6 +212,7 @@ export class JobFetcher implements Claimer {
   // would wake all workers.
   #nextAlarmMs({ jobs, idle, retryAfterMs }: ClaimReply): number | undefined {
     const wasFalseAlarm = this.#hasAlarmRung && jobs.length === 0
+    // `listed` means that the worker is on the engine's idle list, but is not its newest entry.
     const isSpareWorker = idle === 'listed' && !this.wakeups?.hearsAll
     return wasFalseAlarm && isSpareWorker && retryAfterMs !== 0 ? undefined : retryAfterMs
   }

@@ -1,3 +1,5 @@
+// Runs a worker's jobs. The worker has `concurrency` slots, and starts the next claimed job from its prefetch buffer
+// whenever one is free. `world.shifts` exists only in a serverless client, which works during calls of `work()`.
 import { detached } from '../../../core/base/async-context.ts'
 import { untilRoom } from '../../../core/block/insist.ts'
 import { nameOfSegment } from '../../../core/block/names.ts'
@@ -12,7 +14,8 @@ interface SlotOptions extends Pick<ClaimOwner, 'link' | 'closing'> {
   /** Returns the worker's membership in the queue, or `undefined` between two leases. */
   member(): Membership | undefined
   work(claim: Claim): Promise<void>
-  giveBack(job: StoredJob, hasStarted: boolean): Promise<void>
+  /** Returns a started job to the queue, which costs it the attempt. */
+  giveBackStarted(job: StoredJob): Promise<void>
   /** Called when a job has left its slot. */
   onFree(): void
   /** Called when the worker has stopped waiting for a full store, and may claim again. */
@@ -24,7 +27,6 @@ const timeSliceMs = 10
 /** The sets of jobs are copied once they have turned over this many times. */
 const turnoversPerCopy = 4
 
-/** Runs a worker's jobs. It has `concurrency` slots, and starts the next buffered job whenever one is free. */
 export class JobSlots implements ClaimOwner {
   readonly link: QueueLink
   readonly closing: AbortSignal
@@ -77,7 +79,7 @@ export class JobSlots implements ClaimOwner {
       this.running.add(claim)
       this.unfinished.add(claim)
       if (shifts !== undefined) claim.startedAtMs = clock.monotonicMs()
-      // A start counts against a rate limit until one window after the job's next update, so update the job now.
+      // A start counts against a rate limit until one window after the job's next update. So make an empty update now.
       if (claim.isRated) claim.change((job) => ({ change: unchanged(job) })).catch(() => {})
       const finish = (): void => this.#finish(claim)
       detached(() => this.#options.work(claim)).then(finish, finish)
@@ -86,8 +88,9 @@ export class JobSlots implements ClaimOwner {
 
   /** Gives back the buffered jobs that the worker no longer has room for. */
   returnExcess(): void {
-    // If only the sizer's estimate has shrunk, the jobs stay: they start soon, or become overdue.
-    if (this.concurrency > 0 && this.#buffer.claims.at(-1)?.startByMs !== undefined) return
+    // Jobs with a start deadline stay: only the estimated prefetch has shrunk, and they return anyway once overdue.
+    const haveDeadlines = this.#buffer.claims.at(-1)?.startByMs !== undefined
+    if (haveDeadlines && this.concurrency > 0) return
     if (this.room < 0) this.#buffer.returnNewest(-this.room)
   }
 
@@ -157,9 +160,10 @@ export class JobSlots implements ClaimOwner {
     return false
   }
 
+  /** Runs when a job's work has settled. If no outcome was stored, the job goes back to the queue. */
   #finish(claim: Claim): void {
     const isStillActive = !claim.isOver && claim.job.worker === this.#options.member()?.name
-    if (isStillActive) void this.#options.giveBack(claim.job, true)
+    if (isStillActive) void this.#options.giveBackStarted(claim.job)
     this.free(claim)
     this.unfinished.delete(claim)
     this.link.world.shifts?.changed()

@@ -1,13 +1,17 @@
+// A worker's membership in its queue: a random name, registered under one lease. While it lasts, the worker watches
+// the other members, polls the queue's status, and takes back the jobs of workers that are gone.
+// A statement is a record of the queue options that one process has set. The members' records are in the same key
+// range as the producers' statements, so one watch follows both.
 import { type ProcessRecord, version } from '../../../core/base/version.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
-import { isPresent, putJson } from '../../../core/block/key-operations.ts'
+import { isPresent, kvsOf, putJson } from '../../../core/block/key-operations.ts'
 import { nameOfSegment, randomId } from '../../../core/block/names.ts'
 import { untilOlderProcessesLeave } from '../../../core/block/older-processes.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import { byCreation } from '../../../core/block/range-pages.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
-import type { KeyValue } from '../../../core/contracts/store.ts'
+import type { KeyValue, Operation } from '../../../core/contracts/store.ts'
 import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
@@ -31,7 +35,7 @@ export interface MemberParts {
   readonly nameSuffix?: string
   /** This worker's settings for the queue, which go into its record. */
   readonly ownSettings?: () => object
-  /** Gets the keys in which all processes state their options, at the join and after each change. */
+  /** Gets all statements, at the join and after each change. */
   readonly onStatements?: (kvs: Iterable<KeyValue>) => void
   /** Ends the delivery of a job whose worker is gone. */
   readonly recover: Decide
@@ -39,7 +43,7 @@ export interface MemberParts {
 
 const tickMs = 1_000
 const ticksPerIdlePoll = 10
-/** Before a chore, a worker waits this long for each older worker, up to `seniorWorkers` of them. */
+/** Before a chore (a background task), a worker waits this long for each older worker, up to `seniorWorkers`. */
 const staggerMs = 100
 const seniorWorkers = 5
 const pageSize = 500
@@ -49,8 +53,6 @@ const clockStepMs = 500
 /** Every worker sees each report of the queue's rates, so a larger fleet gets them less often. */
 const reportMsPerMember = 250
 
-// A worker's membership in its queue: a random name, registered under one lease. While it lasts, the worker watches
-// the other members, polls the queue's status, and takes back the jobs of workers that are gone.
 export class Membership {
   readonly name: string
   readonly lease: KeptLease
@@ -64,7 +66,7 @@ export class Membership {
   readonly #meter = new QueueMeter()
   /** The names of all members, oldest first. */
   #members: readonly string[] = []
-  readonly #senior = createDeferred<void>()
+  readonly #becameSenior = createDeferred<void>()
   #reportAtMs = -Infinity
 
   constructor(parts: MemberParts, lease: KeptLease, signal: AbortSignal) {
@@ -85,19 +87,17 @@ export class Membership {
   }
 
   untilSenior(): Promise<void> {
-    return this.#senior.promise
+    return this.#becameSenior.promise
   }
 
   /** Registers the worker. This precedes its first claim, so a worker that has jobs and no key is gone for good. */
   async join(): Promise<QueueStatus> {
-    const { link, program, ownSettings, onStatements } = this.#parts
+    const { link, onStatements } = this.#parts
     const call = { signal: this.signal }
     await untilOlderProcessesLeave(link, link.keys.of('members', ''), this.signal)
-    const record = { althing: version, program, ...ownSettings?.() }
-    const put = putJson(link.keys.of('members', this.name), record, this.lease.id)
     const readStatements = { op: 'range', ...statementRange(link.keys) } as const
-    const { replies } = await link.store.txn({ then: [put, readStatements] }, call)
-    if (replies[1]?.op === 'range') onStatements?.(replies[1].kvs)
+    const reply = await link.store.txn({ then: [this.#putRecord(), readStatements] }, call)
+    onStatements?.(kvsOf(reply, 1))
     // The stored format can change until the queue has a member. If the store is full, the upkeep migrates later.
     await link.jobs.migrate(link.queue, call).catch((error: unknown) => {
       if (!isStoreFull(error)) throw error
@@ -133,14 +133,15 @@ export class Membership {
     void this.#tick(polling)
     await new Promise<void>((resolve, reject) => {
       const onState = ({ kvs, changed }: RangeState): void => {
-        const { count } = this
+        const countBefore = this.count
         const members = [...kvs.values()].filter(({ key }) => key.startsWith(link.keys.of('members', '')))
         this.#members = byCreation(members).map(({ key }) => lastSegment(key))
         if (!this.#members.includes(this.name)) return resolve()
         this.rank = this.#members.indexOf(this.name)
-        if (this.isSenior) this.#senior.resolve()
+        if (this.isSenior) this.#becameSenior.resolve()
         this.#parts.onStatements?.(kvs.values())
-        onMembers(count)
+        onMembers(countBefore)
+        // `changed` is absent after a full read. A changed key that is missing was deleted.
         const mayHaveLostMember = changed === undefined || changed.some((key) => !kvs.has(key))
         if (mayHaveLostMember) polling.request()
       }
@@ -180,23 +181,28 @@ export class Membership {
     await this.takeBack(worker)
   }
 
+  /** Samples the queue's throughput. The oldest worker publishes it in its record, for dashboards. */
   async #reportRates({ totals }: QueueStatus): Promise<void> {
-    const { link, program, ownSettings } = this.#parts
+    const { link } = this.#parts
     const nowMs = link.world.clock.monotonicMs()
     const perSecond = this.#meter.sample(nowMs, totals)
     const isOldest = this.#members[0] === this.name
     if (!isOldest) return
     if (Object.values(perSecond).some((rate) => rate > 0)) this.isActive = true
-    if (!this.#meter.isNews(perSecond) || nowMs < this.#reportAtMs) return
-    const key = link.keys.of('members', this.name)
-    await link.store.txn({
-      compare: [isPresent(key)],
-      then: [putJson(key, { althing: version, program, ...ownSettings?.(), perSecond }, this.lease.id)],
-    })
+    if (!this.#meter.differsFromReported(perSecond) || nowMs < this.#reportAtMs) return
+    const put = this.#putRecord(perSecond)
+    await link.store.txn({ compare: [isPresent(put.key)], then: [put] })
     this.#meter.reported = perSecond
     this.#reportAtMs = nowMs + Math.min(ticksPerIdlePoll * tickMs, (this.count - 1) * reportMsPerMember)
   }
 
+  #putRecord(perSecond?: QueueCounts): Operation {
+    const { link, program, ownSettings } = this.#parts
+    const record = { althing: version, program, ...ownSettings?.(), ...(perSecond && { perSecond }) }
+    return putJson(link.keys.of('members', this.name), record, this.lease.id)
+  }
+
+  /** Requests a status poll each second while the queue is active, and otherwise every `ticksPerIdlePoll` seconds. */
   async #tick(polling: Chore): Promise<void> {
     const { world } = this.#parts.link
     const offsetMs = (): number => world.clock.wallMs() - world.clock.monotonicMs()

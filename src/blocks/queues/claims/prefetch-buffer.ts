@@ -1,3 +1,5 @@
+// Holds the jobs that a worker has claimed but not started. If the worker chooses its own prefetch, each job has a
+// start deadline. Once one job is overdue, all go back to the queue, where other workers can take them.
 import type { StoredJob } from '../../../core/contracts/job-store.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 import type { Claim } from './claim.ts'
@@ -11,8 +13,6 @@ interface BufferOptions {
   onReturned(): void
 }
 
-// Holds the jobs that a worker has claimed but not started. If the worker chooses its own prefetch, each job has a
-// start deadline. Once one job is overdue, all go back to the queue, where other workers can take them.
 export class PrefetchBuffer {
   /** The jobs, in the order in which they will start. */
   claims: Claim[] = []

@@ -36,8 +36,8 @@ export class Reconciler {
     this.isInDoubt = false
   }
 
-  /** Schedules a check. If a loss is unlikely, a worker that sizes its claims checks only for slow jobs. */
-  requestCheck(isLossUnlikely = false): void {
+  // Schedules a check. If a loss is unlikely, a worker that chooses its own prefetch checks only if its jobs are slow.
+  requestCheck({ isLossUnlikely = false } = {}): void {
     if (isLossUnlikely && this.#buffer.sizer !== undefined) this.#current?.checkIfSlow.request()
     else this.#current?.check.request()
   }
@@ -50,12 +50,13 @@ export class Reconciler {
   }
 
   /** Returns a job to the queue. Unless it has started, it keeps its attempt. Never rejects. */
-  async giveBack({ id, delivery, attempts }: StoredJob, hasStarted = false): Promise<void> {
+  async giveBack({ id, delivery, attempts }: StoredJob, { hasStarted = false } = {}): Promise<void> {
     await this.#slots.link.batcher
       .change({ id, ifDelivery: delivery, state: 'waiting', attempts: hasStarted ? attempts : attempts - 1 })
       .catch(() => this.doubt())
   }
 
+  /** Compares the jobs that the worker holds with those that the store lists for it, and settles each difference. */
   async check({ name: worker }: Membership): Promise<void> {
     const { link } = this.#slots
     await link.batcher.sent()

@@ -21,7 +21,7 @@ export interface ShiftHooks {
 }
 
 export class ShiftRunner {
-  /** Counts the running handlers that only wait. They do not keep a shift going. */
+  /** Counts the running handlers that only wait, such as sleeping workflows. They do not keep a shift going. */
   countWaiting: (() => number) | undefined
   /** The outcome of the current attempt to join the queue. */
   joining: Deferred<Membership> | undefined

@@ -1,3 +1,9 @@
+// Decides which of the engine's notices wake an idle worker. The engine keeps a list of idle workers, and offers new
+// jobs to one of them. Normally a worker subscribes only to its own offers.
+//
+// An offer may reach a worker that is dead or blocked. So the two oldest workers are backups: they subscribe to all
+// notices, and claim a little later. If there are only two workers, or the engine makes no offers, every worker
+// subscribes to all notices and claims at once.
 import { detached } from '../../../core/base/async-context.ts'
 import type { ClaimReply, QueueNotice } from '../../../core/contracts/job-store.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
@@ -14,18 +20,13 @@ interface IdleWorker {
   checkForLoss(isUnlikely: boolean): void
 }
 
-// Decides which of the engine's notices wake an idle worker. The engine keeps a list of idle workers, and offers new
-// jobs to one of them. Normally a worker subscribes only to its own offers.
-//
-// An offer may reach a worker that is dead or blocked. So the two oldest workers are backups: they subscribe to all
-// notices, and claim a little later. If there are only two workers, or the engine makes no offers, every worker
-// subscribes to all notices and claims at once.
 export class Wakeups {
   readonly #link: QueueLink
   readonly #member: Membership
   readonly #worker: IdleWorker
   /** The worker's place on the idle list, as of its last claim. `undefined` while the engine makes no offers. */
   #idlePlace: ClaimReply['idle']
+  /** Since the last claim: whether an offer has come, and whether `checkForWork` was called. */
   #isOffered = false
   #isCheckDue = false
   #backupTimer: Timer | undefined
@@ -44,6 +45,7 @@ export class Wakeups {
     return this.#member.count > backupCount
   }
 
+  /** Whether the worker subscribes to all notices. `rank` is the number of older workers. */
   get hearsAll(): boolean {
     return this.#idlePlace === undefined || this.#member.rank < backupCount
   }

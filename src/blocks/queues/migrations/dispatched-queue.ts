@@ -1,14 +1,10 @@
-/**
- * Moves a queue out of the layout of `dispatched-records.ts`, in one direction. Every step is atomic and conditional,
- * so any process can continue after a crash, and several can run at once. A restricted role still adds jobs to that
- * layout: see `restricted-producer.ts`.
- *
- * Release 0.7 serves a queue from that layout until it finds these keys, so they stay:
- *
- *     upgrade      the seal: the time when the move began. `returning` if a move back has begun instead
- *     upgraded     every job from before the seal has moved
- *     dispatcher   without a lease, so that no process of 0.1 can take this role
- */
+// Moves a queue out of the layout of `dispatched-records.ts`, in one direction. Every step is atomic and conditional,
+// so any process can continue after a crash, and several can run at once. A restricted role still adds jobs to that
+// layout: see `restricted-producer.ts`.
+// Release 0.7 serves a queue from that layout until it finds these keys, so they stay:
+// - `upgrade`, the seal: the time when the move began, or `returning` if a move back has begun instead;
+// - `upgraded`: every job from before the seal has moved;
+// - `dispatcher`: it has no lease, so that no process of 0.1 can take this role.
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
@@ -57,9 +53,11 @@ export async function moveDispatchedQueue(link: QueueLink, call: CallOptions = {
   const markers = [{ key: `${prefix}upgrade` }, { key: `${prefix}upgraded` }]
   const counts = oldRanges.map((range) => ({ ...range, countOnly: true }))
   const [seal, moved, ...found] = await readRanges(link.store, [...markers, ...counts], call)
-  const isHalfMoved = seal?.count !== 0 && !(isIntact(seal?.kvs[0]) && moved?.count !== 0)
+  const wasMoveCompleted = isIntact(seal?.kvs[0]) && moved?.count !== 0
+  const isHalfMoved = seal?.count !== 0 && !wasMoveCompleted
   if (!isHalfMoved && found.every(({ count }) => count === 0)) return
-  if (found[0]?.count !== 0) await untilWorkersLeave(link, call)
+  const [oldWorkers] = found
+  if (oldWorkers?.count !== 0) await untilWorkersLeave(link, call)
   await untilAborted(moveAll(link), call.signal)
 }
 
@@ -85,7 +83,7 @@ async function moveAll(link: QueueLink): Promise<void> {
   await movePause(link)
   const found = await Promise.all(jobKinds.map((kind) => keysOfKind(link, kind)))
   const ids = [...new Set(found.flatMap(byCreation).map(({ key }) => lastSegment(key)))]
-  const stepLength = Math.min(maxEntries, link.maxStepJobs)
+  const stepLength = Math.min(maxEntries, link.maxAtomicJobs)
   for (let at = 0; at < ids.length; ) at += await moveSome(link, ids.slice(at, at + stepLength))
   await releaseLenderJobs(link)
   const { succeeded } = await store.txn({
@@ -152,7 +150,7 @@ async function moveSome(link: QueueLink, ids: readonly string[]): Promise<number
   const moves = entries.map((entry, i) => moveOf(link, entry, currents[i], nowMs))
   const then: Operation[] = [...entries.flatMap(deletionsOf), ...moves.flatMap(({ writes = [] }) => writes)]
   if (then.length === 0) return entries.length
-  const added = moves.flatMap(({ add, kept = [] }) => (add === undefined ? [] : [add, ...kept]))
+  const added = moves.flatMap(({ add, deadLetter = [] }) => (add ? [add, ...deadLetter] : []))
   const commands: JobCommand[] = [
     { queue, type: 'change', changes: moves.flatMap(({ change }) => change ?? []) },
     { queue, type: 'add', jobs: added },
@@ -162,7 +160,7 @@ async function moveSome(link: QueueLink, ids: readonly string[]): Promise<number
   return refused === undefined ? entries.length : 0
 }
 
-/** Keeps commit order with the inbox: moves its older jobs, and returns the entries that precede its next one. */
+/** Keeps commit order: moves the inbox's older jobs, and returns the entries before its next one. 0 means any order. */
 async function beforeInbox(link: QueueLink, entries: readonly OldEntry[]): Promise<readonly OldEntry[]> {
   const revisions = entries.map((entry) =>
     entry.standIn !== undefined || isCopy(entry) ? 0 : (entry.open?.createRevision ?? 0),

@@ -1,4 +1,5 @@
-// Decides how one job of the 0.1 layout (an `OldEntry`) moves into the job store. It makes no calls itself.
+// Decides how one job of the 0.1 layout (an `OldEntry`) moves into the job store. It makes no calls itself. An entry
+// may be only a copy of a job that has moved, or may have a stand-in there: an empty job that keeps its position.
 import { deleteKey } from '../../../core/block/key-operations.ts'
 import type { JobChange, JobToAdd, StoredJob } from '../../../core/contracts/job-store.ts'
 import type { Operation } from '../../../core/contracts/store.ts'
@@ -16,7 +17,7 @@ import { isCopy, jobOf, type OldEntry } from './dispatched-records.ts'
 export interface Move {
   readonly add?: JobToAdd
   /** The dead letter whose id `add` takes. */
-  readonly kept?: readonly JobToAdd[]
+  readonly deadLetter?: readonly JobToAdd[]
   readonly change?: JobChange
   readonly writes?: readonly Operation[] | undefined
 }
@@ -38,7 +39,8 @@ export function moveOf(
     return { change, writes: txn?.then }
   }
   if (current !== undefined && !isReplaceable(current, nowMs)) return {}
-  return { ...addition(link.keys, entry, job, nowMs), kept: hasEnded(job) ? [] : deadLetterCopy(current) }
+  const deadLetter = hasEnded(job) ? [] : deadLetterCopy(current)
+  return { ...addition(link.keys, entry, job, nowMs), deadLetter }
 }
 
 /** Counts the loss of an active job's worker. The worker that claims it next knows whether an attempt is left. */
@@ -55,10 +57,11 @@ function addition(keys: QueueKeys, entry: OldEntry, job: StoredJob, nowMs: numbe
   const uniqueForMs = Math.max(0, Math.ceil(job.uniqueUntilMs - nowMs))
   const add = { id, key, priority, uniqueForMs, replacesEnded: true, ...fieldsOf(job) }
   if (hasEnded(job) || job.attempts > 0 || entry.tries !== undefined) return { add }
-  const { job: first, then } = additionOf(keys, id, job.body, nowMs, false)
+  // A job that never ran is added like a new one, with the writes for its dependencies and its hook.
+  const { job: first, writes } = additionOf(keys, id, job.body, nowMs, false)
   return {
     add: first.state === 'blocked' ? { ...first, replacesEnded: true } : add,
-    writes: job.uniqueUntilMs > 0 ? [...then, deleteKey(keys.of('reuse', id))] : then,
+    writes: job.uniqueUntilMs > 0 ? [...writes, deleteKey(keys.of('reuse', id))] : writes,
   }
 }
 

@@ -1,5 +1,6 @@
 // The queue model's commands, except `claim`. `core/contracts/job-store.ts` specifies them. They do no I/O: each
-// changes a `QueueState`, whose writes the caller then commits.
+// changes a `QueueState`, whose writes the caller then commits. The queue's `head` record has its counters: `tick`
+// gives versions and positions, and callers see versions with `origin` added. A line is a sorted index of jobs.
 import type { JobChange, JobCommand, JobToAdd, QueueChange } from '../../../core/contracts/job-store.ts'
 import { lines, timeOf } from './layout.ts'
 import type { QueueState } from './queue-state.ts'
@@ -33,7 +34,7 @@ export function add(queue: QueueState, given: JobToAdd, reserved?: ReadonlySet<s
     attempts: 0,
     atMs: 0,
     since: 0,
-    uniqueUntilMs: given.uniqueForMs ? wholeMs(queue.time.nowMs + given.uniqueForMs) : 0,
+    uniqueUntilMs: given.uniqueForMs ? clampedMs(queue.time.nowMs + given.uniqueForMs) : 0,
     flags: 0,
     key: given.key ?? '',
     worker: '',
@@ -62,9 +63,8 @@ export function expectedJob(queue: QueueState, given: JobChange): Job | undefine
   const job = queue.job(given.id)
   if (job === undefined || ifState?.includes(job.state) === false) return undefined
   if (ifVersion !== undefined && ifVersion !== origin + job.version) return undefined
-  return ifDelivery === undefined || (job.state === 'active' && ifDelivery === origin + job.since)
-    ? job
-    : undefined
+  const delivery = job.state === 'active' ? origin + job.since : undefined
+  return ifDelivery === undefined || ifDelivery === delivery ? job : undefined
 }
 
 /** Returns the job's new version: 0 if it was removed, or `undefined` if a precondition has failed. */
@@ -83,6 +83,7 @@ export function change(queue: QueueState, given: JobChange): number | undefined 
   if (to !== from || given.event !== undefined)
     queue.emit({ id: given.id, from, to, attempts: (after ?? before).attempts, text: given.event ?? '' })
   const isLimitedByKey = before.key !== '' && head.limits.perKey?.concurrency !== undefined
+  // Wake the workers if this change may have freed a place under a concurrency limit.
   if (from === 'delayed' && isLimitedByKey) queue.notify('work')
   if (from === 'active' && to !== from) {
     const isByItsWorker = given.ifDelivery !== undefined
@@ -95,7 +96,7 @@ export function change(queue: QueueState, given: JobChange): number | undefined 
   return after === undefined ? 0 : head.origin + after.version
 }
 
-/** The job has its new version already, which also serves as its new position. */
+/** Applies an add's or change's fields. The job has its new version already, which also serves as its new position. */
 function setFields(queue: QueueState, job: Job, given: JobToAdd | JobChange): void {
   const { state, place } = given
   job.priority = given.priority ?? job.priority
@@ -104,12 +105,13 @@ function setFields(queue: QueueState, job: Job, given: JobToAdd | JobChange): vo
   job.body = given.body ?? job.body
   job.flags &= ~(flags.queueStart | flags.keyStart | (place === undefined ? 0 : whenDue))
   if (place === 'front' || place === 'back') job.order = place === 'back' ? job.version : -job.version
-  if (state !== undefined && state !== 'removed' && !(state === 'delayed' && job.state === state)) {
+  const staysDelayed = state === 'delayed' && job.state === state
+  if (state !== undefined && state !== 'removed' && !staysDelayed) {
     job.state = state
     job.worker = ''
     job.flags = 0
     job.since = job.version
-    job.atMs = state === 'waiting' || state === 'blocked' ? 0 : wholeMs(given.atMs ?? queue.time.nowMs)
+    job.atMs = state === 'waiting' || state === 'blocked' ? 0 : clampedMs(given.atMs ?? queue.time.nowMs)
   }
   if (job.state === 'delayed') setDue(queue, job, given)
   if (job.state === 'delayed' || job.state === 'waiting') queue.notify('work')
@@ -120,20 +122,21 @@ function setDue(queue: QueueState, job: Job, { atMs, delayMs, place }: JobToAdd 
   if (place === 'front-when-due') job.flags |= flags.frontWhenDue
   if (place === 'back-when-due') job.flags |= flags.backWhenDue
   if (atMs !== undefined) {
-    job.atMs = wholeMs(atMs)
+    job.atMs = clampedMs(atMs)
     job.flags &= ~flags.steady
   } else if (delayMs !== undefined) {
-    // The clock is rounded down, and a delay must not end early.
-    job.atMs = wholeMs(queue.time.steadyMs + delayMs + (queue.time.isExact ? 0 : Math.sign(delayMs)))
+    // A real clock is rounded down, so add a millisecond: a delay must not end early.
+    job.atMs = clampedMs(queue.time.steadyMs + delayMs + (queue.time.isExact ? 0 : Math.sign(delayMs)))
     job.flags |= flags.steady
   }
 }
 
-function wholeMs(ms: number): number {
+function clampedMs(ms: number): number {
   return Math.max(0, Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER))
 }
 
-/** Appends the ids of the removed jobs to `ids`. Returns false if the commit has no room for the rest. */
+// Removes the oldest finished jobs, but spares those whose ids are still reserved. An index entry is a sort key and
+// `ID/RESERVED_UNTIL`. Appends the removed ids to `ids`. Returns false if the commit has no room for the rest.
 export function trim(queue: QueueState, command: JobCommand & { type: 'trim' }, ids: unknown[]): boolean {
   const { state, most, keep = Infinity, ageMs = Infinity } = command
   const { head, draft, time } = queue
@@ -169,6 +172,7 @@ export function trim(queue: QueueState, command: JobCommand & { type: 'trim' }, 
 export function configure(queue: QueueState, given: QueueChange): void {
   const { head } = queue
   const { limits = head.limits, isPaused = head.isPaused, holdMs, lastNumber = 0 } = given
+  // A new epoch makes claims check the keys that the old limits held back.
   if (JSON.stringify(limits.perKey) !== JSON.stringify(head.limits.perKey)) head.epoch += 1
   if (limits !== head.limits || isPaused !== head.isPaused || holdMs !== undefined) queue.notify('work')
   // The head outlives this commit, so it must hold what a reader of the store would get.
@@ -176,7 +180,7 @@ export function configure(queue: QueueState, given: QueueChange): void {
   fitToRate(head.starts, limits.rate, queue.time.steadyMs)
   head.isPaused = isPaused
   head.lastNumber = Math.max(head.lastNumber, lastNumber)
-  if (holdMs !== undefined) head.heldUntilMs = holdMs === 0 ? 0 : wholeMs(queue.time.steadyMs + holdMs)
+  if (holdMs !== undefined) head.heldUntilMs = holdMs === 0 ? 0 : clampedMs(queue.time.steadyMs + holdMs)
   if (holdMs === 0) head.starts.aging = []
   if (given.resetKey !== undefined) {
     queue.lanes.update(given.resetKey, ({ starts }) => void (starts.aging = []))

@@ -1,5 +1,6 @@
 // The queue model's `claim` command: it makes due jobs wait, and starts the next ones within the queue's limits. A
-// line is a sorted index of jobs (`line.ts`), and a lane is the state of one job key (`lanes.ts`).
+// line is a sorted index of jobs, and a place is a sort key in it (`line.ts`). A lane is the state of one job key
+// (`lanes.ts`). `draft.room` is how much the commit can still take, and `head.tick` is the queue's counter.
 import type { ClaimedJob, ClaimReply, JobCommand } from '../../../core/contracts/job-store.ts'
 import type { Line } from './line.ts'
 import { firstPart, lines, sortable, timeOf } from './layout.ts'
@@ -37,6 +38,7 @@ function startJobs(queue: QueueState, worker: string, most: number): ClaimReply 
     isCutShort = !hasRoom || tries >= maxClaim.jobs || chars > maxClaim.chars
     const job = isCutShort ? 'none' : nextJob(queue)
     if (job === 'none') break
+    // A missing job counts too: in a remote view it may only be unfetched.
     if (job !== 'held-back') left -= 1
     if (typeof job === 'string') continue
     chars += charsOf(job)
@@ -90,6 +92,7 @@ interface Delayed {
   readonly inMs: number
 }
 
+/** Returns the delayed job that is due first. Delays run on the steady clock, and dates (moments) on the wall clock. */
 function nextDelayed({ head, draft, time }: QueueState): Delayed | undefined {
   if (head.counts.delayed === 0) return undefined
   const firstOf = (line: Line, nowMs: number): Delayed | undefined => {
@@ -108,10 +111,13 @@ function nextJob(queue: QueueState): Job | 'none' | 'held-back' | 'missing' {
   const { head, draft, lanes } = queue
   let line = draft.line(lines.plain)
   let entry = line.first()
-  const turn = head.lanes === 0 ? undefined : draft.line(lines.turns).first()
+  const keyTurn = head.lanes === 0 ? undefined : draft.line(lines.turns).first()
   // Keys take turns. The jobs without a key share one turn, `head.turn`, within their priority (`firstPart`).
-  if (turn !== undefined && (entry === undefined || turn[0] < firstPart(entry[0]) + sortable(head.turn))) {
-    const [place, key] = turn
+  if (
+    keyTurn !== undefined &&
+    (entry === undefined || keyTurn[0] < firstPart(entry[0]) + sortable(head.turn))
+  ) {
+    const [place, key] = keyTurn
     if (!lanes.mayStart(key)) {
       lanes.update(key)
       return 'held-back'
@@ -120,6 +126,7 @@ function nextJob(queue: QueueState): Job | 'none' | 'held-back' | 'missing' {
     entry = line.first()
     const job = entry && queue.unclaimed(entry[1])
     if (job !== undefined) return job
+    // The key's job is missing, so drop its index entries.
     if (entry !== undefined) line.set(entry[0], undefined)
     queue.passOver(draft.line(lines.turns), place)
     lanes.update(key, (lane) => (lane.turn = undefined))

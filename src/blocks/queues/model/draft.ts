@@ -1,7 +1,8 @@
+// The queue model's view of its store keys, and its uncommitted writes to them. A remote map answers "nothing" for
+// keys that it has yet to fetch, and the model is then run again. So the model skips an index entry without a job,
+// and one run names many keys to fetch.
 import { type Entry, Line, type Room } from './line.ts'
 
-// The keys that the queue model reads. A remote map answers "nothing" for keys that it has yet to fetch, and the
-// model is then run again. So the model skips an index entry without a job, and one run names many keys to fetch.
 export interface OrderedMap {
   get(key: string): string | undefined
   /** The first `limit` entries with `from <= key < end`. */
@@ -30,6 +31,7 @@ export function afterWrites(
 /** Uncommitted writes to one queue's keys. Reads through the draft see them. */
 export class Draft {
   readonly prefix: string
+  /** How many more writes and characters the commit can take. */
   readonly room: Room
   /** By key, without the prefix. `undefined` deletes the key. */
   readonly writes = new Map<string, string | undefined>()
@@ -47,8 +49,8 @@ export class Draft {
   }
 
   set(key: string, value: string | undefined): void {
-    const { size } = this.writes
-    this.room.writes -= this.writes.set(key, value).size - size
+    if (!this.writes.has(key)) this.room.writes -= 1
+    this.writes.set(key, value)
     this.room.chars -= this.prefix.length + key.length + (value?.length ?? 0)
   }
 
@@ -64,6 +66,7 @@ export class Draft {
     for (const line of this.#lines.values()) line.write()
   }
 
+  /** Returns the sorted index with this name. */
   line(name: string): Line {
     let line = this.#lines.get(name)
     if (line === undefined) this.#lines.set(name, (line = new Line(this, name)))

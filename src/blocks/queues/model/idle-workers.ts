@@ -1,3 +1,5 @@
+// A queue's list of idle workers. Each has a store key that it watches. The queue offers it work, and so wakes it, by
+// deleting that key or writing a value into it. Offers go round in the order of the names.
 import type { ClaimReply } from '../../../core/contracts/job-store.ts'
 import type { Draft } from './draft.ts'
 import { idleKey, lastPlace } from './layout.ts'
@@ -10,8 +12,6 @@ export const maxOffers = 2
 /** One commit examines this many entries of the list. */
 export const maxLooks = 4
 
-// A queue's list of idle workers. Each has a store key that it watches. The queue offers it work, and so wakes it, by
-// deleting that key or writing a value into it. Offers go round in the order of the names.
 export class IdleWorkers {
   /** True if the list has too many dead workers to be relied on, so every worker must claim again. */
   mustWakeAll = false
@@ -36,6 +36,7 @@ export class IdleWorkers {
     return idle.newest === worker ? 'newest' : 'listed'
   }
 
+  // Offers work to the next workers after the last one offered. Entries of workers without a member key are dropped.
   offer(): void {
     const draft = this.#draft
     const { idle, counts } = this.#head
@@ -47,14 +48,15 @@ export class IdleWorkers {
     ].map(([worker]) => worker)
     const workers = next.filter((worker) => !draft.writes.has(idleKey(worker))).slice(0, maxLooks)
     const alive = workers.filter((worker) => draft.get(`members/${worker}`) !== undefined)
-    const last = alive[Math.min(maxOffers, counts.waiting || 1) - 1]
+    const lastToOffer = alive[Math.min(maxOffers, counts.waiting || 1) - 1]
     for (const worker of workers) {
       draft.set(idleKey(worker), undefined)
       idle.count -= 1
       idle.offered = worker
-      if (worker === last) break
+      if (worker === lastToOffer) break
     }
     if (alive.length > 0) return
+    // No stored worker is alive, so wake all, or else the one that has joined the list in this commit.
     if (workers.length === maxLooks) this.mustWakeAll = true
     // A key that was created and deleted within one commit would cause no watch event, so it gets a value.
     else if (draft.writes.get(idleKey(idle.newest)) === '') draft.set(idleKey(idle.newest), 'offer')

@@ -1,3 +1,7 @@
+// Schedules the job keys of a queue. A key that may start a job is in the index `turns`, sorted by priority and turn.
+// A key at its limit is in `resting`, sorted by the epoch (the version of the limits) and the time when it is free.
+// So a claim never walks over jobs that are held back, and new limits wake the keys a few at a time. A place is a
+// sort key in an index, made of `sortable` numbers.
 import type { Draft } from './draft.ts'
 import { firstPart, lines, sortable, timeOf } from './layout.ts'
 import type { Head } from './records.ts'
@@ -9,7 +13,7 @@ export interface Lane {
   /** The number of delayed jobs that have been attempted. */
   retrying: number
   readonly starts: Starts
-  /** The key's place in the index `lines.turns`, or in `lines.resting`. */
+  /** The key's place in `turns`, or in `resting`. */
   turn?: string | undefined
   rest?: string | undefined
 }
@@ -17,9 +21,6 @@ export interface Lane {
 const neverMs = Number.MAX_SAFE_INTEGER
 const laneKey = (key: string): string => `line/lane/${key}`
 
-// Schedules the job keys of a queue. A key that may start a job is indexed by priority and turn. A key at its limit
-// rests until a time, under the epoch of the limits. So a claim never walks over jobs that are held back, and new
-// limits wake the keys a few at a time.
 export class Lanes {
   readonly #draft: Draft
   readonly #head: Head
@@ -57,6 +58,7 @@ export class Lanes {
     const place = this.#head.lanes === 0 ? undefined : this.#draft.line(lines.resting).first()?.[0]
     if (place === undefined) return Infinity
     const epoch = sortable(this.#head.epoch)
+    // A key from an older epoch is due at once.
     const atMs = place.startsWith(epoch) ? timeOf(place.slice(epoch.length)) : 0
     return atMs === neverMs ? Infinity : Math.max(0, atMs - this.#nowMs)
   }
@@ -71,6 +73,8 @@ export class Lanes {
     return true
   }
 
+  // Sets `rest` if the key must wait, or has no jobs but starts that still count. Otherwise it keeps its turn, unless
+  // the priority of its first job (`firstPart`) has changed.
   #place(key: string, lane: Lane): void {
     const head = this.#head
     const next = this.#draft.line(lines.ofKey(key)).first()

@@ -1,17 +1,15 @@
-/**
- * The store keys of the queue model, below the prefix of a queue:
- *
- *     head                    counts and limits. Every change writes it, so it guards all the others
- *     meta                    the entries of `configure`
- *     job/ID                  a job, with its body and note if they are short
- *     body/ID  note/ID        long ones, which a change of state then need not rewrite
- *     held/ID                 the fence of an active job, with all that its claim has changed
- *     line/NAME/PLACE         the pages of the indexes
- *     line/lane/KEY           the use that a key has made of its limits
- *     news/events/PART        the events of the last change. The store's history has the earlier ones
- *     news/notice/KIND        written to wake workers
- *     news/idle/WORKER        a worker that waits for an offer
- */
+// The store keys of the queue model, below the prefix of a queue:
+//
+//     head                    counts and limits. Every change writes it, so it guards all the others
+//     meta                    the entries of `configure`
+//     job/ID                  a job, with its body and note if they are short
+//     body/ID  note/ID        long ones, which a change of state then need not rewrite
+//     held/ID                 the fence of an active job, with all that its claim has changed
+//     line/NAME/PLACE         the pages of the indexes
+//     line/lane/KEY           the use that a key has made of its limits
+//     news/events/PART        the events of the last change. The store's history has the earlier ones
+//     news/notice/KIND        written to wake workers
+//     news/idle/WORKER        a worker that waits for an offer
 export const queuesRoot = '/althing/queues/'
 
 export const prefixOf = (queue: string): string => `${queuesRoot}${queue}/`
@@ -41,7 +39,7 @@ export const lines = {
 
 const zeroCode = 'm'.charCodeAt(0)
 
-/** Encodes a safe integer as text that sorts as numbers do: a letter for its sign and length, then its digits. */
+// Encodes an integer as text that sorts as numbers do: a letter for sign and length, then base 32. 40 becomes `o18`.
 export function sortable(value: number): string {
   if (value === 0) return 'm'
   const digits = Math.abs(value).toString(32)

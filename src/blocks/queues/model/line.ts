@@ -1,3 +1,6 @@
+// A `Line` is a sorted index of a queue, which maps places (sort keys) to values. It is stored in pages, so that a
+// batch of jobs writes it once. A page's key is its bound: the greatest place that it may hold. A page that has grown
+// splits when it is written, and an empty one is deleted.
 import { firstWhere } from '../../../core/base/first-where.ts'
 import { lastPlace } from './layout.ts'
 
@@ -24,15 +27,12 @@ interface Page {
   readonly rows: string[]
   chars: number
   /** How many of the commit's writes are reserved for this page. It is 0 while the page is unchanged. */
-  booked: number
+  reservedWrites: number
 }
 
 const maxPageChars = 1_024
 const lastBound = '~'
 
-// A sorted index of a queue, which maps places (sort keys) to values. It is stored in pages, so that a batch of jobs
-// writes it once. A page's key is its bound: the greatest place that it may hold. A page that has grown splits when
-// it is written, and an empty one is deleted.
 export class Line {
   readonly #keys: Keys
   readonly #name: string
@@ -44,12 +44,13 @@ export class Line {
     this.#name = name
   }
 
+  // Sets or deletes an entry, and takes the cost from the commit's room. A row costs two separators more than its text.
   set(place: string, value: string | undefined): void {
     const page = this.#pageAt(place)
     const { rows } = page
     const { room } = this.#keys
     const at = firstWhere(rows.length, (index) => (rows[index] as string) > place)
-    if (page.booked === 0) room.chars -= page.chars
+    if (page.reservedWrites === 0) room.chars -= page.chars
     if (rows[at]?.[place.length] === '\t' && rows[at].startsWith(place))
       page.chars -= (rows.splice(at, 1)[0] as string).length + 1
     if (value !== undefined) {
@@ -57,11 +58,12 @@ export class Line {
       page.chars += place.length + value.length + 2
       room.chars -= place.length + value.length + 2
     }
-    for (; page.booked < partsOf(page); page.booked++) room.writes -= 1
+    for (; page.reservedWrites < splitCountOf(page); page.reservedWrites++) room.writes -= 1
   }
 
   /** Returns the first entry after a place. */
   first(after = ''): Entry | undefined {
+    // A newline sorts after the tab that ends a place, so this skips the row of `after` itself.
     const behind = after && `${after}\n`
     for (let page = this.#pageAt(after); ; page = this.#pageAt(`${page.bound}\0`)) {
       const row = page.rows.find((each) => each > behind)
@@ -72,6 +74,7 @@ export class Line {
 
   /** Returns committed entries with `from <= place < end`, in any order: at least the first or the last `count`. */
   read(from: string, end: string, count: number, isDescending: boolean): Entry[] {
+    // The page that holds `end` has the first bound at or after it.
     const [edge] = end === lastPlace ? [] : this.#keys.stored(this.#name, end, lastPlace, 1)
     const boundsEnd = edge === undefined ? end : `${edge[0]}\0`
     // Guess how many pages hold `count` entries, plus a partial page at each end. Read more if the guess was low.
@@ -86,9 +89,9 @@ export class Line {
 
   write(): void {
     for (const page of this.#pages) {
-      if (page.booked === 0) continue
+      if (page.reservedWrites === 0) continue
       const { rows, bound } = page
-      const size = Math.ceil(rows.length / partsOf(page))
+      const size = Math.ceil(rows.length / splitCountOf(page))
       while (rows.length > size) {
         const part = rows.splice(0, size)
         this.#keys.set(this.#name + entryOf(part.at(-1) as string)[0], part.join('\n'))
@@ -97,6 +100,7 @@ export class Line {
     }
   }
 
+  /** Returns the page on which a place belongs, and reads it if needed. */
   #pageAt(place: string): Page {
     const pages = this.#pages
     const at = firstWhere(pages.length, (index) => (pages[index] as Page).bound >= place)
@@ -105,12 +109,12 @@ export class Line {
     const [bound, text] = this.#storedAt(place)
     if (known !== undefined && known.bound <= bound) return Object.assign(known, { from: place })
     const rows = text === '' ? [] : text.split('\n')
-    const page = { bound, from: place, rows, chars: text.length, booked: 0 }
+    const page = { bound, from: place, rows, chars: text.length, reservedWrites: 0 }
     pages.splice(at, 0, page)
     return page
   }
 
-  /** Most places are on the last page, whose key a remote map can fetch before the place is known. */
+  /** Reads that page. Most places are on the last one, whose key a remote map can fetch before the place is known. */
   #storedAt(place: string): Entry {
     const last = place === '' ? undefined : this.#keys.get(this.#name + lastBound)
     if (last !== undefined && last < place) return [lastBound, last]
@@ -118,7 +122,7 @@ export class Line {
   }
 }
 
-function partsOf({ chars, rows }: Page): number {
+function splitCountOf({ chars, rows }: Page): number {
   return Math.max(1, Math.min(rows.length, Math.ceil(chars / maxPageChars)))
 }
 

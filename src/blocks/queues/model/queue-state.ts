@@ -1,3 +1,7 @@
+// One queue in the model: its stored state at one moment, plus uncommitted changes (the draft). It keeps the counts
+// in the `head` record and the indexes (lines) in step with the jobs. A claim writes only the key `held/ID`, which is
+// the job's fence, and leaves the job's record as it was. A lane tracks one job key's limits. `layout.ts` lists the
+// keys.
 import type { QueueNotice, StoredJob } from '../../../core/contracts/job-store.ts'
 import { afterWrites, Draft, type OrderedMap } from './draft.ts'
 import { IdleWorkers, maxLooks } from './idle-workers.ts'
@@ -32,7 +36,7 @@ export interface QueueTime {
 
 export type ReadTime = (queue: string, stored: StoredClock | undefined) => QueueTime
 
-/** A commit's decoded records, which spare the next one a read. They serve one evaluation, if the head is unchanged. */
+/** A commit's decoded head and claimed jobs, which spare the next commit their reads if the head is unchanged. */
 export interface Carried {
   readonly head: Head
   readonly headText: string
@@ -42,8 +46,6 @@ export interface Carried {
 const maxInlineChars = 512
 const eventPartChars = 64 * 1024
 
-// One queue in the model: its stored state at one moment, plus uncommitted changes. It keeps the counts in the head
-// record and the indexes in step with the jobs. `layout.ts` describes the keys.
 export class QueueState {
   readonly draft: Draft
   readonly head: Head
@@ -63,8 +65,8 @@ export class QueueState {
   isPassedOn = false
   readonly #headBefore: string
   readonly #tickBefore: number
-  readonly #started = new Map<string, Job>()
-  readonly #startedBefore: Map<string, Job> | undefined
+  readonly #claimedJobs = new Map<string, Job>()
+  readonly #claimedByLastCommit: Map<string, Job> | undefined
   readonly #events: string[] = []
   readonly #notices = new Set<QueueNotice>()
 
@@ -78,7 +80,7 @@ export class QueueState {
     const prefix = prefixOf(queue)
     const text = carried?.headText ?? map.get(`${prefix}head`)
     const stored = carried?.head ?? (text === undefined ? undefined : (JSON.parse(text) as Head))
-    this.#startedBefore = carried?.started
+    this.#claimedByLastCommit = carried?.started
     this.draft = new Draft(stored?.deferred ? afterWrites(map, prefix, stored.deferred) : map, prefix, room)
     this.time = readTime(queue, stored?.clock)
     this.head = stored ?? newHead(this.time.nowMs)
@@ -103,11 +105,11 @@ export class QueueState {
   /** The records for the next commit. Available after {@link finish}, if that has written the head. */
   get carried(): Carried | undefined {
     const headText = this.draft.writes.get('head')
-    return headText === undefined ? undefined : { head: this.head, headText, started: this.#started }
+    return headText === undefined ? undefined : { head: this.head, headText, started: this.#claimedJobs }
   }
 
   job(id: string): Job | undefined {
-    const started = this.#startedBefore?.get(id)
+    const started = this.#claimedByLastCommit?.get(id)
     if (started !== undefined) return started
     const job = this.unclaimed(id)
     const claim = this.draft.get(heldKey(id))
@@ -151,10 +153,10 @@ export class QueueState {
     this.#storeText('body', id, before?.body, after)
     this.#storeText('note', id, before?.note, after)
     const isClaim = before?.state === 'waiting' && after?.state === 'active'
-    if (isClaim) this.#started.set(id, after)
+    if (isClaim) this.#claimedJobs.set(id, after)
     else {
-      this.#started.delete(id)
-      this.#startedBefore?.delete(id)
+      this.#claimedJobs.delete(id)
+      this.#claimedByLastCommit?.delete(id)
       this.draft.set(`job/${id}`, after && encodeJob(after))
     }
     if (key !== '' && (isInLane(before) || isInLane(after)))
@@ -229,8 +231,10 @@ export class QueueState {
     else if (state !== 'active') {
       const place = sortable(job.atMs) + sortable(job.since)
       draft.line(lines[state]).set(place, id && `${id}/${job.uniqueUntilMs}`)
+      // Trims resume from a saved place, which a change before it makes invalid.
       if (place <= (head.spared[state]?.place ?? '')) head.spared[state] = undefined
     } else if (job.flags & flags.queueStart) {
+      // An active job's start counts against the rate limit, and begins to age when the job next changes.
       if (sign > 0) head.starts.pending += 1
       else beginAging(head.starts, head.limits.rate, this.time.steadyMs)
     }
@@ -247,12 +251,8 @@ export class QueueState {
       this.hasSpentToken ||= this.draft.writes.has(key)
   }
 
-  #storeText(
-    kind: 'body' | 'note',
-    id: string,
-    was: string | number | undefined,
-    job: Job | undefined,
-  ): void {
+  /** Moves a long body or note to a key of its own, and leaves its length in the job. Deletes that key once unused. */
+  #storeText(kind: 'body' | 'note', id: string, was: Job['body'] | undefined, job: Job | undefined): void {
     const text = job?.[kind] ?? ''
     if (typeof text === 'number') return
     if (job !== undefined && text.length > maxInlineChars) {

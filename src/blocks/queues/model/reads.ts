@@ -1,4 +1,5 @@
-// The queue model's reads: a queue's status, and pages of its jobs. A place is a job's sort key in an index.
+// The queue model's reads: a queue's status, and pages of its jobs. A line is a sorted index, and a place is a job's
+// sort key in it. Active jobs have no index: they are found by their claims, the keys under `held/`.
 import type { JobQuery, QueueStatus, StoredJob, StoredJobPage } from '../../../core/contracts/job-store.ts'
 import type { Entry } from './line.ts'
 import { firstPart, lastPlace, lines, sortable, timeOf } from './layout.ts'
@@ -42,7 +43,9 @@ export function pageOf(queue: QueueState, query: JobQuery): StoredJobPage {
   for (const [index, [place, value]] of entries.entries()) {
     if (index >= limit || chars > maxPageChars) return { jobs, cursor }
     cursor = place
-    const job = query.state === 'active' ? queue.job(value) : queue.unclaimed(firstName(value))
+    // The entry of an ended job is `ID/UNIQUE_UNTIL`, and any other is the id alone.
+    const job =
+      query.state === 'active' ? queue.job(value) : queue.unclaimed(value.split('/', 1)[0] as string)
     if (job === undefined) continue
     chars += charsOf(job)
     jobs.push(queue.shown(job))
@@ -54,6 +57,7 @@ export function pageOf(queue: QueueState, query: JobQuery): StoredJobPage {
 function candidates({ draft, time }: QueueState, query: JobQuery, count: number): Entry[] {
   const { state, cursor, isDescending = false, worker } = query
   const priority = state === 'waiting' ? query.priority : undefined
+  // A waiting job's place begins with its negated priority, a 32-bit integer.
   let from = priority === undefined ? '' : sortable(-Math.min(priority.max, 2 ** 31))
   let end = priority === undefined ? lastPlace : sortable(1 - Math.max(priority.min, -(2 ** 31)))
   if (cursor !== undefined && isDescending) end = cursor
@@ -68,6 +72,7 @@ function candidates({ draft, time }: QueueState, query: JobQuery, count: number)
       .map(({ id, claim }): Entry => [sortable(claim.order), id])
       .filter(([place]) => place >= from && place < end)
   if (state !== 'delayed') return read(lines[state])
+  // Delays are indexed on the steady clock, and dates on the wall clock. Convert the former to merge them.
   const aheadMs = time.steadyMs - time.nowMs
   const delays = draft
     .line(lines.delays)
@@ -78,8 +83,4 @@ function candidates({ draft, time }: QueueState, query: JobQuery, count: number)
 function shifted(place: string, byMs: number): string {
   if (place === '' || place === lastPlace) return place
   return sortable(timeOf(place) + byMs) + place.slice(firstPart(place).length)
-}
-
-function firstName(text: string): string {
-  return text.split('/', 1)[0] as string
 }

@@ -1,7 +1,7 @@
-import type { Rate } from '../../../core/contracts/job-store.ts'
-
 // The job starts in a rate limit's sliding window. Their times are rounded up to twentieths of the window, so the
 // limit is never exceeded.
+import type { Rate } from '../../../core/contracts/job-store.ts'
+
 export interface Starts {
   /** Starts that count against the limit, but do not age until their job is next updated. */
   pending: number

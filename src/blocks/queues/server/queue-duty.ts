@@ -1,3 +1,5 @@
+// Serves queue calls in a cluster node: it runs the steps of all clients on the leader of their store. Each call
+// leaves a receipt in the store, which answers a retry. The leader deletes receipts that have outlived a sweep.
 import type { BackupSource } from '../../../cluster/backup/backup-source.ts'
 import { malformed } from '../../../cluster/client/protocol.ts'
 import type { ClusterParts, NodeDuty } from '../../../cluster/node/node-plugin.ts'
@@ -27,8 +29,9 @@ interface StoreState {
 }
 
 const maxSwept = 20_000
+const callerId = /^[\da-f]{24}$/
+const maxWallMs = 2 ** 48
 
-/** Serves queue calls in a cluster node: it runs the steps of all clients on the leader of their store. */
 export class QueueDuty implements NodeDuty {
   readonly method = jobMethod
   readonly isQueued = true
@@ -46,7 +49,7 @@ export class QueueDuty implements NodeDuty {
     gate.atLeader(gate.route, request, () => {
       const { host } = gate
       this.#assertMayRunSteps(host)
-      const { stamp, steps, wallMs } = callIn(request.body)
+      const { stamp, steps, wallMs } = parseCall(request.body)
       const check = (): void => access.authorizeCommand(accessOf(steps), ref, host.model)
       gate.whenAllowed(id, check, () => {
         const { world } = this.#cluster
@@ -55,7 +58,7 @@ export class QueueDuty implements NodeDuty {
         state.runner ??= new StepRunner(world, new HostBackend(host, world), state.clock)
         state.runner
           .run(withinLimits(steps, host), { timeoutMs }, stamp)
-          .then((answers) => replies.reply(id, undefined, () => answers.map(plain)))
+          .then((answers) => replies.reply(id, undefined, () => answers.map(wireForm)))
           .catch((error: unknown) => replies.fail(id, asAlthingError(error)))
       })
     })
@@ -108,10 +111,9 @@ export class QueueDuty implements NodeDuty {
   }
 }
 
-function callIn(body: unknown): { stamp: Stamp; steps: CheckedStep[]; wallMs: number | undefined } {
+function parseCall(body: unknown): { stamp: Stamp; steps: CheckedStep[]; wallMs: number | undefined } {
   const [caller, sequence, isRepeat, steps, wallMs] = Array.isArray(body) ? (body as unknown[]) : []
-  const isStamped =
-    typeof caller === 'string' && /^[\da-f]{24}$/.test(caller) && Number.isSafeInteger(sequence)
+  const isStamped = typeof caller === 'string' && callerId.test(caller) && Number.isSafeInteger(sequence)
   if (!isStamped || !Array.isArray(steps) || steps.length === 0 || !steps.every(Boolean))
     throw malformed('queue request')
   const checked = (steps as JobStep[]).map((step) => withoutSystemKeys(checkedStep(step)))
@@ -120,7 +122,7 @@ function callIn(body: unknown): { stamp: Stamp; steps: CheckedStep[]; wallMs: nu
   return {
     stamp: { caller, sequence: sequence as number, isRepeat: isRepeat === true && namesQueue },
     steps: checked,
-    wallMs: typeof wallMs === 'number' && wallMs > 0 && wallMs < 2 ** 48 ? wallMs : undefined,
+    wallMs: typeof wallMs === 'number' && wallMs > 0 && wallMs < maxWallMs ? wallMs : undefined,
   }
 }
 
@@ -148,6 +150,6 @@ function accessOf(steps: readonly JobStep[]): StoreCommand {
   return { session: 0, sequence: 0, acknowledged: 0, type: 'txn', compare, then, else: [] }
 }
 
-function plain(reply: JobStepReply): object {
+function wireForm(reply: JobStepReply): object {
   return reply.refused === 'error' ? { ...reply, error: asAlthingError(reply.error).toJSON() } : reply
 }

@@ -51,7 +51,7 @@ async function findingsOf(link: QueueLink, call: CallOptions): Promise<Finding[]
 function withoutWorker(queue: QueueSummary, nowMs: number): StuckWork | undefined {
   const { name, workers, isPaused, waiting, retrying, active, dueSinceMs = nowMs } = queue
   if (workers > 0 || isPaused || nowMs - dueSinceMs < stuckAfterMs) return undefined
-  const state = waiting > 0 ? 'waiting' : retrying > 0 ? 'retrying' : 'active'
+  const state = (['waiting', 'retrying'] as const).find((each) => queue[each] > 0) ?? 'active'
   return {
     subject: `queue ${name} (no worker)`,
     message: `the queue '${name}' has ${counted(waiting + retrying + active, 'job')} to do, but no process works on it`,

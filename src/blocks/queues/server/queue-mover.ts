@@ -1,3 +1,4 @@
+import { sum } from '../../../core/base/sum.ts'
 import { endingWith } from '../../../core/base/ending-with.ts'
 import { nameOfSegment } from '../../../core/block/names.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -7,7 +8,7 @@ import type { JobMover, JobSurvey } from '../../../server/migration/job-mover.ts
 import type { TopicMoverOptions } from '../../../server/migration/log-mover.ts'
 import { covers } from '../../../server/migration/marker.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
-import { copyOfQueue, deleteModelKeys, type JobReads, pagesOf } from '../adapters/queue-copy.ts'
+import { copyOfQueue, deleteModelKeys, type JobReads, maxPage, pagesOf } from '../adapters/queue-copy.ts'
 import { StoreJobs } from '../adapters/store/store-jobs.ts'
 import { prefixOf } from '../model/layout.ts'
 
@@ -28,12 +29,13 @@ export class QueueMover implements JobMover {
       )
   }
 
+  /** Counts the old store's jobs. `state` is a fingerprint, which shows whether a queue has changed meanwhile. */
   async survey(): Promise<JobSurvey> {
     const survey = { jobs: 0, lastToken: 0, state: '' }
     await this.#withBothStores(async (from) => {
       for (const queue of await this.#queues(from)) {
         const { counts, totals, isPaused, lastToken } = await this.#withRetries(() => from.status(queue))
-        survey.jobs += Object.values(counts).reduce((sum, count) => sum + count)
+        survey.jobs += sum(Object.values(counts))
         survey.lastToken = Math.max(survey.lastToken, lastToken)
         survey.state += JSON.stringify([queue, counts, totals, isPaused])
       }
@@ -55,7 +57,7 @@ export class QueueMover implements JobMover {
   async #remove(jobs: JobStore, queue: string): Promise<void> {
     const removal = ({ id }: { id: string }) => ({ id, state: 'removed' }) as const
     for (const state of storedStates)
-      for await (const page of pagesOf(this.#retryingReads(jobs), queue, state))
+      for await (const page of pagesOf(this.#retryingReads(jobs), queue, { state, limit: maxPage }))
         await this.#run(jobs, { queue, type: 'change', changes: page.map(removal) })
     await this.#run(jobs, { queue, type: 'drop' })
   }

@@ -1,3 +1,8 @@
+// Checks a simulation's log against the rules of a queue that runs one job per key at a time. Each acknowledged job
+// has its effect exactly once. Jobs of a key start one after the other, in the order in which they were added. No job
+// starts before its time, or before its dependencies have ended.
+// It replays the store's events: `job/ID` is a job's record, and `held/ID` exists while the job is active. That key's
+// create revision is the delivery's fencing token.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import type { KeyValue, WatchEvent } from '../../../core/contracts/store.ts'
 import { dataTextIn, headerIn } from '../job-record.ts'
@@ -31,19 +36,16 @@ export interface QueueRules {
   readonly effects: string
 }
 
-// Checks a simulation's log against the rules of a queue that runs one job per key at a time. Each acknowledged job
-// has its effect exactly once. Jobs of a key start one after the other, in the order in which they were added. No job
-// starts before its time, or before its dependencies have ended.
 export function checkQueueRules(log: CommittedLog, rules: QueueRules): InvariantViolation | undefined {
   const { keys, clockErrorMs, effects } = rules
-  const jobs = new Map<string, SeenJob>()
+  const openJobs = new Map<string, SeenJob>()
   const active = new Map<string, number>()
-  const written = new Set<string>()
+  const completed = new Set<string>()
   const violated = (message: string) => new InvariantViolation('queue-rules', message)
   for (const { change, timeMs } of log.commands) {
     const events = change?.events ?? []
     const started: KeyValue[] = []
-    const before = new Map(active)
+    const tokensBefore = new Map(active)
     for (const event of events) {
       const key = event.type === 'put' ? event.kv.key : event.key
       const id = lastSegment(key)
@@ -52,27 +54,27 @@ export function checkQueueRules(log: CommittedLog, rules: QueueRules): Invariant
         if (event.type === 'delete') active.delete(id)
         else if (event.kv.version === 1) started.push(event.kv)
       }
-      if (key.startsWith(`${keys.prefix}job/`) && endedStates.has(job?.state)) jobs.delete(id)
-      else if (event.type === 'put' && !jobs.has(id)) {
+      if (key.startsWith(`${keys.prefix}job/`) && endedStates.has(job?.state)) openJobs.delete(id)
+      else if (event.type === 'put' && !openJobs.has(id)) {
         const hasBody = key === keys.of('inbox', id) || key === `${keys.prefix}body/${id}`
         const body = hasBody ? textFromBytes(event.kv.value) : job?.body
-        if (typeof body === 'string') jobs.set(id, seenJob(body, event.kv, timeMs))
+        if (typeof body === 'string') openJobs.set(id, seenJob(body, event.kv, timeMs))
       }
       if (event.type !== 'put' || !key.startsWith(effects)) continue
       if (event.kv.version > 1)
         return violated(`job ${id} took effect ${event.kv.version} times instead of once`)
-      if (before.get(id) !== Number(textFromBytes(event.kv.value)))
+      if (tokensBefore.get(id) !== Number(textFromBytes(event.kv.value)))
         return violated(`job ${id} was completed by a worker that had lost it`)
-      written.add(id)
+      completed.add(id)
     }
     for (const { key, createRevision } of started) {
       const id = lastSegment(key)
-      const wrong = wrongStart(id, jobs, active, timeMs + clockErrorMs)
+      const wrong = wrongStart(id, openJobs, active, timeMs + clockErrorMs)
       if (wrong !== undefined) return violated(`job ${id} started ${wrong}`)
       active.set(id, createRevision)
     }
   }
-  const lost = [...rules.acknowledged].find((id) => !written.has(id))
+  const lost = [...rules.acknowledged].find((id) => !completed.has(id))
   return lost === undefined ? undefined : violated(`job ${lost} was acknowledged, but never completed`)
 }
 
@@ -83,7 +85,6 @@ function jobIn(event: WatchEvent, { prefix }: QueueKeys): Job | undefined {
 
 function seenJob(body: string, kv: KeyValue, timeMs: number): SeenJob {
   const { key = '', notBeforeMs = 0, atMs, after = [] } = headerIn(body)
-  // A store that hung may have written it long after it was added.
   return {
     key,
     order: kv.modRevision,
@@ -91,6 +92,7 @@ function seenJob(body: string, kv: KeyValue, timeMs: number): SeenJob {
     calledAt: Number(dataTextIn(body)),
     after,
     notBeforeMs,
+    // A store that hung may have written the job long after it was added.
     dueMs: Math.min(notBeforeMs - epochMs, timeMs + notBeforeMs - atMs),
   }
 }

@@ -6,27 +6,28 @@ import type { Delivery } from '../delivery.ts'
 import type { Queue } from '../queue.ts'
 import { QueueKeys } from '../queue-keys.ts'
 import { QueueService } from '../queue-service.ts'
-import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { NewestWrite } from './newest-write.ts'
+import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { checkQueueRules, checkRate } from './queue-rules.ts'
 import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 import { workTtlMs } from '../../../testing/recipe-simulation/workload-configuration.ts'
 
 const effects = '/effects/'
-const names = ['a', 'b', 'c']
+const jobKeys = ['a', 'b', 'c']
 const rate = { max: 3, perMs: 5_000 }
 /** By how much the simulated clocks may differ. */
 const clockErrorMs = 2_500
 
-/** The simulator's workload for queues. Every user adds and runs jobs, and each job commits an effect as it ends. */
+// The simulator's workload for queues. Every user adds and runs jobs on three queues: `work` commits an effect with
+// each job, `rated` has a rate limit, and `edits` is debounced. On `succession`, one user takes over another's job.
 class QueueWorkload extends Workload {
   readonly leavesNothingUnder = ['work', 'rated', 'edits', 'succession'].flatMap((name) =>
     ['job', 'held', 'members', 'inbox', 'after'].map((kind) => `${new QueueKeys(name).prefix}${kind}/`),
   )
   override readonly hasWorkers = true
   readonly #acknowledged = new Set<string>()
-  readonly #newest = new NewestWrite()
+  readonly #newest = new Map<string, number>()
+  #violation: InvariantViolation | undefined
   #edits = 0
   #isRated = false
   #lastId: string | undefined
@@ -49,10 +50,10 @@ class QueueWorkload extends Workload {
     const service = serviceOf(user)
     const queue = open(service, 'work')
     const handler = (job: Delivery<number>) =>
-      this.attempt(user, `job ${job.id}`, job.signal, () => this.#do(user, job))
+      this.attempt(user, `job ${job.id}`, job.signal, () => this.#runJob(user, job))
     const worker = queue.process(handler, { concurrency: 3, prefetch: user.random.pick([0, 0, 4]) })
     const edits = open(service, 'edits', this.#freezing(user))
-    edits.process((job) => this.#index(user, job), { concurrency: 3 })
+    edits.process((job) => this.#runEdit(user, job), { concurrency: 3 })
     const rated = open(service, 'rated')
     rated.process(() => {}, { concurrency: 5 })
     if (!this.#isRated) {
@@ -76,7 +77,7 @@ class QueueWorkload extends Workload {
     const { log } = this.stage
     const acknowledged = this.#acknowledged
     return (
-      this.#newest.violation ??
+      this.#violation ??
       checkQueueRules(log, { keys: new QueueKeys('work'), clockErrorMs, acknowledged, effects }) ??
       checkRate(log, new QueueKeys('rated'), rate.max, rate.perMs - clockErrorMs)
     )
@@ -92,19 +93,27 @@ class QueueWorkload extends Workload {
     return { '~standard': { version: 1, vendor: 'simulation', validate } }
   }
 
-  async #index(user: User, { id, data, header, fence, signal }: Delivery<number>): Promise<void> {
+  async #runEdit(user: User, { id, data, header, fence, signal }: Delivery<number>): Promise<void> {
     if (!signal.aborted) {
-      this.#newest.begin(`job ${id}`, fence.token, `a handler of ${user.name}`)
-      this.#newest.begin(header.debounce?.id ?? '', data, `job ${id}`)
+      this.#checkNewest(`job ${id}`, fence.token, `a handler of ${user.name}`)
+      this.#checkNewest(header.debounce?.id ?? '', data, `job ${id}`)
     }
     await pause(user.world, user.random.between(0, 300))
     if (user.random.chance(0.3)) throw new Error('simulated random failure of a job')
   }
 
+  /** Checks that the handlers of a key start with growing versions: fencing tokens, or counts of debounced edits. */
+  #checkNewest(key: string, version: number, what: string): void {
+    const newest = this.#newest.get(key) ?? -Infinity
+    const message = `${what} began with version ${version} of ${key}, after version ${newest}`
+    if (version >= newest) this.#newest.set(key, version)
+    else this.#violation ??= new InvariantViolation('newest-write', message)
+  }
+
   async #add(user: User, queue: Queue<number>): Promise<void> {
     const { random } = user
     const delay = random.chance(0.1) ? random.integer(3_000, 6_000) : undefined
-    const key = random.chance(0.5) ? random.pick(names) : undefined
+    const key = random.chance(0.5) ? random.pick(jobKeys) : undefined
     const parent = this.#lastId
     const after = key === undefined && parent !== undefined && random.chance(0.3) ? [parent] : undefined
     const { revision } = this.stage.log.model
@@ -124,7 +133,7 @@ class QueueWorkload extends Workload {
     else this.#acknowledged.add(job.id)
   }
 
-  async #do(user: User, job: Delivery<number>): Promise<void> {
+  async #runJob(user: User, job: Delivery<number>): Promise<void> {
     this.counts.begun++
     if (job.attempt > 1) this.counts.again++
     await pause(user.world, Math.min(user.random.exponential(50), 500))

@@ -9,24 +9,27 @@ import { states } from './job-json.ts'
 import type { QueueNotices } from './queue-notices.ts'
 import { followedMs } from './sql/reading.ts'
 
+type Parts = { world: World; calls: JobCalls; notices: QueueNotices }
+type Row = readonly [offset: number, events: readonly string[]]
 /** A page of `job_events`: the offsets of its start, of the next page and of the log's end, and its rows. */
-type Page = readonly [
-  from: number,
-  next: number,
-  end: number,
-  rows: readonly (readonly [number, readonly string[]])[],
-]
+type Page = readonly [from: number, next: number, end: number, rows: readonly Row[]]
 
-/** Streams a queue's events. A position is the offset of a `job_events` row, and how many of its events were seen. */
+// Streams a queue's events from the table `job_events`, and waits for a notification whenever it has reached the end.
+// The position `12-3` means that the first three events of the row at offset 12 were seen. Offset 0 asks for the
+// oldest.
 export async function* followEvents(
-  { world, calls, notices }: { world: World; calls: JobCalls; notices: QueueNotices },
+  { world, calls, notices }: Parts,
   queue: string,
   { after, signal, ...options }: JobEventsOptions,
 ): AsyncGenerator<JobEventBatch> {
   let [start, seenInRow = 0] = after?.split('-').map(Number) ?? []
+  // Only a schema with offers can filter for the end of one job.
   const endOf = calls.hasOffers ? options.endOf : undefined
   // When one job is followed, its end comes without an index within its row. So resume at a row's boundary.
-  if (endOf !== undefined && start !== undefined) [start, seenInRow] = [start + Math.sign(seenInRow), 0]
+  if (endOf !== undefined && start !== undefined && seenInRow > 0) {
+    start += 1
+    seenInRow = 0
+  }
   let wasAnnounced = false
   let woken = createDeferred<void>()
   const wake = (): void => woken.resolve()
@@ -41,16 +44,17 @@ export async function* followEvents(
       woken = createDeferred()
       const query = endOf === undefined ? { from: start } : { from: start, endOf, wasAnnounced }
       wasAnnounced = false
-      const [from, next, end, rows] = await readPage(world, calls, queue, query, signal)
+      const [from, next, end, rows] = await readPage({ world, calls }, queue, query, signal)
       if (isFirst) yield { kind: 'watching', position: after ?? `${from}-0` }
-      if (start !== undefined && start !== 0 && start !== from)
-        yield { kind: 'missed', position: `${from}-0` }
+      const wasTrimmed = start !== undefined && start !== 0 && start !== from
+      if (wasTrimmed) yield { kind: 'missed', position: `${from}-0` }
       const events = rows.flatMap(([at, texts]) =>
         texts.map((text, i) => eventOf(`${at}-${i + 1}`, text)).slice(at === start ? seenInRow : 0),
       )
       if (events.length > 0) yield { kind: 'events', events }
       start = next
       seenInRow = 0
+      // The server notifies only for `followedMs` after a read, so read again before that ends.
       if (next === end) await settledWithin(world, woken.promise, followedMs / 2)
     }
   } catch (error) {
@@ -63,8 +67,7 @@ export async function* followEvents(
 
 /** Retries through an outage, as a watch does. */
 async function readPage(
-  world: World,
-  calls: JobCalls,
+  { world, calls }: Omit<Parts, 'notices'>,
   queue: string,
   query: object,
   signal?: AbortSignal,

@@ -1,3 +1,5 @@
+// Opens PostgreSQL's job store. Jobs belong in tables, but a role may not be allowed to create those. Jobs then stay
+// in store keys for the interim, and move once the tables exist. The store key `homeKey` says where they are.
 import { detached } from '../../../../core/base/async-context.ts'
 import { sharedAbortController } from '../../../../core/base/shared-abort.ts'
 import { loopFailed } from '../../../../core/contracts/background-failure.ts'
@@ -15,16 +17,16 @@ const pollMs = 1_000
 /** Only a cache: the engine's stores whose jobs are in the tables for good, so that opening needs no lookup. */
 const storesOnTables = new WeakSet<PostgresAccess['store']>()
 
-/** Opens PostgreSQL's job store. If its tables are missing and cannot be created, jobs stay in store keys for now. */
 export async function openTablesOrKeys(access: PostgresAccess): Promise<SqlJobStore> {
   if (storesOnTables.has(access.store)) return await openPostgresJobs(access)
-  const home = await findHome(access, false)
+  // This gives the job store on the tables, or else the revision of `homeKey`.
+  const home = await findHome(access, { willWrite: false })
   if (typeof home === 'number') return new InterimJobs(access, home)
   storesOnTables.add(access.store)
   return home
 }
 
-/** Serves jobs from store keys until they have moved to their tables. `job-home.ts` decides where they are. */
+/** Serves jobs from store keys until they have moved, and then from the tables. */
 class InterimJobs implements SqlJobStore {
   readonly isBesideKeys = true
   readonly #access: PostgresAccess
@@ -35,7 +37,7 @@ class InterimJobs implements SqlJobStore {
   /** The revision of the key that says that jobs are in store keys, or 0 if none says so yet. */
   #revision = 0
   #finding: Promise<void> | undefined
-  #isFollowing = false
+  #isPolling = false
 
   constructor(access: PostgresAccess, revision: number) {
     this.#access = access
@@ -47,7 +49,7 @@ class InterimJobs implements SqlJobStore {
     return (this.#tables ?? this.#keys).atomicJobsMax
   }
 
-  readonly run: JobStore['run'] = (steps, call) => this.#use(call, (jobs) => jobs.run(steps, call), true)
+  readonly run: JobStore['run'] = (steps, call) => this.#use(call, (jobs) => jobs.run(steps, call), 'write')
   readonly get: JobStore['get'] = (queue, ids, call) => this.#use(call, (jobs) => jobs.get(queue, ids, call))
   readonly idsWith: JobStore['idsWith'] = (queue, prefix, limit, call) =>
     this.#use(call, async (jobs) => await jobs.idsWith?.(queue, prefix, limit, call))
@@ -69,12 +71,13 @@ class InterimJobs implements SqlJobStore {
   async *events(...[queue, options]: Parameters<JobStore['events']>): ReturnType<JobStore['events']> {
     let isWatching = false
     if (this.#tables === undefined) {
-      void detached(() => this.#follow())
+      void detached(() => this.#pollForMove())
       for await (const batch of this.#keys.events(queue, options)) {
         isWatching = true
         yield batch
       }
     }
+    // The move ends the stream above. Positions do not carry over, so the reader is told that it has missed events.
     const rest = this.#tables?.events(queue, isWatching ? { signal: options.signal } : options) ?? []
     for await (const batch of rest)
       yield isWatching && batch.kind === 'watching' ? { ...batch, kind: 'missed' } : batch
@@ -82,7 +85,7 @@ class InterimJobs implements SqlJobStore {
 
   readonly listen: JobStore['listen'] = (...args) => {
     if (this.#tables !== undefined) return this.#tables.listen(...args)
-    void detached(() => this.#follow())
+    void detached(() => this.#pollForMove())
     let stop: (() => void) | undefined = this.#keys.listen(...args)
     const move = (): void => void (stop = this.#tables?.listen(...args))
     this.#keysRetired.signal.addEventListener('abort', move)
@@ -97,11 +100,13 @@ class InterimJobs implements SqlJobStore {
     await (this.#tables ?? this.#keys).close()
   }
 
+  /** Calls `use` where the jobs are, and again if they have moved. A write to keys first needs `homeKey` to say so. */
   async #use<T>(
     call: CallOptions | undefined,
     use: (jobs: JobStore) => Promise<T>,
-    willWrite = false,
+    mode?: 'write',
   ): Promise<T> {
+    const willWrite = mode === 'write'
     for (let isStale = this.#revision === 0; ; isStale = true) {
       if (isStale) await this.#findHome(call, willWrite)
       if (this.#tables !== undefined) return await use(this.#tables)
@@ -116,7 +121,7 @@ class InterimJobs implements SqlJobStore {
   async #findHome(call?: CallOptions, willWrite = false): Promise<void> {
     if (this.#tables !== undefined) return
     if (this.#keysRetired.signal.aborted) throw refusal('closed', 'the queues are closed')
-    this.#finding ??= findHome(this.#access, willWrite)
+    this.#finding ??= findHome(this.#access, { willWrite })
       .then(async (home) => {
         if (typeof home === 'number') return this.#stayInKeys(home)
         if (this.#keysRetired.signal.aborted) return await home.close()
@@ -136,9 +141,9 @@ class InterimJobs implements SqlJobStore {
   }
 
   /** Polls for the move. A process that only listens makes no call that would reveal it. */
-  async #follow(): Promise<void> {
-    if (this.#isFollowing) return
-    this.#isFollowing = true
+  async #pollForMove(): Promise<void> {
+    if (this.#isPolling) return
+    this.#isPolling = true
     const { world, closing } = this.#access
     const { signal } = this.#keysRetired
     const message = 'could not check whether the job tables exist in PostgreSQL; retrying'

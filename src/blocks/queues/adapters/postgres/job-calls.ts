@@ -1,3 +1,6 @@
+// Sends the job store's SQL statements, with deadlines and retries. Writes go in numbered batches, one at a time, so
+// the server can recognize a retry. A batch of the most common shape first tries a plain call: a faster procedure
+// that may decline (see `plain-job.ts`). The general procedure takes any batch.
 import type { JobStep, JobStepReply } from '../../../../core/contracts/job-store.ts'
 import type { CallOptions } from '../../../../core/contracts/store.ts'
 import { BatchQueue } from '../../../../engines/polling/batch-queue.ts'
@@ -19,18 +22,16 @@ interface JobStatement extends Statement {
 const maxSkips = 100
 const maxDeclining = 1_000
 
-// Sends the job store's SQL statements, with deadlines and retries. Writes go in numbered batches, one at a time, so
-// the server can recognize a retry. A batch of the most common shape first tries a plain call: a faster procedure
-// that may decline (see `plain-job.ts`). The general procedure takes any batch.
 export class JobCalls {
   readonly schema: string
   readonly json: JsonCodec
-  /** Whether the schema has the functions of `sql/offers.ts`, and the patches that come with them. */
+  /** Whether the schema can offer jobs to a single worker (`sql/offers.ts`), and has the fast paths of that version. */
   readonly hasOffers: boolean
   readonly #calls: Calls<JobStatement, unknown>
   readonly #runs: BatchQueue<readonly SentStep[], readonly JobStepReply[], JobStatement, unknown>
   readonly #hasPlainCalls: boolean
-  readonly #declining = new Map<string, { declines: number; passes: number }>()
+  /** By queue: how many plain calls it has declined in a row, and how many more calls skip that path. */
+  readonly #declining = new Map<string, { declines: number; skips: number }>()
 
   constructor(
     { world, connection, place, timeoutMs }: PostgresAccess,
@@ -81,10 +82,14 @@ export class JobCalls {
   #batches(client: string): Batches<readonly SentStep[], readonly JobStepReply[], JobStatement, unknown> {
     const name = `althing_jobs_${this.schema}`
     const text = `call ${this.schema}.run_jobs($1, $2, $3, $4, $5, $6, null)`
-    const plainName = `althing_plain_${this.schema}`
-    const plainText = `call ${this.schema}.run_plain_jobs($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, null)`
-    const addName = `althing_add_${this.schema}`
-    const addText = `call ${this.schema}.add_job($1, $2, $3, $4, $5, $6, $7, null)`
+    const plainProcedure = {
+      name: `althing_plain_${this.schema}`,
+      text: `call ${this.schema}.run_plain_jobs($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, null)`,
+    }
+    const addProcedure = {
+      name: `althing_add_${this.schema}`,
+      text: `call ${this.schema}.add_job($1, $2, $3, $4, $5, $6, $7, null)`,
+    }
     // An unanswered call may still arrive. The server then records the next call even if it changes nothing, and so
     // refuses the late one.
     let isInDoubt = false
@@ -102,27 +107,23 @@ export class JobCalls {
           const values = [client, number, wasInDoubt, hasTxn, queues, json]
           return { name, text, values, commitsMidway: true }
         }
-        const [queue = ''] = queues
-        const mayBePlain = !wasInDoubt && queues.length === 1 && this.#hasPlainCalls
+        if (wasInDoubt || queues.length !== 1 || !this.#hasPlainCalls) return general()
+        const queue = queues[0] as string
         const sent = steps.map(({ step }) => step)
-        const single = mayBePlain && this.hasOffers ? singleAddValues(sent) : undefined
-        const values = single ?? (mayBePlain ? plainValues(sent) : undefined)
+        const singleAdd = this.hasOffers ? singleAddValues(sent) : undefined
+        const plain = singleAdd ?? plainValues(sent)
         const declining = this.#declining.get(queue)
-        if (values === undefined || (declining !== undefined && declining.passes-- > 0)) return general()
+        if (plain === undefined || (declining !== undefined && declining.skips-- > 0)) return general()
         this.#declining.delete(queue)
         const otherwise = (): Statement => {
-          const passes = Math.min(declining?.declines ?? 0, maxSkips)
+          const skips = Math.min(declining?.declines ?? 0, maxSkips)
           if (this.#declining.size >= maxDeclining) this.#declining.clear()
-          this.#declining.set(queue, { declines: passes + 1, passes })
+          this.#declining.set(queue, { declines: skips + 1, skips })
           return general()
         }
-        return {
-          name: single ? addName : plainName,
-          text: single ? addText : plainText,
-          values: [client, number, queue, ...values],
-          commitsMidway: true,
-          otherwise,
-        }
+        const procedure = singleAdd ? addProcedure : plainProcedure
+        const values = [client, number, queue, ...plain]
+        return { name: procedure.name, text: procedure.text, values, commitsMidway: true, otherwise }
       },
       repliesOf: (answer, runs) => {
         isInDoubt = false
@@ -142,6 +143,7 @@ function withoutOffers(step: JobStep): JobStep {
 
 function repliesIn(answer: unknown, runs: readonly (readonly SentStep[])[]): JobStepReply[][] {
   const [answers, claimed, bodies] = answer as [StepAnswer[], ClaimedJson, string[]]
+  // A plain call sends the claimed jobs as columns, and their bodies apart.
   if (Array.isArray(claimed)) claimed.push(bodies)
   const inOrder = answers.values()
   return runs.map((steps) => steps.map((step) => step.replyOf(inOrder.next().value as StepAnswer, claimed)))

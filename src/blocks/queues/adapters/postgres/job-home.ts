@@ -5,9 +5,10 @@
 // A process that sees the tables reads the key afterwards, and one that writes `asked` looks for the tables
 // afterwards. So at least one of them notices the other. Each transaction on jobs in keys requires that the key is
 // unchanged. Any process that finds `moving` continues the move.
+import { sum } from '../../../../core/base/sum.ts'
 import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
 import { isAlthingError, refusal } from '../../../../core/contracts/errors.ts'
-import type { JobStore, QueueStatus } from '../../../../core/contracts/job-store.ts'
+import type { JobStore } from '../../../../core/contracts/job-store.ts'
 import type { SqlJobStore } from '../../../../core/contracts/sql-jobs.ts'
 import type { KeyValue, Store } from '../../../../core/contracts/store.ts'
 import { jobKeyPattern } from '../../../../engines/postgres/key-bounds.ts'
@@ -23,20 +24,26 @@ export const homeKey = '/althing/queue-home'
 
 type Stage = 'asked' | 'keys' | 'moving' | undefined
 
-/** Returns the tables, or the revision of the key that says `keys`. 0 means no job is stored, and none will be now. */
-export async function findHome(access: PostgresAccess, willWrite: boolean): Promise<SqlJobStore | number> {
+// Advances the stage as far as it can. Returns the job store on the tables, or else the revision of the key that says
+// `keys`. That is 0 if no job is stored yet, and the caller will not write one.
+export async function findHome(access: PostgresAccess, { willWrite = false }): Promise<SqlJobStore | number> {
   const { store } = access
   const read = async (): Promise<KeyValue | undefined> => (await store.range({ key: homeKey })).kvs[0]
   let tables = await openTables(access)
   try {
+    // One call tries to start the move only once.
     for (let mayMove = true; ; ) {
       let kv = await read()
-      if (tables === undefined && (tables = await openTables(access))) kv = await read()
+      if (tables === undefined) {
+        tables = await openTables(access)
+        if (tables !== undefined) kv = await read()
+      }
       const stage = kv && recordIn<Stage>(kv)
       const revision = kv?.modRevision ?? 0
       let next: Stage
       if (tables === undefined) {
-        if (stage === 'keys' || !willWrite) return stage === 'keys' ? revision : 0
+        if (stage === 'keys') return revision
+        if (!willWrite) return 0
         next = stage === undefined ? 'asked' : 'keys'
       } else if (stage === undefined) return tables
       else if (stage === 'keys') {
@@ -89,18 +96,15 @@ async function move(access: PostgresAccess, tables: JobStore, revision: number):
       if (reply?.refused === 'error') throw reply.error
       if (reply?.refused === 'compare') break
     }
-    const before = await from.status(queue)
-    const after = await tables.status(queue)
-    const inKeys = jobCount(before)
-    const copied = jobCount(after)
+    const inKeys = sum(Object.values((await from.status(queue)).counts))
+    const copied = sum(Object.values((await tables.status(queue)).counts))
     const message = `only ${copied} of the ${inKeys} jobs of the queue ${queue} were copied to the PostgreSQL job tables`
+    // If the conditions fail, another process has finished this queue, and its jobs may have run since.
     if (copied < inKeys && (await access.store.txn({ compare })).succeeded) throw refusal('corrupt', message)
     await access.store.txn({ compare, then: deleteModelKeys(queue) })
   }
   return undefined
 }
-
-const jobCount = ({ counts }: QueueStatus): number => Object.values(counts).reduce((a, b) => a + b)
 
 export const hasMoved = (error: unknown): boolean =>
   isAlthingError(error) && error.details?.['key'] === homeKey
@@ -112,7 +116,7 @@ export function jobsInKeys({ store, world }: PostgresAccess, revision?: () => nu
   const txn: Store['txn'] = async ({ compare = [], then }, options) => {
     const guard = revision === undefined ? [] : [writtenAt(homeKey, revision())]
     const reply = await store.txn({ compare: [...compare, ...guard], then }, options)
-    // Only a read needs this error. A write whose conditions fail is followed by a read.
+    // A read has no conditions but the guard, and gets this error. A write whose conditions fail is followed by a read.
     if (!reply.succeeded && compare.length === 0)
       throw refusal('unavailable', 'jobs are being migrated to their PostgreSQL tables; retry shortly', {
         key: homeKey,

@@ -1,10 +1,10 @@
 // Decodes the jobs in PostgreSQL's replies.
 import { type StoredJob, type StoredState, storedStates } from '../../../../core/contracts/job-store.ts'
 
-/** A job as `jobJson` in `sql/tables.ts` writes it. Its small fields are joined by slashes. */
+/** A job as `sql/tables.ts` writes it. `fields` is `QUEUE_NUMBER/ID/QUEUE_NUMBER/KEY/WORKER/STATE/...`. */
 export type JobJson = readonly [fields: string, body: string, note: string]
 
-/** The job states, by the numbers under which they are stored. */
+/** The job states, by their stored numbers. The last is that of waiting jobs with a key. */
 export const states: readonly (StoredState | undefined)[] = [undefined, ...storedStates, 'waiting']
 
 export function jobOf([text, body, note]: JobJson): StoredJob {
@@ -26,7 +26,7 @@ export function jobOf([text, body, note]: JobJson): StoredJob {
   }
 }
 
-/** Claimed jobs as `run_plain_jobs` writes them. Numbers are joined by commas. */
+/** The jobs of a claim on the fast path, which all have no key, no priority and one attempt. Commas join numbers. */
 export type ClaimColumns = [
   delivery: number,
   version: number,
@@ -39,9 +39,9 @@ export type ClaimColumns = [
 ]
 
 export function jobsOfColumns(columns: ClaimColumns, worker: string): StoredJob[] {
-  const [delivery, version, atMs, ids, , , notes, bodies] = columns
-  const orders = columns[4].split(',')
-  const uniqueUntilMs = columns[5].split(',')
+  const [delivery, version, atMs, ids, orderList, uniqueUntilList, notes, bodies] = columns
+  const orders = orderList.split(',')
+  const uniqueUntilMs = uniqueUntilList.split(',')
   const jobs = ids.map(
     (id, i): StoredJob => ({
       id,

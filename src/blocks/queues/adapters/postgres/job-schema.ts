@@ -1,4 +1,5 @@
-// The migrations that create and upgrade the job tables and functions. The SQL itself is in `sql/`.
+// The migrations that create and upgrade the job tables and functions. The SQL itself is in `sql/`. Most of it takes
+// `marks`: fragments that record up to where the store is durable. A store without that feature gets `noMarks`.
 import { functions, type MigrationSeries } from '../../../../engines/postgres/migration-sql.ts'
 import { hasFunction, hasRelation } from '../../../../engines/postgres/sql/catalog.ts'
 import { commitTriggers } from '../../../../engines/postgres/sql/commit-triggers.ts'
@@ -23,7 +24,7 @@ import { staging } from './sql/staging.ts'
 import { storeKeys } from './sql/store-keys.ts'
 import { tables, terms } from './sql/tables.ts'
 
-/** An upgraded schema has these comments, and a new schema must be equal to it. */
+// Older migrations have left these comments on functions. A new schema must equal an upgraded one, so it gets them too.
 const comments = ['apply_steps', 'save_queue', 'pick_in_turns', 'record_lanes'].map(
   (name) => `comment on function ${name} is 'Has a shortcut for lone jobs';`,
 )
@@ -39,6 +40,7 @@ const numberedMigrations = (marks: Marks) => [
     name: 'jobs, queues and the functions that change them',
     sql: `${tables}${stagedEndTrigger(marks)}\nalter function apply_batch rename to apply_commands;`,
   },
+  // This only keeps its number: the functions are now installed together, below.
   { name: 'lookups by name, and a procedure for plain calls', sql: '' },
 ]
 const sequences = (schema: string) => [

@@ -1,4 +1,5 @@
-// Encodes the job store's steps as JSON for the SQL function `apply_steps`, and decodes its replies.
+// Encodes the job store's steps as JSON for the SQL function `apply_steps`, and decodes its replies. A step is a
+// group of commands. An add is sent in parts, each of which the server inserts with one statement.
 import { asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
 import type {
   JobChange,
@@ -24,7 +25,9 @@ import { entriesOf } from '../../command-entries.ts'
 export const maxAtomicJobs = 50_000
 export const jobsPerPart = 1_000
 
+/** `place` is the worker's place on the idle list, as an index of `idlePlaces`. */
 type ClaimAnswer = [token: number, isRated: boolean, afterMs: number | null, place?: number, noMeta?: boolean]
+/** An answer for each command, or the reason why the step was refused. */
 export type StepAnswer =
   | unknown[]
   | { readonly refused: string; readonly lease?: number; readonly limit?: number }
@@ -58,7 +61,7 @@ export class SentStep {
         this.txn = checkedTxn(step.txn)
         this.queues.push(...step.txn.compare.flatMap(({ key }) => queueOfKey(key) ?? []))
         for (const operation of step.txn.then)
-          if (operation.op === 'put') this.bytes += 2 * operation.value.length
+          if (operation.op === 'put') this.bytes += hexCharsPerByte * operation.value.length
       }
       this.#parts = step.commands.map(partsOf)
     } catch (error) {
@@ -74,6 +77,7 @@ export class SentStep {
     return this.#step.isAtomic === true || this.#step.txn !== undefined
   }
 
+  /** Encodes the step. Commands name their queue by its position in `queues`, counting from 1. */
   json(queues: readonly string[]): object {
     const range = guardedRange(this.#step)
     const bounds = range && boundsOf(range)
@@ -114,6 +118,7 @@ export class SentStep {
 }
 
 const entryOverheadBytes = 64
+const hexCharsPerByte = 2
 /** In UTF-8. Text that fits even at this rate need not be measured. */
 const maxBytesPerChar = 3
 
@@ -153,8 +158,8 @@ function partsOf(command: JobCommand): JobCommand[] {
   const ids = new Set<string>()
   let jobs: JobToAdd[] = []
   for (const job of command.jobs) {
-    const fits = job.id === undefined ? ids.size === 0 : ids.size > 0 && !ids.has(job.id)
-    if (!fits || jobs.length % jobsPerPart === 0) {
+    const fitsPart = job.id === undefined ? ids.size === 0 : ids.size > 0 && !ids.has(job.id)
+    if (!fitsPart || jobs.length % jobsPerPart === 0) {
       jobs = []
       ids.clear()
       parts.push({ ...command, jobs })
@@ -165,7 +170,7 @@ function partsOf(command: JobCommand): JobCommand[] {
   return parts
 }
 
-/** Returns the short form of a command that only completes or removes jobs that its worker holds. */
+// Returns the short form of a command that only completes or removes its worker's jobs. A version of -1 matches any.
 function heldEnds(command: JobCommand): object | undefined {
   if (command.type !== 'change') return undefined
   const type = heldEndState(command.changes)
@@ -175,6 +180,7 @@ function heldEnds(command: JobCommand): object | undefined {
   return type && { type, changes: command.changes.map(short) }
 }
 
+/** For jobs without ids, the answer has their new ids. For others, it has the ids that were taken. */
 function addedIds(part: JobCommand, answer: readonly string[]): readonly (string | undefined)[] {
   const ids = idsOf(part)
   if (ids[0] === undefined) return answer
@@ -191,7 +197,7 @@ function replyOf(
   const { type, queue } = command
   if (type === 'change') {
     const [tick, appliedNumbers] = (answer ?? [0, []]) as [number, number[] | null]
-    // Changes count from 1, and null means that all were applied.
+    // The nth change gives the version `tick + n`, counting from 1. Null means that all changes were applied.
     const applied = appliedNumbers && new Set(appliedNumbers)
     const versionOf = ({ state }: JobChange, i: number): number | undefined => {
       if (applied?.has(i + 1) === false) return undefined

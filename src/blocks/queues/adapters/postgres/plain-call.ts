@@ -1,4 +1,5 @@
 // Prepares the calls of PostgreSQL's fast paths: `sql/plain-calls.ts`, `sql/single-add.ts` and `sql/direct-start.ts`.
+// A plain job has only an id and a body. A guard is a range of store keys that must be empty for an add to succeed.
 import type { JobChange, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { hexOf } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
@@ -14,13 +15,14 @@ export function plainValues(steps: readonly JobStep[]): unknown[] | undefined {
   if (call === undefined) return undefined
   const { end, add, claim } = call
   const jobs = add?.jobs
+  const addStep = add && steps[end === undefined ? 0 : 1]
   if (jobs !== undefined && jobs.length > jobsPerPart) return undefined
   if (claim && !(Number.isInteger(claim.most) && claim.most <= jobsPerPart)) return undefined
   return [
     ...endValues(end?.changes),
     jobs?.map(({ id }) => id),
     jobs?.map(({ body }) => body),
-    ...guardValues(add && steps[end === undefined ? 0 : 1]),
+    ...guardValues(addStep),
     claim?.wantsOffers ? claim.worker + offersMark : claim?.worker,
     claim?.most,
   ]
@@ -42,6 +44,7 @@ function guardValues(step: JobStep | undefined): unknown[] {
   return [bounds && `\\x${hexOf(bounds.from)}`, bounds && `\\x${hexOf(bounds.end)}`]
 }
 
+/** Returns the jobs to end as columns. Numbers go as array literals, and removals have no bodies or notes. */
 function endValues(ends: readonly JobChange[] | undefined): unknown[] {
   const completions = ends?.[0]?.state === 'completed' ? ends : undefined
   return [
@@ -60,16 +63,15 @@ export function isDirectStart(steps: readonly JobStep[]): boolean {
   const txn = steps.at(-2)?.txn
   // The server applies the transaction before the removal, so it must not depend on a job.
   if (steps.length > 3 || txn === undefined || txn.compare.some(({ key }) => queueOfKey(key))) return false
-  return steps.toReversed().every((step, i) => {
-    const [command, second] = step.commands
-    if (command === undefined || second !== undefined || step.unlessKeysIn !== undefined) return false
-    if (i === 1) return command.type === 'add' && command.jobs.length === 1 && command.jobs.every(isKeyedJob)
-    if (step.isAtomic === true || step.txn !== undefined) return false
-    if (i === 0) return command.type === 'claim' && command.most >= 1
-    return (
-      command.type === 'change' && command.changes.length === 1 && heldEndState(command.changes) === 'removed'
-    )
-  })
+  const isSingle = ({ commands, unlessKeysIn }: JobStep) =>
+    commands.length === 1 && unlessKeysIn === undefined
+  const isIndependent = (step: JobStep, i: number) => i === steps.length - 2 || !(step.isAtomic || step.txn)
+  if (!steps.every(isSingle) || !steps.every(isIndependent)) return false
+  const [claim, add, end] = steps.toReversed().map(({ commands }) => commands[0])
+  const addsKeyedJob = add?.type === 'add' && add.jobs.length === 1 && add.jobs.every(isKeyedJob)
+  const removesJob =
+    end?.type === 'change' && end.changes.length === 1 && heldEndState(end.changes) === 'removed'
+  return claim?.type === 'claim' && claim.most >= 1 && addsKeyedJob && (end === undefined || removesJob)
 }
 
 function isKeyedJob({ key = '', ...job }: JobToAdd): boolean {

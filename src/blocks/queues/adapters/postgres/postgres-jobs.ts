@@ -1,3 +1,6 @@
+// The job store on PostgreSQL's tables. Functions in the server do the work: start reading those at `sql/running.ts`.
+// `JobCalls` sends the requests, and `QueueNotices` listens for `NOTIFY`. A staged job is one that a user's own SQL
+// transaction has written to the table `job_staged`, from which a later call moves it in.
 import {
   type JobEventBatch,
   type JobEventsOptions,
@@ -37,6 +40,7 @@ const idsPerRead = 100
 /** Opens the job store on PostgreSQL's tables. It first creates or updates them, if the store may do that. */
 export async function openPostgresJobs(access: PostgresAccess): Promise<SqlJobStore> {
   const { schema } = access.place
+  // A role that cannot update the schema may find an older one. So check which optional functions exist.
   const { id, encoding, plain, offers } = await access.prepare(
     { ...jobSchema, oldestUsable: access.needsTables === true ? undefined : 1 },
     `select id, getdatabaseencoding() as encoding, to_regproc('${schema}.run_plain_jobs') is not null as plain, ${canCall(schema, 'announce_staged')} as offers from ${schema}.job_store`,
@@ -54,7 +58,6 @@ function setsRate(command: JobCommand): boolean {
   return command.type === 'configure' && (command.limits?.rate ?? command.limits?.perKey?.rate) !== undefined
 }
 
-/** The job store on PostgreSQL. Functions in the server do the work: start reading those at `sql/running.ts`. */
 class PostgresJobs implements SqlJobStore {
   readonly atomicJobsMax = maxAtomicJobs
   readonly isBesideKeys = true
@@ -78,11 +81,12 @@ class PostgresJobs implements SqlJobStore {
     if (!steps.some(({ commands }) => commands.some(setsRate))) return run()
     const queues = steps.flatMap(({ commands }) => commands.filter(setsRate).map(({ queue }) => queue))
     // If this fails, the new rate only takes effect later.
-    return this.#dateStartsBack(queues, options).then(run, run)
+    return this.#clampFutureStarts(queues, options).then(run, run)
   }
 
-  /** Moves future starts back to now. They were rounded up to a twentieth of the old rate's window, however long. */
-  #dateStartsBack(queues: readonly string[], options?: CallOptions): Promise<unknown> {
+  // `job_starts` counts each rate limit's job starts, at times that are rounded up to a twentieth of its window. After
+  // a long window, they may be far in the future. This moves them back to now before the rate changes.
+  #clampFutureStarts(queues: readonly string[], options?: CallOptions): Promise<unknown> {
     const { schema } = this.#calls
     const text = `with early as (delete from ${schema}.job_starts
       where queue in (select number from ${schema}.job_queues where name = any(string_to_array($1, '/')))
@@ -108,6 +112,7 @@ class PostgresJobs implements SqlJobStore {
   }
 
   async list(queue: string, query: JobQuery, options?: CallOptions): Promise<StoredJobPage> {
+    // A cursor is the sort key of the last job: two integers, such as `-5:120`.
     if (query.cursor !== undefined && !/^-?\d{1,16}:-?\d{1,16}$/.test(query.cursor))
       throw invalidArgument('cursor', query.cursor, 'the cursor of an earlier page')
     const priority = query.state === 'waiting' ? query.priority : undefined
@@ -118,6 +123,7 @@ class PostgresJobs implements SqlJobStore {
 
   async status(queue: string, options?: CallOptions): Promise<QueueStatus> {
     const found = (await this.#calls.read(queue, 'status', {}, options)) as RawStatus
+    // The server numbers the states from 1, and counts waiting jobs that have a key as `keyed`.
     const count = (state: keyof typeof is): number => found.counts?.[is[state] - 1] ?? 0
     const entries = storedStates.map((state) => [state, count(state)])
     const counts = Object.fromEntries(entries) as QueueStatus['counts']
@@ -144,6 +150,7 @@ class PostgresJobs implements SqlJobStore {
 
   async idsWith(queue: string, prefix: string, limit: number, options?: CallOptions): Promise<string[]> {
     const { schema } = this.#calls
+    // A job's `name` is `QUEUE_NUMBER/ID`. Ids are ASCII, so chr(127) sorts after every id with the prefix.
     const start = `(select number || '/' || $2::text from ${schema}.job_queues where name = $1)`
     const ids = `select split_part(name, '/', 2) from ${schema}.jobs where name >= ${start} and name < ${start} || chr(127) order by name limit $3`
     const values = [queue, prefix, String(limit)]

@@ -1,3 +1,7 @@
+// Tells subscribers of changes to queues, by `LISTEN` and by polling. Both give messages of one form:
+// `QUEUE/WORK/TAKEN/EVENTS` with three counters, or just `QUEUE`. A counter moves when jobs may be ready, when a job
+// was taken from its worker, or when events were logged. The short form announces an offer of jobs to one worker, a
+// job's end, or jobs from a user's transaction.
 import { createHash } from 'node:crypto'
 import { randomId } from '../../../../core/block/names.ts'
 import { loopFailed } from '../../../../core/contracts/background-failure.ts'
@@ -18,16 +22,16 @@ interface Subscriber {
   readonly listeners: readonly ServerListener[]
   readonly hear: (kind: Kind, isInitial?: boolean) => void
   /** The three counters of the last message, in the order of `kinds`. */
-  marks: readonly string[]
+  counters: readonly string[]
 }
 
 /** A pooler in transaction mode passes no notification on, so polls are frequent until a notification has arrived. */
-const pollMs = { notified: 1_000, alone: 50 }
+const pollMs = { notified: 1_000, unnotified: 50 }
+const idleSlowdown = 1.25
+/** After this many polls have found work without a notification, the notifications count as broken. */
 const maxUnannounced = 3
 const decoder = new TextDecoder()
 
-// Tells subscribers of changes to queues, by `LISTEN` and by polling. Both give messages of one form:
-// `QUEUE/WORK/TAKEN/EVENTS` with three counters, or just `QUEUE` for an offer, a job's end or staged jobs.
 export class QueueNotices {
   readonly #access: PostgresAccess
   readonly #calls: JobCalls
@@ -56,6 +60,7 @@ export class QueueNotices {
     const notifyAllKinds = (isInitial: boolean): void => {
       for (const kind of kinds) if (this.#subscribers.has(subscriber)) hear(kind, isInitial)
     }
+    // Notices may have been lost while a channel was not connected, so each connect counts as one.
     const listeners = addresses.map((address, i) =>
       this.#listenerOn(
         this.#channel(queue, address),
@@ -66,7 +71,7 @@ export class QueueNotices {
       ),
     )
     const isAddressed = !addresses.includes('all')
-    const subscriber: Subscriber = { queue, isAddressed, listeners, hear, marks: ['', '0'] }
+    const subscriber: Subscriber = { queue, isAddressed, listeners, hear, counters: ['', '0'] }
     this.#subscribers.add(subscriber)
     if (!this.#isClosed) for (const listener of listeners) listener.start()
     if (this.#polling === undefined && !this.#isClosed) {
@@ -126,12 +131,14 @@ export class QueueNotices {
     this.#doNotificationsWork = false
   }
 
+  /** Polls all subscribed queues. If the store has a `poll` of its own, this one shares that statement. */
   async #poll(signal: AbortSignal): Promise<void> {
     const { world, poll } = this.#access
     const name = `${this.#calls.schema}.poll_queues`
     for (;;) {
-      const aloneMs = poll?.pauseMs(pollMs.alone * 1.25 ** this.#idlePolls++) ?? pollMs.alone
-      await pause(world, this.#doNotificationsWork ? pollMs.notified : aloneMs, signal)
+      const unnotifiedMs =
+        poll?.pauseMs(pollMs.unnotified * idleSlowdown ** this.#idlePolls++) ?? pollMs.unnotified
+      await pause(world, this.#doNotificationsWork ? pollMs.notified : unnotifiedMs, signal)
       if (signal.aborted) return
       try {
         const queues = new Set(Array.from(this.#subscribers, ({ queue }) => queue))
@@ -139,6 +146,7 @@ export class QueueNotices {
         const found = await (poll?.call(name, [[...queues]]).catch(pollAlone) ?? pollAlone())
         const hasNewWork = this.#dispatchPolled(found as string[])
         if (!this.#doNotificationsWork) continue
+        // If polls keep finding work first, send a test notification. Unless it arrives by the next poll, reconnect.
         if (this.#unannounced >= maxUnannounced) {
           this.#doNotificationsWork = false
           for (const listener of this.#listeners) listener.distrust()
@@ -160,6 +168,7 @@ export class QueueNotices {
         const changed = changedKinds(message, subscriber)
         if (changed.length > 0) this.#idlePolls = 0
         hasNewWork ||= !isStaged && changed.includes('work')
+        // Such a subscriber is offered its work by notification, so a poll need not wake it.
         const isForOthers = subscriber.isAddressed && this.#doNotificationsWork && !isStaged
         for (const kind of changed) if (!isForOthers || kind === 'taken') subscriber.hear(kind)
       }
@@ -168,10 +177,10 @@ export class QueueNotices {
 }
 
 function changedKinds(message: string, subscriber: Subscriber): Kind[] {
-  const [queue, ...marks] = message.split('/')
+  const [queue, ...counters] = message.split('/')
   if (queue !== subscriber.queue) return []
-  if (marks.length === 0) return ['work', 'events']
-  const changed = kinds.filter((_, i) => marks[i] !== subscriber.marks[i])
-  subscriber.marks = marks
+  if (counters.length === 0) return ['work', 'events']
+  const changed = kinds.filter((_, i) => counters[i] !== subscriber.counters[i])
+  subscriber.counters = counters
   return changed
 }

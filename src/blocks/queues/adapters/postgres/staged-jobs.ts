@@ -1,3 +1,5 @@
+// Adds and completes jobs inside a user's SQL transaction, which writes them to a staging table (`sql/staging.ts`).
+// Errors of the database pass unchanged, so the user's retry of a serialization failure still works.
 import { refusal } from '../../../../core/contracts/errors.ts'
 import type { JobChange, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import type { SqlJobEnd, SqlJobs, SqlTransaction, StagedEnd } from '../../../../core/contracts/sql-jobs.ts'
@@ -14,10 +16,9 @@ import type { StagedNotices } from './staged-notices.ts'
 const noSuchSchema = '3F000'
 const noSuchTable = '42P01'
 
-/** SQL for the request in `$1`, plus copies of the dead letters whose ids it takes: see `dead-letter-copy.ts`. */
-const withDeadLetters = (
-  schema: string,
-): string => `(select jsonb_set(r, '{entries}', r->'entries' || coalesce((
+// SQL for the JSON request in `$1`. If a new job takes the id of a dead letter, this appends a copy of that dead
+// letter to the request's entries, under the id `ID~VERSION`. `dead-letter-copy.ts` has the same rule.
+const withDeadLetters = (schema: string) => `(select jsonb_set(r, '{entries}', r->'entries' || coalesce((
   select jsonb_agg(jsonb_build_object('id', concat(case when length(e->>'id') <= ${maxKeptIdChars} then e->>'id' end, '~', j.version),
     'state', 'dead', 'key', split_part(j.lane, '/', 2), 'priority', j.priority, 'attempts', j.attempts, 'atMs', j.at_ms, 'note', j.note,
     'body', concat('{"formerId":', e->'id', ',', substr(j.body, 2))))
@@ -25,13 +26,12 @@ const withDeadLetters = (
     where name = (select number from ${schema}.job_queues where name = r->>'queue') || '/' || (e->>'id') offset 0) j
   where j.state = ${is.dead}), '[]')) from (select $1::text::jsonb) given(r))`
 
-// Adds and completes jobs inside a user's SQL transaction, which writes them to a staging table (`sql/staging.ts`).
-// Errors of the database pass unchanged, so the user's retry of a serialization failure still works.
 export class StagedJobs implements SqlJobs {
   readonly #calls: JobCalls
   readonly #store: string
   readonly #notices: StagedNotices
 
+  /** `store` is the job store's id, by which the server detects a transaction on another database. */
   constructor(calls: JobCalls, store: string, notices: StagedNotices) {
     this.#notices = notices
     this.#calls = calls
@@ -48,9 +48,9 @@ export class StagedJobs implements SqlJobs {
   }
 
   async end(transaction: SqlTransaction, queue: string, change: SqlJobEnd): Promise<StagedEnd> {
-    const id = await this.#stage(transaction, queue, [change], change.id)
+    const transactionId = await this.#stage(transaction, queue, [change], change.id)
     const expression = `${this.#calls.schema}.is_end_committed($1, $2, $3)`
-    const values = [id, Buffer.from(jobKey('fence', queue, change.id)), change.ifDelivery]
+    const values = [transactionId, Buffer.from(jobKey('fence', queue, change.id)), change.ifDelivery]
     return { isCommitted: async () => (await this.#calls.select(expression, values)) === true }
   }
 
@@ -70,6 +70,7 @@ export class StagedJobs implements SqlJobs {
     return reply === null ? undefined : (json.parse(reply) as string)
   }
 
+  /** Calls `stage_jobs`. Its reply has `t` or `f` for each added job, or the id of a completion's transaction. */
   async #stage(
     transaction: SqlTransaction,
     queue: string,
@@ -79,8 +80,8 @@ export class StagedJobs implements SqlJobs {
     checkedBytes(queue, entries)
     const { json, schema, hasOffers } = this.#calls
     const request = json.stringify({ store: this.#store, queue, entries, announces: hasOffers || undefined })
-    const hasOwnIds = entries.some((entry) => 'uniqueForMs' in entry && entry.uniqueForMs !== undefined)
-    const staging = `concat(${schema}.stage_jobs(${hasOwnIds ? withDeadLetters(schema) : '$1::text::jsonb'}), '/', pg_current_xact_id())`
+    const hasCustomIds = entries.some((entry) => 'uniqueForMs' in entry && entry.uniqueForMs !== undefined)
+    const staging = `concat(${schema}.stage_jobs(${hasCustomIds ? withDeadLetters(schema) : '$1::text::jsonb'}), '/', pg_current_xact_id())`
     const [reply = '', writer = ''] = (await this.#select(transaction, staging, request)).split('/')
     if (hasOffers) this.#notices.add({ writer, queue, ended })
     return reply

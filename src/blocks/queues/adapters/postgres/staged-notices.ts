@@ -1,3 +1,5 @@
+// Wakes workers once a user's SQL transaction that has added or completed jobs is over. Database libraries do not
+// report their commits, so this asks the server, at growing intervals. Workers' polls find any job that it misses.
 import { detached } from '../../../../core/base/async-context.ts'
 import { reportFailure } from '../../../../core/contracts/background-failure.ts'
 import { secondConnectionMs } from '../../../../core/contracts/sql-transaction.ts'
@@ -16,8 +18,6 @@ interface Staged {
 const pauseMs = { min: 2, max: 250 }
 const maxStaged = 1_000
 
-// Wakes workers once a user's SQL transaction is over. Database libraries do not report their commits, so this asks
-// the server, at growing intervals. Workers' polls find any job that it misses.
 export class StagedNotices {
   readonly #world: World
   readonly #calls: JobCalls
@@ -49,6 +49,7 @@ export class StagedNotices {
     this.#timer?.cancel()
   }
 
+  /** Sets the timer to half the time since the last `add`, unless it is due sooner already. */
   #schedule(): void {
     const nowMs = this.#world.clock.monotonicMs()
     const delayMs = Math.min(pauseMs.max, pauseMs.min + Math.floor((nowMs - this.#lastAddMs) / 2))
@@ -58,6 +59,7 @@ export class StagedNotices {
     this.#timer = detached(() => this.#world.timers.after(delayMs, () => void this.#announce()))
   }
 
+  /** Has the server announce the transactions that are over, and keeps those that it reports as open. */
   async #announce(): Promise<void> {
     const announced = [...this.#staged]
     this.#isAsking = true

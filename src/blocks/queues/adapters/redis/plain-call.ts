@@ -1,5 +1,7 @@
-// Encodes and decodes the calls of Redis's fast path, `scripts/plain-calls.ts`.
-import type { JobChange, JobStep } from '../../../../core/contracts/job-store.ts'
+// Encodes and decodes the calls of Redis's fast path, `scripts/plain-calls.ts`. Its arguments are the queue, an add
+// (id, body, and a key range that must be empty), a claim (worker, count), and the end of a job that the worker
+// holds.
+import type { JobChange, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { storeLimits } from '../../../../core/contracts/store.ts'
 import { boundArgs } from '../../../../engines/redis/command-args.ts'
 import type { RedisArgument } from '../../../../engines/redis/library.ts'
@@ -9,9 +11,10 @@ import type { RawStepReply } from './replies.ts'
 
 const loneSurrogate = /\p{Surrogate}/u
 const noAdd = ['', '', '', '']
+const versionBytes = 8
 
-// Returns the script's arguments, starting with the queue. The steps may end one job, add one, and make a claim that
-// can take it. Returns `undefined` for any other steps, and for those that the general script would refuse.
+// Returns the script's arguments. The steps may end one job, add one, and make a claim that can take it. Returns
+// `undefined` for any other steps, and for those that the general script would refuse.
 export function plainArgs(steps: readonly JobStep[], maxClaim: number): RedisArgument[] | undefined {
   const { end, add, claim } = usualCall(steps) ?? {}
   const queue = (end ?? add ?? claim)?.queue
@@ -24,18 +27,22 @@ export function plainArgs(steps: readonly JobStep[], maxClaim: number): RedisArg
   return [queue, ...added, claim?.worker ?? '', String(Math.min(claim?.most ?? 0, maxClaim)), ...ended]
 }
 
-/** Converts a plain call's answer to the replies that the general script gives. */
+// Converts a plain call's answer to the general script's replies. The answer is 1 for a lone add, and otherwise the
+// ended job's version followed by the claimed job. Each reply starts with 0, which means "not refused".
 export function plainReplies(steps: readonly JobStep[], answer: Buffer | 1): RawStepReply[] {
   return steps.map(({ commands: [command] }) => {
-    if (answer === 1 || command?.type === 'add') return [0, [-1]]
-    return [0, command?.type === 'change' ? [answer.readDoubleBE()] : [answer.subarray(8), -1, 0]]
+    const addedUnderOwnId = -1
+    if (answer === 1 || command?.type === 'add') return [0, [addedUnderOwnId]]
+    if (command?.type === 'change') return [0, [answer.readDoubleBE()]]
+    // The claim has no time for a retry (-1), and no rate limit (0).
+    return [0, [answer.subarray(versionBytes), -1, 0]]
   })
 }
 
 function addArgs(step: JobStep): RedisArgument[] | undefined {
   const [command] = step.commands
-  const { id = '', body = '' } =
-    (command?.type === 'add' && command.jobs.length === 1 && command.jobs[0]) || {}
+  if (command?.type !== 'add' || command.jobs.length !== 1) return undefined
+  const { id = '', body } = command.jobs[0] as JobToAdd
   const range = guardedRange(step)
   return range && id !== '' && body !== '' && fits(id) && fits(body)
     ? [id, body, ...boundArgs(range)]
@@ -50,6 +57,8 @@ function endArgs(changes: readonly JobChange[]): string[] | undefined {
   return state === 'removed' ? args : [...args, optional(body), optional(note)]
 }
 
+/** The `=` tells an empty text from an absent one. */
 const optional = (text: string | undefined): string => (text === undefined ? '' : `=${text}`)
 
+/** Whether the text is well-formed, and small enough even at three bytes for each character. */
 const fits = (text = ''): boolean => 3 * text.length <= storeLimits.valueBytesMax && !loneSurrogate.test(text)

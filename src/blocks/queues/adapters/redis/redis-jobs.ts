@@ -1,3 +1,6 @@
+// The job store on Redis. Lua scripts (`scripts/`) do the work, on the store's connection, and pub/sub wakes workers.
+// Each queue has an event log of numbered entries. An entry holds the events of one script call. The position `12-3`
+// means that the reader is at entry 12, and has seen its first three events.
 import { createDeferred } from '../../../../core/base/deferred.ts'
 import { flattened } from '../../../../core/base/flattened.ts'
 import { asAlthingError, invalidArgument, isAlthingError } from '../../../../core/contracts/errors.ts'
@@ -32,11 +35,11 @@ const maxPageJobs = 10_000
 
 /** A number beyond all entries of the event log. */
 const noEntry = Number.MAX_SAFE_INTEGER
+const noQuery = 0
 
 /** The numbers of the log's newest entry and of the newest one that was trimmed, and the entries that were read. */
-type RawEvents = [newest: number, forgotten: number, ...entries: [number, Buffer][]]
+type RawEvents = [newest: number, trimmed: number, ...entries: [number, Buffer][]]
 
-/** The job store on Redis. Lua scripts (`scripts/`) do the work, on the store's connection. Pub/sub wakes workers. */
 export class RedisJobs implements JobStore {
   readonly atomicJobsMax = maxAtomicJobs
   readonly isBesideKeys = true
@@ -57,14 +60,16 @@ export class RedisJobs implements JobStore {
   }
 
   async run(steps: readonly JobStep[], options: CallOptions = {}): Promise<JobStepReply[]> {
+    // The most common calls (plain adds, completions and claims) have a faster script.
     const args = plainArgs(steps, maxAtomicJobs)
     if (args !== undefined)
       return (await this.#runs.submit({ steps, args }, options)).map((raw, i) => this.#replyOf(steps[i], raw))
+    // Each step becomes a list of script arguments, or an error if it cannot be encoded.
     const encoded = steps.map((step) => stepArgs(step, this.#options.reserveShare))
     const sent = encoded.filter((each) => Array.isArray(each))
     const raw = await this.#runs.submit([String(sent.length), ...flattened(sent, (args) => args)], options)
     const answers = raw.values()
-    // A step that could not be encoded was not sent, and gets its error.
+    // Only the encoded steps were sent, so only they have answers.
     return encoded.map((args, i) =>
       Array.isArray(args) ? this.#replyOf(steps[i], answers.next().value) : { refused: 'error', error: args },
     )
@@ -91,6 +96,7 @@ export class RedisJobs implements JobStore {
 
   async list(queue: string, query: JobQuery, options?: CallOptions): Promise<StoredJobPage> {
     const { limit, offset = 0, priority, cursor = '' } = query
+    // Priorities are 32-bit integers.
     const bounded = {
       ...query,
       offset,
@@ -103,11 +109,11 @@ export class RedisJobs implements JobStore {
   }
 
   async status(queue: string, options?: CallOptions): Promise<QueueStatus> {
-    return statusOf(await this.#read<RawStatus>('status', queue, 0, options))
+    return statusOf(await this.#read<RawStatus>('status', queue, noQuery, options))
   }
 
   async queues(options?: CallOptions): Promise<string[]> {
-    return (await this.#read<Buffer[]>('queues', '', 0, options)).map(String)
+    return (await this.#read<Buffer[]>('queues', '', noQuery, options)).map(String)
   }
 
   async *events(queue: string, { after, endOf, signal }: JobEventsOptions): AsyncIterable<JobEventBatch> {
@@ -122,7 +128,7 @@ export class RedisJobs implements JobStore {
     }
   }
 
-  /** Streams only the end of one job. It reads when an end is announced. */
+  /** Streams only the event that ends one job. It reads the log again whenever an end is announced on a channel. */
   async *#endEvents(
     queue: string,
     id: string,
@@ -131,32 +137,34 @@ export class RedisJobs implements JobStore {
   ): AsyncIterable<JobEventBatch> {
     let woken = createDeferred<void>()
     let wasAnnounced = after !== undefined
-    const listen = (name: string, isPolled = false): (() => void) =>
-      this.#channels.listen(this.#channel(queue, name), (message) => {
-        wasAnnounced ||= message !== undefined
-        if (isPolled || message !== undefined) woken.resolve()
-      })
-    const stops = [listen('ends'), listen(`ends/${id}`, true)]
-    const [entry = noEntry, seen = 0] = after?.split('-').map(Number) ?? []
+    // A listener is also called without a message, when one may have been lost. One of the two wakes the reader then.
+    const onAnnounced = (message: string | undefined): void => {
+      if (message === undefined) return
+      wasAnnounced = true
+      woken.resolve()
+    }
+    const stopShared = this.#channels.listen(this.#channel(queue, 'ends'), onAnnounced)
+    const stopOwn = this.#channels.listen(this.#channel(queue, `ends/${id}`), (message) => {
+      onAnnounced(message)
+      woken.resolve()
+    })
+    const [entry = noEntry, seenEvents = 0] = after?.split('-').map(Number) ?? []
+    let from = seenEvents > 0 ? entry + 1 : entry
     try {
-      for (let from = entry + Math.sign(seen), isFirst = true; ; isFirst = false) {
+      for (let isFirst = true; ; isFirst = false) {
         woken = createDeferred()
         const query = { id, from, wasAnnounced }
         wasAnnounced = false
-        const [newest, forgotten, found] = await this.#readPatiently<RawEvents>(
-          'ending',
-          queue,
-          query,
-          signal,
-        )
+        const [newest, trimmed, found] = await this.#readLog('ending', queue, query, signal)
         if (isFirst) yield { kind: 'watching', position: after ?? `${newest + 1}-0` }
         if (found !== undefined) yield { kind: 'events', events: eventsOf(...found) }
-        else if (from <= forgotten) yield { kind: 'missed', position: `${forgotten + 1}-0` }
+        else if (from <= trimmed) yield { kind: 'missed', position: `${trimmed + 1}-0` }
         from = newest + 1
         await untilAborted(woken.promise, signal)
       }
     } finally {
-      for (const stop of stops) stop()
+      stopShared()
+      stopOwn()
     }
   }
 
@@ -164,23 +172,14 @@ export class RedisJobs implements JobStore {
     let woken = createDeferred<void>()
     const stop = this.#channels.listen(this.#channel(queue, 'events'), () => woken.resolve())
     try {
-      const [newestAtStart, forgottenAtStart] = await this.#readPatiently<RawEvents>(
-        'events',
-        queue,
-        noEntry,
-        signal,
-      )
-      const position = after === '0-0' ? `${forgottenAtStart + 1}-0` : (after ?? `${newestAtStart + 1}-0`)
+      const [newestAtStart, trimmedAtStart] = await this.#readLog('events', queue, noEntry, signal)
+      // `0-0` asks for the oldest retained event, and no position for new events only.
+      const position = after === '0-0' ? `${trimmedAtStart + 1}-0` : (after ?? `${newestAtStart + 1}-0`)
       yield { kind: 'watching', position }
       for (let [from = 0, seen = 0] = position.split('-').map(Number); ; seen = 0) {
         woken = createDeferred()
-        const [newest, forgotten, ...entries] = await this.#readPatiently<RawEvents>(
-          'events',
-          queue,
-          from,
-          signal,
-        )
-        if (from <= forgotten) yield { kind: 'missed', position: `${forgotten + 1}-0` }
+        const [newest, trimmed, ...entries] = await this.#readLog('events', queue, from, signal)
+        if (from <= trimmed) yield { kind: 'missed', position: `${trimmed + 1}-0` }
         const events = entries.flatMap(([entry, bytes]) =>
           eventsOf(entry, bytes).slice(entry === from ? seen : 0),
         )
@@ -203,6 +202,7 @@ export class RedisJobs implements JobStore {
       }
     }
     return this.#channels.listen(this.#channel(queue, 'notices'), (message) => {
+      // Any other message, or none, counts as both kinds.
       if (message !== 'taken') hear('work')
       if (message !== 'work') hear('taken')
     })
@@ -225,13 +225,8 @@ export class RedisJobs implements JobStore {
     return reply
   }
 
-  /** Reads, and retries through an outage as a watch does. */
-  async #readPatiently<Reply>(
-    name: string,
-    queue: string,
-    query: unknown,
-    signal?: AbortSignal,
-  ): Promise<Reply> {
+  /** Reads from the event log, and retries through an outage as a watch does. */
+  async #readLog(name: string, queue: string, query: unknown, signal?: AbortSignal): Promise<RawEvents> {
     for (;;) {
       try {
         return await this.#read(name, queue, query, { signal })

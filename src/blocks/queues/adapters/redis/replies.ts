@@ -85,6 +85,7 @@ export function jobsOf(bytes: Buffer, queue?: string): StoredJob[] {
     }
     const bodyBytes = reader.integer()
     const noteBytes = reader.integer()
+    // Two bytes of flags are only for the scripts.
     reader.skip(2)
     job.body = reader.text(bodyBytes)
     job.note = reader.text(noteBytes)
@@ -110,6 +111,7 @@ export function eventsOf(entry: number, bytes: Buffer): StoredJobEvent[] {
   return events
 }
 
+/** Either 0 and a reply for each command, or the name of a refusal and its details. */
 export type RawStepReply = readonly [refusal: Buffer | 0, ...rest: unknown[]]
 
 export function stepReplyOf({ commands }: JobStep, [head, ...rest]: RawStepReply): JobStepReply {
@@ -125,6 +127,7 @@ export function stepReplyOf({ commands }: JobStep, [head, ...rest]: RawStepReply
 function replyOf(command: JobCommand, raw: unknown): JobReply {
   const { type } = command
   if (type === 'add') {
+    // The script gives 0 if the id was taken, -1 if the job had its own id, and otherwise the generated number.
     const idOf = (number: number, i: number): string | undefined =>
       number === 0 ? undefined : (command.jobs[i]?.id ?? String(number))
     return { type, ids: (raw as number[]).map(idOf) }
@@ -138,6 +141,7 @@ function replyOf(command: JobCommand, raw: unknown): JobReply {
   return { type, jobs, retryAfterMs: unlessNegative(afterMs), isRated: isRated === 1, idle }
 }
 
+/** Lua's lists cannot hold nil, so the scripts send -1 for "none". */
 function unlessNegative(number: number): number | undefined {
   return number < 0 ? undefined : number
 }

@@ -1,4 +1,5 @@
-// Encodes the job store's steps as arguments of the Lua scripts in `scripts/run.ts`.
+// Encodes the job store's steps (groups of commands) as arguments of the Lua scripts in `scripts/run.ts`. A full
+// server keeps a reserve of memory for finishing work, so each step also says what share of that it may use.
 import { flattened } from '../../../../core/base/flattened.ts'
 import { type AlthingError, asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
 import type { JobChange, JobCommand, JobStep } from '../../../../core/contracts/job-store.ts'
@@ -45,6 +46,7 @@ export function stepBatches(
     callOf: (calls, number) => {
       const mustRemember = isUnanswered
       isUnanswered = true
+      // The fast path takes only a single call, and cannot remember a batch that changes nothing.
       const loneCall = calls.length === 1 && !mustRemember ? calls[0] : undefined
       if (loneCall !== undefined && !Array.isArray(loneCall))
         return { script: plainScript, session, args: [String(number), ...loneCall.args] }
@@ -73,9 +75,10 @@ export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgume
   } catch (error) {
     return asAlthingError(error)
   }
+  const flags = `${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}`
   return [
     json,
-    `${shareOf(step, reserveShare) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}`,
+    `${shareOf(step, reserveShare) ?? ''} ${flags}`,
     ...(unlessKeysIn === undefined ? [] : boundArgs(unlessKeysIn)),
     ...(txn === undefined ? [] : txnArgs(txn)),
   ]
@@ -88,6 +91,7 @@ function generalForm(call: StepsCall, reserveShare: ReserveShare): RedisArgument
   return [String(steps.length), ...args]
 }
 
+/** Adapts a command to Lua: limits go as text, and metadata as pairs in which false deletes an entry. */
 function sentForm(command: JobCommand): object {
   if (command.type === 'claim' || command.type === 'trim')
     return { ...command, most: Math.min(command.most, maxAtomicJobs) }
@@ -105,6 +109,7 @@ function assertFits({ commands, isAtomic, txn }: JobStep, json: string): void {
   if (count > maxAtomicJobs && (isAtomic === true || txn !== undefined))
     throw tooLarge(`one atomic queue operation has ${count} jobs`, maxAtomicJobs)
   const limit = storeLimits.valueBytesMax
+  // A character takes at most three bytes.
   if (3 * json.length <= limit) return
   for (const { body = '', note = '' } of commands.flatMap(entriesOf)) {
     const bytes = Math.max(Buffer.byteLength(body), Buffer.byteLength(note))
@@ -119,13 +124,13 @@ function tooLarge(what: string, limit: number): AlthingError {
 /** Returns how much of a full server's reserve the step may use, or `undefined` if the step only frees room. */
 function shareOf({ commands, txn }: JobStep, reserveShare: ReserveShare): number | undefined {
   const has = (type: JobCommand['type']): boolean => commands.some((command) => command.type === type)
-  const changes = (test: (change: JobChange) => boolean): boolean =>
+  const hasChange = (test: (change: JobChange) => boolean): boolean =>
     commands.some((command) => command.type === 'change' && command.changes.some(test))
   const puts = txn?.then.some(({ op }) => op === 'put') === true
   if (has('claim')) return reserveShares.start
   const addsData = puts || has('add') || has('emit') || has('configure')
-  if (!addsData && !changes(({ state }) => state !== 'removed')) return undefined
-  if (changes(({ ifDelivery }) => ifDelivery !== undefined)) return reserveShares.finish
+  if (!addsData && !hasChange(({ state }) => state !== 'removed')) return undefined
+  if (hasChange(({ ifDelivery }) => ifDelivery !== undefined)) return reserveShares.finish
   // Jobs that move in from store keys, such as the inbox, are not new work.
   if (has('add'))
     return txn?.then.some(({ key }) => unmovedKeys.test(key)) === true

@@ -19,7 +19,7 @@ export interface KeyView {
 export interface Effects {
   readonly compare: readonly Compare[]
   readonly then: readonly Operation[]
-  /** True if a caller's own writes may name a key of the model. */
+  // True if a caller's own writes may name a key of the model, so the backend must check that none is written twice.
   readonly mayOverlap?: boolean
   /** The prefix of a queue with writes that did not fit: see `deferred-writes.ts`. */
   readonly defersIn?: string

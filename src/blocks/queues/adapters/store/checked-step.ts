@@ -1,3 +1,5 @@
+// Validates job store steps (groups of commands) before the queue model runs them. A node runs the steps of any
+// client, so no value may pass that the model's keys cannot hold.
 import {
   type AlthingError,
   invalidArgument,
@@ -22,11 +24,10 @@ export interface CheckedStep extends JobStep {
 /** The limit of the built-in engines. On others, the size of a transaction is the limit. */
 export const maxAtomicJobs = 10_000
 
-const segment = /^[ -.0-~]+$/
+const printableWithoutSlash = /^[ -.0-~]+$/
 const commandTypes = ['add', 'change', 'claim', 'trim', 'configure', 'emit', 'drop']
 const givenStates: readonly unknown[] = [undefined, ...storedStates.filter((state) => state !== 'active')]
 
-/** Validates a step. A node runs the steps of any client, so no value may pass that the model's keys cannot hold. */
 export function checkedStep({ commands, isAtomic, txn, unlessKeysIn, orKeysIn }: JobStep): CheckedStep {
   try {
     if (txn !== undefined) validateMutation({ type: 'txn', compare: txn.compare, then: txn.then, else: [] })
@@ -81,7 +82,7 @@ function checkJob(job: JobToAdd | JobChange, isChange: boolean): void {
 }
 
 function checkName(field: string, name: unknown): void {
-  if (typeof name !== 'string' || !segment.test(name))
+  if (typeof name !== 'string' || !printableWithoutSlash.test(name))
     throw invalidArgument(field, name, 'printable ASCII without a slash')
 }
 

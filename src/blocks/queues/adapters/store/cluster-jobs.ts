@@ -33,7 +33,7 @@ class LeaderEvaluator implements Evaluator {
   readonly #client: ClientParts
   readonly #pool: EndpointPool
   readonly #inClient: Evaluator
-  /** Caller ids with no call in flight. The leader keeps one receipt for each id: see `receipts.ts`. */
+  // Caller ids with no call in flight. For each id, the leader stores the last call's result, which answers a retry.
   readonly #idleCallers: string[] = []
   #sequence = 0
   #retryLeaderAtMs = -Infinity
@@ -50,6 +50,7 @@ class LeaderEvaluator implements Evaluator {
     const { clock } = this.#client.world
     const { timeoutMs = this.#client.timeoutMs } = options
     if (clock.monotonicMs() >= this.#retryLeaderAtMs && bytesOf(steps) <= bulkLimits.txnBytesMax) {
+      // Retries must end well before the leader forgets the call.
       const replies = await this.#runOnLeader(steps, options, Math.min(timeoutMs, receiptKeptMs / 2))
       this.atomicJobsMax = replies === undefined ? this.#inClient.atomicJobsMax : maxAtomicJobs
       if (replies !== undefined) return replies
@@ -79,6 +80,7 @@ class LeaderEvaluator implements Evaluator {
     } catch (error) {
       if (!isAlthingError(error)) throw error
       if (error.code !== 'incompatible-peer') throw body[isRepeatAt] ? withOutcome(error, 'unknown') : error
+      // The leader has declined. That is only safe if no earlier attempt may have taken effect.
       if (!body[isRepeatAt]) return undefined
       throw lostReply(error)
     } finally {

@@ -1,3 +1,7 @@
+// Plans one store transaction. It runs job store steps on the queue model (`../../model`) and collects their writes,
+// until the transaction is full. A step that is not atomic may continue in the next transaction.
+// Every change of a queue writes its `head` key, so a condition on that key detects all concurrent changes. A queue's
+// `draft` holds its uncommitted writes. An active job's fence is a key that exists while its delivery lasts.
 import { prefixRange } from '../../../../core/base/bytes.ts'
 import { isPresent, writtenAt } from '../../../../core/block/key-operations.ts'
 import type {
@@ -35,13 +39,12 @@ export interface LastCommit {
 
 /** The most keys that one job's change writes. */
 const maxJobWrites = 16
+const marginWrites = 4
 /** Larger commits would hold up the event loop. Only an atomic step makes one. */
 const maxUsual: Room = { writes: 4_096, chars: 1024 * 1024 }
 /** The reply to a claim once the call has claimed so much that more would not fit into a network frame. */
 const claimLater = { type: 'claim', jobs: [], retryAfterMs: 0, isRated: false } as const
 
-// Plans one store transaction. It runs job store steps on the queue model (`../../model`) and collects their writes,
-// until the transaction is full. A step that is not atomic may continue in the next transaction.
 export class CommitPlan {
   /** The number of steps that this plan has begun or continued. */
   stepCount = 0
@@ -55,12 +58,13 @@ export class CommitPlan {
   readonly #size: Room
   readonly #room: Room
   readonly #queues = new Map<string, QueueState>()
+  /** The conditions and writes that the steps bring along in their `txn`. */
   readonly #compare: Compare[] = []
   readonly #then: Operation[] = []
   /** The key of the first job that was added by a step that ends no delivery. */
   #newJobKey: string | undefined
   #isEmpty = true
-  #isClosed = false
+  #hasDroppedQueue = false
 
   constructor(view: KeyView, readTime: ReadTime, limits: CommitLimits, maxSteps: number, last?: LastCommit) {
     this.#last = last
@@ -70,8 +74,8 @@ export class CommitPlan {
     this.#maxSteps = maxSteps
     this.#maxOperations = limits.txnOperationsMax
     this.#size = {
-      writes: Math.min(maxUsual.writes, limits.txnOperationsMax - maxJobWrites - 4),
-      // A character takes up to three bytes.
+      writes: Math.min(maxUsual.writes, limits.txnOperationsMax - maxJobWrites - marginWrites),
+      // A character takes up to three bytes, and the rest is left for overhead.
       chars: Math.min(maxUsual.chars, limits.txnBytesMax / 4),
     }
     this.#room = { ...this.#size }
@@ -91,7 +95,7 @@ export class CommitPlan {
     return true
   }
 
-  /** The prefix of a queue with deferred writes. They must commit first, so this plan is then void. */
+  /** The prefix of a queue whose last commit has deferred some writes. They must commit first, so this plan is void. */
   get unfinished(): string | undefined {
     return [...this.#queues.values()].find(({ head }) => head.deferred !== undefined)?.draft.prefix
   }
@@ -106,7 +110,8 @@ export class CommitPlan {
       if (queue.endedFence !== undefined) compare.push(isPresent(queue.endedFence))
       appendWrites(queue, then)
     }
-    // A full store recognizes new work by the first write, and finished work by the fence: see `store-reserve.ts`.
+    // A full store classifies a transaction by its first write (`store-reserve.ts`). So put a new job first, or else
+    // a head.
     const first = then.findIndex(({ key }) =>
       this.#newJobKey ? key === this.#newJobKey : key.endsWith('/head'),
     )
@@ -114,11 +119,13 @@ export class CommitPlan {
     const mayOverlap = this.#then.some((each) => 'end' in each || each.key.startsWith('/althing/queue'))
     const effects = { compare, then: then.concat(this.#then), mayOverlap }
     const surplus = effects.then.length - this.#maxOperations
+    // Only the end of a job may exceed the store's limit, by deferring some writes to a second transaction.
     const [queue] = this.#queues.values()
     if (surplus <= 0 || queue?.endedFence === undefined) return effects
     return deferring(effects, surplus, queue, this.#view)
   }
 
+  /** Gives the claimed jobs the commit's revision as their fencing token. Returns the records for the next plan. */
   committed(revision: number): LastCommit {
     for (const { fences } of this.#queues.values()) for (const fence of fences) fence.token = revision
     const queues: LastCommit['queues'] = new Map()
@@ -143,7 +150,7 @@ export class CommitPlan {
   }
 
   #fits(writes: number, chars: number): boolean {
-    return this.#isEmpty || (!this.#isClosed && writes < this.#room.writes && chars < this.#room.chars)
+    return this.#isEmpty || (!this.#hasDroppedQueue && writes < this.#room.writes && chars < this.#room.chars)
   }
 
   // Whether the step fits, and names no key that the plan writes. The store checks conditions before a transaction,
@@ -166,14 +173,19 @@ export class CommitPlan {
     return range !== undefined && this.#view.scan(range.key, rangeEnd(range), 1).length > 0
   }
 
+  /** Returns the step's reply, or `undefined` if it continues in the next transaction. */
   #runStep(step: JobStep, progress: Progress): JobStepReply | undefined {
     const { commands, txn, unlessKeysIn, orKeysIn } = step
     const isBegun = progress.commands.length + progress.jobs.length > 0
     if (!isBegun && (this.#hasKeys(unlessKeysIn) || this.#hasKeys(orKeysIn))) return { refused: 'keys' }
-    const named = step.isAtomic === true || txn !== undefined ? new Map<string, Set<string>>() : undefined
+    const isAtomic = step.isAtomic === true || txn !== undefined
+    const atomicIds = isAtomic ? new Map<string, Set<string>>() : undefined
     // All checks run, so that a remote view learns all the keys to fetch at once.
     const conditionResults = txn?.compare.map((compare) => evaluateCompares(this.#view, [compare]))
-    if (named !== undefined && commands.flatMap((command) => this.#check(command, named)).includes(false))
+    if (
+      atomicIds !== undefined &&
+      commands.flatMap((command) => this.#check(command, atomicIds)).includes(false)
+    )
       return { refused: 'job' }
     if (conditionResults?.includes(false) === true) return { refused: 'compare' }
     if (txn !== undefined) this.#include(txn)
@@ -182,12 +194,13 @@ export class CommitPlan {
       const reply =
         command.type === 'claim' && claimedChars(progress) > maxUsual.chars
           ? claimLater
-          : this.#runCommand(command, progress.jobs, named?.get(command.queue))
+          : this.#runCommand(command, progress.jobs, atomicIds?.get(command.queue))
       if (reply === undefined) return undefined
       progress.commands.push(reply)
       this.#isEmpty = false
     }
-    if (named !== undefined && commands.some(endsDelivery)) this.#newJobKey = newJobKey
+    // Jobs that are added with the end of another do not count as new work.
+    if (isAtomic && commands.some(endsDelivery)) this.#newJobKey = newJobKey
     return { replies: progress.commands.splice(0) }
   }
 
@@ -199,12 +212,12 @@ export class CommitPlan {
     this.#isEmpty = false
   }
 
-  /** Checks the precondition of each job in an atomic step's command. Adds the ids to `named`, by queue. */
-  #check(command: JobCommand, named: Map<string, Set<string>>): boolean[] {
+  /** Checks the precondition of each job in an atomic step, which may name it only once. Fills `atomicIds`. */
+  #check(command: JobCommand, atomicIds: Map<string, Set<string>>): boolean[] {
     const queue = this.#queue(command.queue)
-    const ids = named.get(command.queue) ?? new Set()
-    named.set(command.queue, ids)
-    const isFirst = (id: string): boolean => ids.size < ids.add(id).size
+    const ids = atomicIds.get(command.queue) ?? new Set()
+    atomicIds.set(command.queue, ids)
+    const isFirst = (id: string): boolean => !ids.has(id) && Boolean(ids.add(id))
     if (command.type === 'change')
       return command.changes.map((each) => isFirst(each.id) && expectedJob(queue, each) !== undefined)
     if (command.type !== 'add') return []
@@ -213,20 +226,20 @@ export class CommitPlan {
     )
   }
 
-  /** Returns `undefined` if the command continues in the next commit. Never so in an atomic step, which has `named`. */
+  /** Returns `undefined` if the command continues in the next commit. `atomicIds` is set in an atomic step only. */
   #runCommand(
     command: JobCommand,
     done: Progress['jobs'],
-    named: Set<string> | undefined,
+    atomicIds: Set<string> | undefined,
   ): JobReply | undefined {
-    const isAtomic = named !== undefined
+    const isAtomic = atomicIds !== undefined
     if (!isAtomic && !this.#mayBegin(command)) return undefined
     const queue = this.#queue(command.queue)
     const { type } = command
     queue.isDropped = false
     switch (type) {
       case 'add':
-        if (!this.#applyWhileFits(command.jobs, done, isAtomic, (job) => this.#add(queue, job, named)))
+        if (!this.#applyWhileFits(command.jobs, done, isAtomic, (job) => this.#add(queue, job, atomicIds)))
           return undefined
         return { type, ids: done.splice(0) as (string | undefined)[] }
       case 'change':
@@ -245,13 +258,13 @@ export class CommitPlan {
         return { type }
       case 'drop':
         drop(queue)
-        this.#isClosed = true
+        this.#hasDroppedQueue = true
         return { type }
     }
   }
 
-  #add(queue: QueueState, job: JobToAdd, named: Set<string> | undefined): string | undefined {
-    const id = add(queue, job, named)
+  #add(queue: QueueState, job: JobToAdd, atomicIds: Set<string> | undefined): string | undefined {
+    const id = add(queue, job, atomicIds)
     if (id !== undefined) this.#newJobKey ??= `${queue.draft.prefix}job/${id}`
     return id
   }
@@ -260,7 +273,9 @@ export class CommitPlan {
     // The events before a drop must reach the store's history.
     if (command.type === 'drop') return this.#isEmpty
     if (command.type !== 'claim') return this.#fits(0, command.type === 'emit' ? command.event.length : 0)
+    // A job that this plan has requeued needs a later revision for its next fencing token.
     if (this.#queues.get(command.queue)?.hasSpentToken === true) return false
+    // A claim waits for the next transaction unless this one has room for its jobs, or is mostly empty.
     return this.#fits(Math.min(this.#size.writes * 0.75, maxJobWrites + command.most), this.#size.chars / 4)
   }
 

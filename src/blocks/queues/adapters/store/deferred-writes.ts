@@ -1,5 +1,5 @@
-// The end of a job writes about ten keys. If the user's `atEnd` writes leave no room for them, they are deferred:
-// they commit inside the queue's head record, and a second transaction puts them in place.
+// The end of a job writes about ten keys. If the user's `atEnd` writes leave no room for them in the transaction,
+// they are deferred: they commit inside the queue's head record, and a second transaction puts them in place.
 import { textFromBytes } from '../../../../core/base/bytes.ts'
 import { deleteKey, writtenAt } from '../../../../core/block/key-operations.ts'
 import type { Operation } from '../../../../core/contracts/store.ts'
@@ -14,14 +14,10 @@ const put = (key: string, text: string): Operation => ({ op: 'put', key, value: 
 const sizeOf = (each: Operation): number => (each.op === 'put' ? each.value.length : 0)
 
 /** Moves the `count` smallest writes of a queue into its head, if that many can wait. Returns the new effects. */
-export function deferring(
-  effects: Effects,
-  count: number,
-  { draft, head }: QueueState,
-  view: KeyView,
-): Effects {
+export function deferring(effects: Effects, count: number, queue: QueueState, view: KeyView): Effects {
+  const { draft, head } = queue
   const { prefix } = draft
-  // Fences and new jobs cannot wait, because other transactions compare them.
+  // The head, fences (`held/`) and new jobs cannot wait, since others compare them. Notices to dependent jobs can.
   const canWait = ({ key }: Operation): boolean => {
     const name = key.startsWith(prefix) ? key.slice(prefix.length) : ''
     if (!draft.writes.has(name)) return /^after\/(due\/ended|awaited)\//.test(name)

@@ -1,3 +1,5 @@
+// Runs the queue model where the keys are: on the replica that leads the store (its host). `HostBackend` reads that
+// replica directly, and commits bulk transactions, which may exceed the usual limits of a request.
 import { defaultTimeoutMs, withDeadline } from '../../../../cluster/store/deadline.ts'
 import { checkRequest } from '../../../../cluster/store/request-limits.ts'
 import type { StoreHost } from '../../../../cluster/store/store-host.ts'
@@ -15,12 +17,13 @@ import type { CheckedStep } from './checked-step.ts'
 import { ticketsIn, maxTurn } from './remote-backend.ts'
 import { entriesOf } from '../../command-entries.ts'
 
-/** Whether the user wrote this. The queue batches its own writes, without knowing the operator's limits. */
+/** Whether the user wrote this: a key outside the queues' own, or a put of `/althing/queues/NAME/inbox/ID`. */
 function isOfUser({ op, key }: Compare | Operation): boolean {
   return !/^\/althing\/(queues|bullmq)\//.test(key) || (op === 'put' && key.split('/')[4] === 'inbox')
 }
 
-/** Applies the operator's limits to each step: to the user's transaction, and to each job as if it were a put. */
+// Applies the operator's limits to each step: to the user's transaction, and to each job as if it were a put. The
+// queue's own writes are exempt, since it batches them without knowing those limits.
 export function withinLimits(
   steps: readonly CheckedStep[],
   { requestLimits }: StoreHost,
@@ -29,15 +32,11 @@ export function withinLimits(
   return steps.map((step) => {
     const { compare = [], then = [] } = step.txn ?? {}
     const singleWrites = [...then]
-    for (const command of step.commands) {
-      for (const { id = '', body = '', note = '' } of entriesOf(command))
-        for (const text of [body, note])
-          singleWrites.push({
-            op: 'put',
-            key: `${prefixOf(command.queue)}job/${id}`,
-            value: Buffer.from(text),
-          })
-    }
+    for (const command of step.commands)
+      for (const { id = '', body = '', note = '' } of entriesOf(command)) {
+        const key = `${prefixOf(command.queue)}job/${id}`
+        for (const text of [body, note]) singleWrites.push({ op: 'put', key, value: Buffer.from(text) })
+      }
     const usersPart = { compare: compare.filter(isOfUser), then: then.filter(isOfUser), else: [] }
     let error = checkRequest(usersPart, requestLimits)
     for (const single of singleWrites)
@@ -46,7 +45,6 @@ export function withinLimits(
   })
 }
 
-/** Runs the queue model where the keys are: on the replica that leads the store. It commits bulk transactions. */
 export class HostBackend implements Backend {
   readonly limits = bulkLimits
   readonly #host: StoreHost
@@ -77,6 +75,7 @@ export class HostBackend implements Backend {
       let result = evaluate(model)
       if (result.then.length === 0) result = await this.read(evaluate, options)
       if (result.then.length === 0) return { result, revision: 0 }
+      // A client that runs the model itself and has lost a race holds a ticket. Let such clients go first, once.
       const tickets: string[] = hasYielded ? [] : ticketsIn(model, result)
       hasYielded ||= tickets.length > 0
       if (tickets.length > 0) await this.#yieldTo(tickets, options)
@@ -99,7 +98,7 @@ export class HostBackend implements Backend {
     return unwrapReply(reply, 'txn').reply
   }
 
-  /** Waits for the clients that run the model themselves and hold tickets. They would never win a race otherwise. */
+  /** Waits until the tickets are served, and deletes them if that takes too long. */
   async #yieldTo(tickets: readonly string[], options: CallOptions): Promise<void> {
     const { model } = this.#host
     const { revision } = model

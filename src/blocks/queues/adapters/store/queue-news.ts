@@ -1,5 +1,6 @@
-// Streams a queue's events and worker notices, for jobs kept in store keys. It watches the `news/` keys that each
-// commit of the queue writes.
+// Streams a queue's events and worker notices, for jobs kept in store keys. Each commit overwrites the keys under
+// `news/events/` with its events, so the store's history is the event log. The position `12-3` means that the first
+// three events of revision 12 were seen. Revision 0 asks for the oldest that is kept.
 import { prefixRange } from '../../../../core/base/bytes.ts'
 import { keepWatching } from '../../../../core/block/keep-watching.ts'
 import { invalidArgument, isAlthingError } from '../../../../core/contracts/errors.ts'
@@ -11,7 +12,7 @@ import { textOf, type JobWorld } from './backend.ts'
 
 const notices = ['work', 'taken'] as const
 
-/** Streams all events. A position is a revision, and how many of its events have been seen. */
+/** Streams all events. If the watch skips some (a resync), it reports that, and watches again from the oldest kept. */
 export async function* followEvents(
   store: Store,
   queue: string,
@@ -43,7 +44,8 @@ export async function* followEvents(
   }
 }
 
-/** Streams one job's end by watching only its key. If that commit's events are gone or deferred, it follows all. */
+// Streams one job's end. It watches only the job's key, and reads the events of each commit that changes it. If those
+// are compacted or deferred, it falls back on following all events.
 export async function* followEnd(
   store: Store,
   { queue, id }: { readonly queue: string; readonly id: string },
@@ -52,6 +54,7 @@ export async function* followEnd(
 ): AsyncGenerator<JobEventBatch> {
   const [fromRevision, seen = 0] = after?.split('-').map(Number) ?? []
   const range = prefixRange(`${prefixOf(queue)}news/events/`)
+  // Returns the job's end events in this change, or `undefined` if the job has ended but its event is missing.
   const endsIn = async (change: WatchEvent): Promise<StoredJobEvent[] | undefined> => {
     const to = change.type === 'put' ? decodeJob(id, textOf(change.kv)).state : 'removed'
     const revision = change.type === 'put' ? change.kv.modRevision : change.modRevision
@@ -63,8 +66,10 @@ export async function* followEnd(
   }
   let position: string | undefined
   for await (const batch of store.watch({ key: `${prefixOf(queue)}job/${id}`, fromRevision, signal })) {
-    if (position === undefined)
-      yield { kind: 'watching', position: (position = after ?? `${batch.revision + 1}-0`) }
+    if (position === undefined) {
+      position = after ?? `${batch.revision + 1}-0`
+      yield { kind: 'watching', position }
+    }
     const found = await Promise.all(batch.kind === 'events' ? batch.events.map(endsIn) : [])
     const events = found.flatMap((ends) => ends ?? [])
     if (events.length > 0) yield { kind: 'events', events }
@@ -74,6 +79,7 @@ export async function* followEnd(
     if (batch.kind !== 'watching') yield batch
 }
 
+/** Returns the first revision after `lost` that the history still has. */
 async function oldestKept(store: Store, key: string, lost: number, newest: number): Promise<number> {
   try {
     await store.range({ key, revision: lost })
@@ -84,6 +90,7 @@ async function oldestKept(store: Store, key: string, lost: number, newest: numbe
   }
 }
 
+/** Decodes and numbers the events, and skips the `seen` first ones of the revision `first`. */
 function eventsIn(changes: readonly WatchEvent[], first: number | undefined, seen: number): StoredJobEvent[] {
   const events: StoredJobEvent[] = []
   let revision = 0
@@ -128,5 +135,6 @@ export function followNotices(
   const prefix = prefixOf(queue)
   if (worker === undefined) return follow(prefixRange(`${prefix}news/notice/`), notices)
   follow({ key: `${prefix}news/notice/taken` }, ['taken'])
+  // An idle worker has an empty key. Deleting it, or giving it a value, offers the worker jobs.
   follow({ key: prefix + idleKey(worker) }, ['work'], ({ value }) => value.length > 0)
 }

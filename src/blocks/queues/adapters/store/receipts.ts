@@ -23,7 +23,8 @@ export interface Stamp {
   readonly isRepeat: boolean
 }
 
-/** Encodes a call's progress. Of a claimed job, only the id and the delivery are kept. */
+// Encodes a receipt as `SEQUENCE JSON`. Of a claimed job, only the id and the delivery are kept. If the JSON is too
+// large it is left out, and a retry then fails with an unknown outcome.
 export function encodeReceipt({ sequence }: Stamp, { steps, commands, jobs }: Progress): Uint8Array {
   const shortened = (reply: JobReply): object =>
     reply.type === 'claim'
@@ -49,11 +50,13 @@ export function progressIn(
   const sequence = Number.parseInt(text, 10)
   if (!(sequence >= stamp.sequence)) return undefined
   const json = text.slice(text.indexOf(' ') + 1)
-  if (sequence > stamp.sequence || json === '') {
+  const isReplyLost = sequence > stamp.sequence || json === ''
+  if (isReplyLost) {
     const error = lostReply()
     return { steps: steps.map(() => ({ refused: 'error', error })), commands: [], jobs: [] }
   }
   const kept = JSON.parse(json) as Progress
+  // JSON has turned `undefined` into null. Claimed jobs are read again, and dropped if their delivery is over.
   const restored = (replies: readonly JobReply[], step: number): JobReply[] =>
     replies.map((reply, index) => {
       if (reply.type === 'add') return { ...reply, ids: withoutNull(reply.ids) }

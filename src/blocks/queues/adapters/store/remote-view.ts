@@ -1,3 +1,5 @@
+// Runs the synchronous queue model against a remote store, at one revision. A key that is not fetched yet reads as
+// absent, and is noted. The noted keys are then fetched together, and the model runs again, until it lacks none.
 import { isAlthingError } from '../../../../core/contracts/errors.ts'
 import {
   type CallOptions,
@@ -10,11 +12,11 @@ import type { KeyStore, KeyView } from './backend.ts'
 
 /** A scan reads at least this many pages of an index, which costs less than another round trip. */
 const minScan = 4
+/** How often a read starts over because the store has compacted its revision. */
+const maxRestarts = 3
 const modelKey = new RegExp(`^${queuesRoot}[^/]+/(${modelKinds.join('|')})`)
 const isHead = ({ key }: RangeRequest): boolean => key.endsWith('/head')
 
-// Runs the synchronous queue model against a remote store, at one revision. A key that is not fetched yet reads as
-// absent, and is noted. The noted keys are then fetched together, and the model runs again, until it lacks none.
 export async function readRemotely<Result>(
   store: KeyStore,
   evaluate: (view: KeyView) => Result,
@@ -26,7 +28,7 @@ export async function readRemotely<Result>(
     try {
       await view.fetch()
     } catch (error) {
-      if (!isAlthingError(error, 'compacted') || ++restarts > 3) throw error
+      if (!isAlthingError(error, 'compacted') || ++restarts > maxRestarts) throw error
       view = new RemoteView(store, options)
     }
   }
@@ -61,6 +63,7 @@ class RemoteView implements KeyView {
     return this.#keys.get(key)
   }
 
+  /** Answers from a fetched range that covers the request. Otherwise it notes the request, and finds nothing. */
   scan(from: string, end: string | null, limit: number, isDescending = false): readonly KeyValue[] {
     if (end !== null && end <= from) return []
     const order = isDescending ? 'descending' : 'ascending'
@@ -69,15 +72,17 @@ class RemoteView implements KeyView {
       const found = kvs.filter(({ key }) => key >= from)
       if (!more || found.length >= limit) return found.slice(0, limit)
     }
-    // The store reads without a limit if that is 0.
+    // A limit of 0 makes the store read the whole range.
     const isUnlimited = limit > 2 ** 30
     const fetchLimit = isUnlimited ? 0 : Math.max(limit, minScan)
+    // Keys are bytes, so the separator U+0100 occurs in none.
     this.#missing.set(`${from}\u0100${end}`, { key: from, end, order, limit: fetchLimit, skipCount: true })
     return []
   }
 
   async fetch(): Promise<void> {
-    // The first read sets the revision, which on shards covers only the keys that it names.
+    // The first read sets the revision, which on shards covers only the keys that it names. So the queues' heads go
+    // first.
     const requests = [...this.#missing.values()].sort((a, b) => Number(isHead(b)) - Number(isHead(a)))
     this.#missing.clear()
     while (requests.length > 0) {
@@ -104,8 +109,8 @@ class RemoteView implements KeyView {
   async #completed({ request, kvs, more }: Fetched): Promise<Fetched> {
     while (more && kvs.length < (request.limit || Infinity)) {
       const last = kvs.at(-1)?.key
-      const rest =
-        last === undefined ? {} : request.order === 'descending' ? { end: last } : { key: `${last}\0` }
+      const afterLast = request.order === 'descending' ? { end: last } : { key: `${last}\0` }
+      const rest = last === undefined ? {} : afterLast
       const reply = await this.#store.range(
         { ...request, ...rest, revision: this.#revisionOf(request) },
         this.#options,

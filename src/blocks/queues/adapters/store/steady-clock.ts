@@ -1,3 +1,6 @@
+// Gives each queue a steady time, which ignores steps of the wall clock: it is the wall clock plus an offset,
+// `aheadMs`, that cancels each step. The queue stores that offset, and the last time it has shown (`lastMs`). So its
+// time continues after a restart, and never goes back.
 import type { Clock } from '../../../../core/contracts/world.ts'
 import type { ReadTime } from '../../model/queue-state.ts'
 
@@ -6,12 +9,10 @@ const minStepMs = 20
 /** Beyond this, the oldest queue is forgotten. Its stored clock then applies again. */
 const maxQueues = 10_000
 
-/** `lagMs` is the monotonic clock minus the wall clock. `isGuess` holds until the stored clock has been read. */
+// `lagMs`: monotonic minus wall clock. `hasStepped`: a step is yet to be stored. `isGuess`: no stored clock was read.
 type Offset = { aheadMs: number; lagMs: number; hasStepped: boolean; isGuess: boolean }
 export type QueueClock = Pick<SteadyClock, 'reader'>
 
-// Gives each queue a steady time, which ignores steps of the wall clock. The queue stores how far that time is ahead
-// of the wall clock, so it continues after a restart.
 export class SteadyClock {
   readonly #clock: Clock
   readonly #queues = new Map<string, Offset>()
@@ -20,8 +21,9 @@ export class SteadyClock {
     this.#clock = clock
   }
 
-  /** With `isLeading`, other processes' clocks catch up with this one. A mere producer must not end others' delays. */
-  reader(isLeading: boolean): ReadTime {
+  // Only with `isLeading` is `lastMs` stored, which other processes catch up with. A producer must not end delays
+  // early.
+  reader({ isLeading }: { readonly isLeading: boolean }): ReadTime {
     return (queue, stored) => {
       const wallMs = this.#clock.wallMs()
       const lagMs = this.#clock.monotonicMs() - wallMs
@@ -34,7 +36,8 @@ export class SteadyClock {
       }
       this.#queues.set(queue, offset)
       if (this.#queues.size > maxQueues) this.#queues.delete(this.#queues.keys().next().value as string)
-      if (Math.abs(lagMs - offset.lagMs) >= minStepMs) {
+      const wasWallClockSet = Math.abs(lagMs - offset.lagMs) >= minStepMs
+      if (wasWallClockSet) {
         offset.aheadMs += Math.round(lagMs - offset.lagMs)
         offset.lagMs = lagMs
         offset.hasStepped = true

@@ -1,3 +1,6 @@
+// Runs job store calls on the queue model, and commits their steps in order, one transaction at a time. Calls that
+// arrive meanwhile share the next transaction. A large call may span several. A call with a stamp (its caller's id
+// and sequence number) leaves a receipt of its progress in the store, from which a repeat of the call continues.
 import { type Settle, withDeadline } from '../../../../cluster/store/deadline.ts'
 import { writtenAt } from '../../../../core/block/key-operations.ts'
 import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
@@ -43,9 +46,6 @@ const stepErrors = [
   'corrupt',
 ]
 
-// Runs job store calls on the queue model, and commits their steps in order, one transaction at a time. Calls that
-// arrive meanwhile share the next transaction. A large call may span several. A call with a stamp (its caller's id
-// and sequence number) leaves a receipt of its progress, from which a repeat of the call continues.
 export class StepRunner {
   readonly clock: QueueClock
   readonly #world: JobWorld
@@ -55,6 +55,7 @@ export class StepRunner {
   /** The calls of the last evaluation, and its plan. */
   #inFlight = new Map<Call, Progress>()
   #plan: CommitPlan | undefined
+  /** The records that the last commit has decoded, which spare the next one that work. */
   #last: LastCommit | undefined
   /** The most steps in a transaction. It is halved after a rejection, until the step that causes it is alone. */
   #maxSteps = Infinity
@@ -103,7 +104,8 @@ export class StepRunner {
         const { defersIn } = result
         // Only the engine may reuse records: an external server can lose writes, and then repeats their revisions.
         this.#last = this.#isEngine && defersIn === undefined ? last : undefined
-        // If this fails, the next call of any process commits the deferred writes.
+        // A transaction that was too large has deferred some writes. If this fails, any process's next call commits
+        // them.
         if (defersIn !== undefined)
           await this.#backend.commit((view) => deferredWrites(view, defersIn), { timeoutMs }).catch(() => {})
         for (const [call, progress] of result.reached) {
@@ -124,7 +126,8 @@ export class StepRunner {
 
   /** Runs as many calls on the model as fit into one transaction. The backend repeats this after a conflict. */
   #evaluate(view: KeyView, calls: readonly Call[]): Round {
-    const readTime = this.clock.reader(this.#isEngine || calls.some(({ steps }) => steps.some(hasClaim)))
+    const isLeading = this.#isEngine || calls.some(({ steps }) => steps.some(hasClaim))
+    const readTime = this.clock.reader({ isLeading })
     const plan = new CommitPlan(view, readTime, this.#backend.limits, this.#maxSteps, this.#last)
     const callers = new Set<string>()
     const reached = new Map<Call, Progress>()
@@ -142,6 +145,7 @@ export class StepRunner {
         reached.set(call, progress)
         if (!plan.take(call.steps, progress)) break
       }
+      // If an earlier commit has left deferred writes, this round commits only those.
       const { unfinished } = plan
       if (unfinished !== undefined) {
         reached.clear()
@@ -168,6 +172,7 @@ export class StepRunner {
     )
     const mayBeOneStep = error.outcome !== 'unknown' && stepErrors.includes(error.code)
     if (firstUnfinished === undefined || !mayBeOneStep) {
+      // Fail the calls in the transaction, or all if none got that far.
       for (const call of firstUnfinished === undefined ? calls : this.#inFlight.keys()) {
         this.#calls.delete(call)
         call.settle.reject(withOutcome(error, call.hasWritten ? 'unknown' : (error.outcome ?? 'none')))
@@ -193,6 +198,7 @@ function resume(call: Call, view: KeyView, readTime: ReadTime): void {
   call.hasWritten ||= progress !== undefined
 }
 
+/** Adds a receipt for each stamped call. If nothing else is written, only repeats get one. */
 function withReceipts(effects: Effects, reached: Round['reached'], view: KeyView): Effects {
   const compare: Compare[] = []
   const then: Operation[] = []

@@ -1,3 +1,5 @@
+// The job store for engines that keep jobs in ordinary store keys. The queue model (`../../model`) turns each request
+// into a store transaction. A queue's keys share a prefix, and its `head` key has its counts and settings.
 import { prefixRange } from '../../../../core/base/bytes.ts'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import type {
@@ -24,7 +26,7 @@ import { readRemotely } from './remote-view.ts'
 import type { QueueClock } from './steady-clock.ts'
 import { StepRunner } from './step-runner.ts'
 
-/** Runs the queue model (`../../model`): either in the client, or inside the engine that has the keys. */
+/** Runs the queue model: either in the client, or inside the engine that has the keys. */
 export interface Evaluator extends Pick<JobStore, 'atomicJobsMax' | 'run'> {
   readonly clock: QueueClock
   readonly read: <Result>(evaluate: (view: KeyView) => Result, options?: CallOptions) => Promise<Result>
@@ -45,7 +47,6 @@ export function clientEvaluator(store: KeyStore, world: JobWorld): Evaluator {
   }
 }
 
-/** The job store for engines that keep jobs in ordinary store keys. Its evaluator runs the writes and reads. */
 export class StoreJobs implements JobStore {
   readonly #store: Store
   readonly #world: JobWorld
@@ -84,10 +85,12 @@ export class StoreJobs implements JobStore {
 
   status(queue: string, options?: CallOptions): Promise<QueueStatus> {
     return this.#read(queue, options, (state, view) =>
+      // Fencing tokens are store revisions, so that of the head's last write is the highest one.
       statusOf(state, view.get(`${prefixOf(queue)}head`)?.modRevision ?? 0),
     )
   }
 
+  /** Lists the queues that have a head. It reads one key at a time, and skips over each queue's other keys. */
   async queues(options?: CallOptions): Promise<readonly string[]> {
     this.#assertOpen()
     const names: string[] = []
@@ -95,6 +98,7 @@ export class StoreJobs implements JobStore {
       const firstKey = { ...range, limit: 1, skipCount: true, keysOnly: true }
       const [found] = (await this.#store.range(firstKey, options)).kvs
       if (found === undefined) return names.sort()
+      // A key such as `NAME/job/ID` belongs to a queue. One without a slash does not, and is stepped over.
       const [name = '', kind] = found.key.slice(queuesRoot.length).split('/')
       const head = `${prefixOf(name)}head`
       if (found.key === head) names.push(name)
@@ -151,12 +155,12 @@ export class StoreJobs implements JobStore {
     read: (state: QueueState, view: KeyView) => Result,
   ): Promise<Result> {
     this.#assertOpen()
-    const readTime = this.#evaluator.clock.reader(false)
+    const readTime = this.#evaluator.clock.reader({ isLeading: false })
     const [result, { deferred }] = await this.#evaluator.read((view) => {
       const state = new QueueState(mapOf(view), queue, readTime)
       return [read(state, view), state.head] as const
     }, options)
-    // The writer of these deferred writes may have died, and others wait for its events. Any step commits them.
+    // A large commit defers some writes, and its writer may have died. Any step commits them, so run an empty one.
     if (deferred !== undefined) this.run([{ commands: [{ queue, type: 'configure' }] }]).catch(() => {})
     return result
   }

@@ -1,20 +1,28 @@
-// The bookkeeping of PostgreSQL's job store. `tables.ts` defines its terms. `q` is always the queue's locked row.
+// The SQL that keeps a queue's derived state in step with its jobs. A command describes its changes as moves (the
+// type `job_move`) and calls `record_moves`, the entry point at the end of this file.
+// `q` is the queue's locked row, which the caller saves. A line is the jobs of one state, sorted by (rank, seq), and
+// its head is where scans start. A lane is the jobs of one key. `tables.ts` has the columns.
 import { isEnd } from './offers.ts'
 import { is, never } from './tables.ts'
 
+/** The event log keeps this many bytes. It may grow by `eventBytesCleared` before its oldest rows are deleted. */
 export const eventBytesKept = 16 * 1024 * 1024
 export const eventBytesCleared = 256 * 1024
 
 // SQL that aggregates changed rows into `job_move[]`. Rows that satisfy `isPlain` touch no lane, rate or special
-// count, and become a single move. Each other row becomes the move whose fields are `own`.
-export const movesOf = (isPlain: string, was: number, state: number, own: string): string => `array_append(
-    array_agg(row(${own}, 1, rank, seq)::job_move) filter (where not (${isPlain})),
+// count, and become a single move. Each other row becomes its own move, whose first nine fields are `ownFields`.
+export const movesOf = (
+  isPlain: string,
+  was: number,
+  state: number,
+  ownFields: string,
+): string => `array_append(
+    array_agg(row(${ownFields}, 1, rank, seq)::job_move) filter (where not (${isPlain})),
     row(${was}, ${state}, null, false, false, false, false, true, false,
       count(*) filter (where ${isPlain}), min(rank) filter (where ${isPlain}), min(seq) filter (where ${isPlain}))::job_move)`
 
-/** The functions that record what follows from jobs changing state: counts, heads, lanes, rates, notices and events. */
 export const bookkeeping = `
--- Each is ID/FROM/TO/ATTEMPTS/TEXT.
+-- Appends events (ID/FROM/TO/ATTEMPTS/TEXT) to the log, as one row that counts 64 bytes extra, and announces ends.
 create function record_events(inout q job_queues, p_events text[]) language plpgsql as $$
 declare
   v_json text := to_json(p_events);
@@ -30,6 +38,7 @@ begin
   q.events_from := q.events_end - ${eventBytesKept};
 end $$;
 
+-- Counts the move's job starts for the rate limits of the queue and of their key, and deletes some expired counts.
 create function record_starts(q job_queues, m job_move, p_now bigint) returns void language plpgsql as $$
 declare
   v_own_ms numeric := q.limits#>>'{rate,perMs}';
@@ -43,6 +52,7 @@ begin
     select ctid from job_starts where queue = q.number and at_ms < (p_now - greatest(v_own_ms, v_key_ms))::bigint limit 100));
 end $$;
 
+-- Creates the rows of lanes that got waiting jobs, deletes those of empty ones, and wakes those with a freed slot.
 create function record_lanes(inout q job_queues, p_moves job_move[]) language plpgsql as $$
 declare
   v_rank bigint;
@@ -71,6 +81,7 @@ begin
   q.tick := q.tick + cardinality(p_moves);
 end $$;
 
+-- For each move: decides whether workers need a notice, then updates the counts, heads, totals and rate limits.
 create function record_moves(inout q job_queues, p_moves job_move[], p_events text[], p_now bigint) language plpgsql as $$
 declare
   m job_move;
@@ -79,7 +90,7 @@ begin
   foreach m in array p_moves loop
     continue when m.jobs = 0;
     if m.lane is not null then v_has_lanes := true; end if;
-    -- Without limits, a claim comes back short only from an empty line. So a backlog needs no notices.
+    -- Workers wait only on an empty queue, at a limit, or for the next delayed job. Other moves need no notice.
     if (case when q.counts[${is.waiting}] + q.counts[${is.keyed}] = 0 then is_waiting(m.state)
         else q.limits <> '{}' and (is_waiting(m.state) or m.was_starting or m.was = ${is.delayed} or m.was = ${is.active} and m.state <> m.was) end)
       or m.state = ${is.delayed} and m.rank < q.head_rank[${is.delayed}]

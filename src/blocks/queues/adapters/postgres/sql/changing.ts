@@ -1,6 +1,9 @@
-// The SQL functions for all job commands but `claim`. `tables.ts` defines their terms. Joins say `name =
-// any(array[x])`, which can only be an index lookup. For `name = x`, a plan from when the table was small may scan
-// it.
+// The SQL functions for all job commands but `claim`. Each takes `q`, the locked row of its queue, and returns it
+// with the reply as JSON. A line is the jobs of one state, sorted by (rank, seq). A lane is the jobs of one key.
+// `q.tick` is the counter behind versions and positions. `record_moves` updates the queue's counts, and `tables.ts`
+// has the columns.
+// Joins say `name = any(array[x])`, which can only be an index lookup. For `name = x`, a plan from when the table was
+// small may scan it.
 import { movesOf } from './bookkeeping.ts'
 import { is, never } from './tables.ts'
 
@@ -12,6 +15,7 @@ export const entries = (json: string): string =>
 export const isInTheWay = (now: string): string =>
   `not (c."replacesEnded" is true and (j.state = ${is.dead} or has_ended(j.state) and j.unique_until_ms <= ${now}))`
 
+/** SQL for whether the stored job `j` meets the preconditions of the change `c`. */
 const isAsExpected = `(c."ifVersion" is null or c."ifVersion" = j.version)
   and (c."ifDelivery" is null or c."ifDelivery" = j.delivery and j.state = ${is.active})
   and (c."ifState" is null or is_among(j.state, c."ifState"))`
@@ -21,13 +25,14 @@ const maxSpared = 1_000
 
 const whenDue = `case c.place when 'front-when-due' then -1 when 'back-when-due' then 1 end`
 
+/** SQL that ends a change command. `v_done` has the numbers of the changes that succeeded, counting from 1. */
 const returnChanged = `if v_done is null then return (q, 'null'::text); end if;
   q.tick := v_tick + jsonb_array_length(p_changes);
   return (record_moves(q, v_moves, v_events, p_now),
     concat('[', v_tick, ',', case when cardinality(v_done) < jsonb_array_length(p_changes) then to_json(v_done) else 'null' end, ']'));`
 
 // `change_jobs` at half the cost, for workers that complete or remove their own jobs. A change is `[id, ifDelivery,
-// ifVersion, event, body, note]`.
+// ifVersion, event, body, note]`, where a version of -1 matches any.
 const endHeld = (name: string, state: number, statement: string): string => `
 create function ${name}(q job_queues, p_changes jsonb, p_now bigint) returns job_outcome language plpgsql as $$
 declare
@@ -50,8 +55,8 @@ end $$;`
 const completion = `update jobs set line = line_of(q.number, ${is.completed}), state = ${is.completed}, rank = p_now, at_ms = p_now, seq = v_tick + n,
       version = v_tick + n, delivery = 0, worker = '', body = coalesce(c->>4, body), note = coalesce(c->>5, note) from`
 
-/** Each function takes the row of its locked queue, and returns it with the reply as JSON. */
 export const changing = `
+-- Deletes finished jobs by name, and lowers their counts.
 create function forget_ended(inout q job_queues, p_names text[]) language plpgsql as $$
 declare
   v_gone record;
@@ -61,7 +66,8 @@ begin
   end loop;
 end $$;
 
--- The jobs have distinct ids, or none has one. Replies with the numbers that they got, or with the ids that were taken.
+-- Adds jobs that have distinct ids, and replies with the ids that were taken. Or adds jobs without ids, and replies
+-- with the numbers that they got. It skips the numbers in p_reserved.
 create function add_jobs(q job_queues, p_jobs jsonb, p_reserved jsonb, p_now bigint) returns job_outcome language plpgsql as $$
 declare
   v_prefix text := q.number || '/';
@@ -101,7 +107,8 @@ begin
   return (record_moves(q, v_moves, v_events, p_now), to_json(coalesce(v_numbers, v_taken, '{}'))::text);
 end $$;
 
--- The nth change gives the version tick + n. Replies with the tick and, unless all succeeded, each n that did.
+-- Applies changes: "asked" computes each job's new fields, and "removed" and "changed" write them. The nth change
+-- gives the version tick + n. Replies with the tick and, unless all succeeded, each n that did.
 create function change_jobs(q job_queues, p_changes jsonb, p_now bigint) returns job_outcome language plpgsql as $$
 declare
   v_prefix text := q.number || '/';
@@ -152,6 +159,8 @@ begin
     select count(*) from ${entries(`p_command->'changes'`)} join jobs j on j.name = any(array[p_queue || '/' || c.id]) where ${isAsExpected});
 end $$;
 
+-- Deletes the oldest finished jobs, but spares those whose ids are still reserved (unique_until_ms). After many such
+-- jobs, it saves [rank, seq, count, until] in q.spared, and the next trim continues from there (v_known).
 create function trim_jobs(q job_queues, p_trim jsonb, p_now bigint) returns job_outcome language plpgsql as $$
 declare
   v_state int := state_of(p_trim->>'state', false);
@@ -167,7 +176,7 @@ declare
   j record;
   v_batch record;
 begin
-  -- A busy queue has a whole batch of excess jobs, and usually none is unique.
+  -- The fast path: a busy queue has a whole batch of excess jobs, and usually none must be spared.
   if v_known is null and v_excess >= v_most then
     select array_agg(ctid) as addresses, array_agg(name) as names, max(array[rank, seq]) as last, max(unique_until_ms) as until_ms into v_batch from (
       select ctid, name, rank, seq, unique_until_ms from jobs where line = line_of(q.number, v_state) and (rank, seq) >= (v_rank, v_seq)
@@ -199,6 +208,7 @@ begin
   return (forget_ended(q, v_names), to_json(v_names)::text);
 end $$;
 
+-- Changes a queue's settings. A wake_ms of 1 is in the past, so the next claim checks that sleeping lane again.
 create function configure_queue(inout q job_queues, p_change jsonb, p_now bigint) language plpgsql as $$
 declare
   v_hold_ms bigint := whole_ms((p_change->>'holdMs')::float8);
@@ -224,7 +234,7 @@ begin
   q.token := greatest(q.token, (p_change->>'lastToken')::bigint);
 end $$;
 
--- The row stays for a minute, so that followers get the last events. A later drop purges it.
+-- Drops an empty queue. Its row stays for a minute, so that readers get the last events. A later drop purges it.
 create function drop_queue(inout q job_queues, p_now bigint) language plpgsql as $$
 declare
   v_old job_queues;

@@ -1,4 +1,7 @@
-// The SQL functions for the `claim` command. `tables.ts` defines their terms. `q` is the queue's locked row.
+// The SQL functions for the `claim` command. The entry point is `claim_jobs`, at the end: it makes due jobs wait,
+// picks rows within the queue's limits, and starts them all in one statement.
+// `q` is the queue's locked row. A line is the jobs of one state, sorted by (rank, seq), and its head is where scans
+// start. A lane is the jobs of one key. `never` is a number beyond every time. `tables.ts` has the columns.
 import { usingMarks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { movesOf } from './bookkeeping.ts'
 import { is, jobTexts, never, maxReplyBytes, waitingJobs } from './tables.ts'
@@ -11,8 +14,8 @@ const fromHead = (state: number): string =>
 
 const bytes = 'octet_length(body) + octet_length(note) as bytes'
 
-/** A claim promotes due jobs, picks rows within the limits, and starts them all in one statement. */
 export const claiming = usingMarks`
+-- Makes the due delayed jobs wait. The head of the delayed line is then the next due time.
 create function promote_due(inout q job_queues, p_now bigint) language plpgsql as $$
 declare
   v_changes jsonb;
@@ -25,7 +28,7 @@ begin
   q.head_seq[${is.delayed}] := -${never};
 end $$;
 
--- How many more starts a rate allows, and when it allows another after those.
+-- Returns how many more starts a rate limit allows, and when it allows another. p_starting starts do not age yet.
 create function rate_room(p_lane text, p_rate jsonb, p_starting bigint, p_now bigint, out room bigint, out free_ms bigint) language plpgsql as $$
 declare
   v_per_ms bigint := ceil((p_rate->>'perMs')::numeric);
@@ -40,7 +43,7 @@ begin
   end loop;
 end $$;
 
--- 0 if the key may start another job, beside those that this claim has picked.
+-- Returns when a key may start a job beyond the p_picked of this claim: 0 for now, or never until a job ends.
 create function lane_wake_ms(p_lane text, p_limits jsonb, p_picked int, p_now bigint) returns bigint language plpgsql strict as $$
 declare
   v_concurrency numeric := p_limits->>'concurrency';
@@ -56,6 +59,7 @@ begin
   return (select case when room > 0 then 0 else free_ms end from rate_room(p_lane, p_limits->'rate', v_starting + p_picked, p_now));
 end $$;
 
+-- Picks the first waiting jobs of a queue without keyed ones. It halves their number until the reply fits.
 create function pick_in_line(q job_queues, p_most bigint, p_now bigint) returns job_pick language plpgsql as $$
 declare
   v_wanted bigint := least(p_most, q.counts[${is.waiting}]);
@@ -75,6 +79,8 @@ begin
   return (q, v_picked, case when v_count < v_wanted then p_now end);
 end $$;
 
+-- Picks one job at a time, from the lane l whose turn it is. Jobs without a key (the next is v_plain) share one turn.
+-- A lane that is at its limit is put to sleep instead, and an empty one is deleted.
 create function pick_in_turns(q job_queues, p_most bigint, p_now bigint) returns job_pick language plpgsql as $$
 declare
   v_picked tid[] := '{}';
@@ -122,6 +128,7 @@ begin
   return (q, v_picked, p_now);
 end $$;
 
+-- Makes the picked rows active. They share a new fencing token, which is above the store's revision.
 create function start_jobs(q job_queues, p_addresses tid[], p_worker text, p_is_rated boolean, p_now bigint) returns job_outcome language plpgsql as $$
 declare
   v_moves job_move[];
@@ -144,7 +151,7 @@ begin
   return (record_moves(q, v_moves, v_events, p_now), v_jobs);
 end $$;
 
--- Replies with [delivery, isRated, retryAfterMs, idlePlace, hasNoMeta]. The jobs go apart, since the session does not keep them.
+-- Replies with [delivery, isRated, retryAfterMs, idlePlace, hasNoMeta], which is stored for a retry. The jobs are not.
 create function claim_jobs(inout q job_queues, p_claim jsonb, p_now bigint, out reply text, out claimed text) language plpgsql as $$
 declare
   v_most bigint := least((p_claim->>'most')::numeric, (q.limits->>'concurrency')::numeric - q.counts[${is.active}]);

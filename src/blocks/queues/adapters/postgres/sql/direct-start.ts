@@ -1,4 +1,6 @@
-// A fast path for starting a workflow on an idle queue: one call adds a keyed job and claims it.
+// A fast path for starting a workflow on an idle queue: one call adds a keyed job and claims it. The call's steps
+// are, counted from the end: the claim (-1), the add with its store transaction (-2), and perhaps a removal (-3).
+// `q` is the queue's locked row. A lane is the jobs of one key. `tables.ts` has the columns.
 import { storeLimits } from '../../../../../core/contracts/store.ts'
 import type { Marks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { enter } from './plain-calls.ts'
@@ -7,6 +9,7 @@ import { is, jobJson, never } from './tables.ts'
 const isQueueIdle = `q.counts[${is.waiting}] + q.counts[${is.keyed}] + q.starting = 0 and q.dropped_ms is null and not q.is_paused
       and q.held_until_ms <= p_now and q.head_rank[${is.delayed}] > p_now and q.limits <@ '{"perKey": {"concurrency": 1}}'`
 
+/** SQL that removes the worker's previous job. `v_end` is `[id, delivery, version or -1, event]`. */
 const removal = `
       delete from jobs where name = concat(q.number, '/', v_end->>0) and state = ${is.active} and delivery = (v_end->1)::bigint
         and (v_end->2)::bigint in (version, -1) returning array[concat_ws('/', v_end->>0, '${is.active}/${is.none}', attempts, v_end->>3)] into v_events;
@@ -35,6 +38,7 @@ export const directStart = (marks: Marks): string => `
     exit direct when (${isQueueIdle}) is not true;
     v_name := concat(q.number, '/', v_id);
     v_lane := concat(q.number, '/', v_job->>'key');
+    -- Read the store's revision, provided that the id is free and no job of this key is in the way.
     select * into v_meta from meta where id = 1 and not exists (select from jobs where name = v_name) and not exists (
       select from jobs where lane = v_lane and (state in (${is.keyed}, ${is.active}) or state = ${is.delayed} and attempts > 0));
     exit direct when not found;
@@ -46,6 +50,7 @@ export const directStart = (marks: Marks): string => `
     end if;
     if v_end is not null then${removal}
     end if;
+    -- Record what an add and a claim would have: two ticks, two events and their replies.
     q.tick := q.tick + 2;
     q.added := q.added + 1;
     q.token := greatest(q.token, v_meta.revision) + 1;${enter(is.active, '1', '0', 'q.tick')}

@@ -1,15 +1,18 @@
-// Keeps often-updated rows fast. While another transaction holds an old snapshot, PostgreSQL keeps every version of a
-// row and every index entry. So the keys of a queue's and a session's row end in an `era` that grows, and lookups
-// start at the newest. Lookups of staged jobs start at the queue's mark, `staged_from`.
+// SQL that keeps often-updated rows fast. While another transaction holds an old snapshot, PostgreSQL keeps every
+// version of a row and every index entry, and a lookup must step over them. So the primary keys of a queue's row and
+// of a client's session row end in an `era`, which grows every few writes. Lookups start at the newest era.
+// Staged jobs are rows that users' transactions have inserted. Each records its `writer`, a transaction id. Lookups
+// start at the queue's mark, `staged_from`, below which all were taken in.
 import { never } from './tables.ts'
 
 const writesPerEra = 32
 
-/** Unlike `=`, this still matches after waiting for an update that began the next era. */
+/** SQL that matches the row with this key in its newest era. Unlike `=`, it survives an update that begins the next. */
 export const newest = (table: string, key: string): string =>
   `${key} and era >= (select era from ${table} where ${key} order by era desc limit 1)`
 export const isSession = (client: string, qualifier = ''): string =>
   newest(`${qualifier}job_sessions`, `client = ${client}`)
+/** SQL assignments that advance the era: a queue's by its writes, and a session's by its call's number. */
 export const nextWrite = `writes = writes + 1, era = writes / ${writesPerEra}`
 export const sequenceEra = `p_sequence / ${writesPerEra}`
 export const nextSequence = `sequence = p_sequence, era = ${sequenceEra}`
@@ -23,7 +26,7 @@ export const queueColumns = `
   alter table job_queues add writes bigint not null default 0, add era bigint not null default 0,
     -- No staged job has a lower writer.
     add staged_from bigint not null default 0,
-    -- The idle list, oldest first.
+    -- The workers that wait for jobs, oldest first.
     add idle text[] not null default '{}',
     drop constraint job_queues_pkey, add primary key (name, era), set (toast_tuple_target = 8160);
 

@@ -1,19 +1,20 @@
+// The SQL view `queue_jobs`, a public interface: see `docs/engines/postgres-workflows.md`. Columns may be added at
+// the end, and never change. It is installed with the views of workflow runs, and uses their `run_jsonb`.
+// A job's `name` is `QUEUE_NUMBER/ID`, its `lane` is `QUEUE_NUMBER/KEY`, and its `line` is `QUEUE_NUMBER * 16 +
+// state`. Its `body` is a line of JSON, the header, followed by its data.
+// A view on the tables themselves would keep `pg_restore --clean` of an older dump from dropping them. So the view
+// reads them through a function, which the planner inlines.
 import { grantLikeKeys } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { is } from './tables.ts'
 
 const time = (ms: string): string => `to_timestamp((${ms})::float8 / 1000)`
 
-// The SQL view `queue_jobs`, a public interface: see `docs/engines/postgres-workflows.md`. Columns may be added at
-// the end, and never change. It is installed with the views of workflow runs, and uses their `run_jsonb`.
-//
-// A view on the tables themselves would keep `pg_restore --clean` of an older dump from dropping them. So the view
-// reads them through a function, which the planner inlines.
 export const jobView = (schema: string): string => {
-  const [note, header] = ['j.note', `split_part(j.body, chr(10), 1)`].map(
-    (text) => `${schema}.job_jsonb(${text})`,
-  )
+  const note = `${schema}.job_jsonb(j.note)`
+  const header = `${schema}.job_jsonb(split_part(j.body, chr(10), 1))`
   const name = (text: string): string => `${schema}.job_unescaped(${text})`
   return `
+-- Decodes a percent-encoded name. Text cannot hold NUL, so that becomes U+FFFD.
 create function job_unescaped(p_text text) returns text language sql immutable strict parallel safe as $$
   select case when strpos(p_text, '%') = 0 then p_text else (
     select convert_from(string_agg(case length(m[1]) when 1 then convert_to(m[1], 'UTF8') else decode(substr(m[1], 2), 'hex') end, '' order by n), 'UTF8')

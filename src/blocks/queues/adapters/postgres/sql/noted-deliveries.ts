@@ -3,13 +3,10 @@ import { entrySettings, locksStore } from '../../../../../engines/postgres/sql/b
 import { ownTablesOnly } from '../../../../../engines/postgres/sql/commit-triggers.ts'
 import type { Marks } from '../../../../../engines/postgres/sql/without-marks.ts'
 
-/**
- * Lets a "repeatable read" transaction complete a job that has reported progress since its snapshot.
- *
- * Locking the job's row then fails, and no query can see whether the delivery still holds. A unique index
- * can, because it ignores snapshots. So the check inserts a twin of the row, and always rolls that back.
- * The index covers only running jobs with a note, so other jobs never write to it. Names contain no spaces.
- */
+// Lets a "repeatable read" transaction complete a job that has reported progress since its snapshot.
+// Locking the job's row then fails, and no query can see whether the delivery still holds. A unique index can,
+// because it ignores snapshots. So the check inserts a twin of the row, whose name ends in a space, and always rolls
+// that back. The index covers only running jobs with a note, so other jobs never write to it.
 export const notedDeliveries = `create unique index if not exists jobs_with_notes on jobs (rtrim(name), delivery) where delivery <> 0 and note <> '';`
 
 // The trigger that runs during the user's commit. It keeps the delivery from ending in another way until the commit

@@ -1,5 +1,6 @@
-// The SQL that wakes one idle worker instead of all: an offer. Each queue has notification channels of its own. A
-// client listens on the common channel only if the schema had no offers when it connected.
+// The SQL for a queue's notifications. An offer wakes one idle worker instead of all. `q` is the queue's row, and
+// `q.idle` lists its idle workers, oldest first. Each queue has notification channels of its own. A client listens on
+// the common channel only if the schema had no offers when it connected.
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { maxOffers } from '../../../model/idle-workers.ts'
 import { queuesPrefix } from '../../../queue-keys.ts'
@@ -11,6 +12,7 @@ export type Address = 'all' | 'workers' | `offers/${string}` | `ends/${string}`
 export const offersMark = '/'
 
 export const common = `'althing_' || current_schema() || ':jobs'`
+/** SQL for whether `event`, which is `ID/FROM/TO/ATTEMPTS/TEXT`, ends its job. */
 export const isEnd = `split_part(event, '/', 3) in ('${is.none}', '${is.completed}', '${is.cancelled}', '${is.dead}')`
 export const notifyAll = `perform pg_notify(${common}, queue_marks(q)), notify_queue(q.name, 'all', queue_marks(q));`
 
@@ -19,6 +21,7 @@ export const offers = `
     select pg_notify('althing:' || left(encode(sha256(convert_to(concat_ws('/', current_schema(), p_name, p_address), 'UTF8')), 'hex'), 24), p_payload)
   $$;
 
+  -- Takes workers off the idle list, and notifies those that are still members, until enough have an offer.
   create function offer_work(inout q job_queues) language plpgsql as $$
   declare
     v_left int := greatest(1, least(${maxOffers}, ${waitingJobs}));
@@ -30,6 +33,7 @@ export const offers = `
     end loop;
   end $$;
 
+  -- Puts a worker on the idle list, or takes it off. A worker that leaves passes the remaining work on.
   create function set_idle(inout q job_queues, p_worker text, p_is_idle boolean) language plpgsql as $$
   begin
     if not p_is_idle then
@@ -38,12 +42,12 @@ export const offers = `
     elsif p_worker <> all(q.idle) then q.idle := array_append(q.idle, p_worker); end if;
   end $$;
 
-  -- An index of idlePlaces.
+  -- Returns 3 for the newest idle worker, 2 for another on the list, and otherwise 1: see idlePlaces.
   create function idle_place(p_idle text[], p_worker text) returns int language sql immutable as $$
     select case when p_worker = p_idle[cardinality(p_idle)] then 3 when p_worker = any(p_idle) then 2 else 1 end
   $$;
 
-  -- Answers as read_events, with only the newest end of one job.
+  -- Returns [from, next, end, rows] as read_events does, but only with the newest event that ends one job.
   create function read_end(q job_queues, p_query jsonb) returns text language plpgsql stable as $$
   declare
     v_id text := p_query->>'endOf';
@@ -59,7 +63,7 @@ export const offers = `
     return format('[%s,%s,%2$s,[%s]]', v_from, v_end, v_found);
   end $$;
 
-  -- Announces what the finished transactions have staged, and returns the ids of the others. It locks and writes nothing.
+  -- Announces the jobs of users' transactions that are over, and returns the ids of the open ones. It writes nothing.
   create function announce_staged(p_staged jsonb) returns json language plpgsql ${entrySettings} as $$
   declare
     v_open text[] := '{}';

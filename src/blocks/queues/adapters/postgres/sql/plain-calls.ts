@@ -1,4 +1,8 @@
-// PostgreSQL's fast path for the most common call. `tables.ts` defines the terms. `q` is the queue's locked row.
+// PostgreSQL's fast path for the most common call: one that ends, adds and claims jobs of one queue, which has no
+// limits or keyed jobs. Start at `apply_plain_call`, which the three fragments `ending`, `adding` and `starting` go
+// into. On anything unexpected it returns early. The call then rolls back, and the client takes the general path.
+// `q` is the queue's locked row. A line is the jobs of one state, sorted by (rank, seq), and its head is where scans
+// start. `q.tick` is the counter behind versions and positions. `tables.ts` has the columns.
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { type Marks, usingMarks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { isSession, nextSequence, nextWrite, stagedIn } from './hot-rows.ts'
@@ -67,6 +71,7 @@ const starting = (marks: Marks): string => `
       q.head_rank[${is.waiting}] := 0;
       q.head_seq[${is.waiting}] := v_last + 1;${enter(is.active, 'v_count', '0', 'v_first')}`
 
+/** By line: the call; the jobs to end, which are removed if `p_notes` is null; the jobs to add, and the claim. */
 const parameters = `p_client uuid, p_sequence bigint, p_name text,
   p_ended text[], p_deliveries bigint[], p_versions bigint[], p_events text[], p_end_bodies text[], p_notes text[],
   p_added text[], p_bodies text[], p_unless_from bytea, p_unless_end bytea, p_worker text, p_most int`
@@ -108,6 +113,7 @@ begin
     perform pg_advisory_xact_lock(v_lock);
     v_is_alone := false;
   end if;
+  -- Decline unless the queue is simple, and no older job waits in the staging table or in the given range of keys.
   select * into q from queue_row(p_name) where dropped_ms is null and limits = '{}' and counts[${is.keyed}] + starting = 0
     and not exists (select ${stagedIn('p_name', 'staged_from')}) and not exists (select from keys where key >= p_unless_from and key < p_unless_end);
   if not found then return; end if;
@@ -142,11 +148,12 @@ begin
   update job_queues set tick = q.tick, token = q.token, counts = q.counts, head_rank = q.head_rank, head_seq = q.head_seq, added = q.added,
     completed = q.completed, events_from = q.events_from, events_end = q.events_end, work_notices = q.work_notices,
     writer = p_client, writer_sequence = p_sequence, idle = q.idle, ${nextWrite} where name = p_name and era = q.era;
-  -- The only writer of a queue holds it during the sync, which saves the second transaction.
+  -- v_is_alone: no other client writes this queue. So keep it locked during the sync, which saves a second transaction.
   v_is_alone := v_is_alone and q.idle = v_idle and q.writer is not distinct from p_client;
+  -- Remember the reply for a retry. If other clients use the queue, commit without waiting for the disk.
   update job_sessions set ${nextSequence}, used_ms = v_now, reply = v_reply, claims = v_claims,
     synced = case when v_is_alone then p_sequence else synced end where ${isSession('p_client')} and sequence < p_sequence;
-  -- A new worker's first claim would otherwise be rolled back, and repeated as a general call.
+  -- A new client gets a session, and those unused for a day go. Otherwise its first claim would take the general path.
   if not found then
     insert into job_sessions values (p_client, p_sequence, 0, v_now, v_reply, v_claims) on conflict do nothing;
     if not found or (select era > 0 from session_row(p_client)) then return; end if;
@@ -157,8 +164,8 @@ begin
   answer := concat('[', v_reply, '],', coalesce(v_claimed, '{}'));
 end $$;`
 
-// `run_jobs` for a call that ends, adds and claims jobs of one queue without limits or waiting keyed jobs. It expects
-// all of that to succeed. Otherwise it rolls back and answers with empty text, and the client calls `run_jobs`.
+// The entry point. It answers with empty text if it declines. After a commit that did not wait for the disk, it waits
+// in a second transaction. A call that wrote nothing waits until the queue's last write is durable.
 export const plainCalls = (schema: string, marks: Marks): string => `
 create function suffixed(ids text[], suffix text) returns text[] language sql stable as $$
   select string_to_array(array_to_string(ids, suffix || E'\\n') || suffix, E'\\n')
@@ -185,7 +192,7 @@ begin
     commit;
     perform ${schema}.await_writer(p_name);
   end if;
-  -- By now others have the queue.
+  -- Encoding the bodies is slow, so it comes last, when the queue is usually unlocked.
   answer := concat('[', v_done.answer, ',' || to_json(v_done.bodies)::text, ']');
 end $$;
 `

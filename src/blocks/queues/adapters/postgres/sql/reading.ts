@@ -1,3 +1,7 @@
+// The SQL functions that read jobs, status and events. The entry point is `read_jobs`, near the end. Reads see one
+// snapshot, and lock the queue only to take in staged jobs: those that users' transactions have written.
+// `q` is the queue's row. A line is the jobs of one state, sorted by (rank, seq), and its head is where scans start.
+// Waiting jobs are in two lines, with and without a key. `tables.ts` has the columns.
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { usingMarks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { newest } from './hot-rows.ts'
@@ -14,15 +18,15 @@ const page = (direction: 'asc' | 'desc'): string => {
       ? '(rank, seq) > (v_low[1], v_low[2]) and rank <= v_high[1]'
       : '(rank, seq) < (v_high[1], v_high[2]) and rank >= v_low[1]'
   const order = `order by rank ${direction}, seq ${direction}`
-  const of = (
+  const rowsOf = (
     state: string,
-  ): string => `(select * from jobs where line = line_of(q.number, ${state}) and ${bounds}
+  ) => `(select * from jobs where line = line_of(q.number, ${state}) and ${bounds}
       and (v_worker is null or worker = v_worker) ${order} limit least(q.counts[${state}], v_offset + v_limit + 1))`
-  return `select * from (${of('v_state')} union all select * from ${of(`${is.keyed}`)} keyed where v_state = ${is.waiting}) merged ${order} offset v_offset`
+  return `select * from (${rowsOf('v_state')} union all select * from ${rowsOf(`${is.keyed}`)} keyed where v_state = ${is.waiting}) merged ${order} offset v_offset`
 }
 
-/** The SQL functions that read jobs, status and events. They see one snapshot, and lock only for staged jobs. */
 export const reading = usingMarks`
+-- Returns [jobs, cursor]. The cursor is RANK:SEQ of the last job, and is absent on the last page.
 create function list_jobs(q job_queues, p_query jsonb) returns text language plpgsql stable as $$
 declare
   v_state int := state_of(p_query->>'state', false);
@@ -60,7 +64,7 @@ begin
   return json_build_object('nowMs', p_now, 'counts', q.counts, 'prioritized', q.prioritized,
     'retrying', json_build_object('waiting', q.retrying_waiting, 'delayed', q.retrying_delayed),
     'totals', json_build_object('added', q.added, 'completed', q.completed, 'failed', q.failed),
-    -- From the back, where few index entries are dead.
+    -- Read the active jobs from the back of their line, where few index entries are dead.
     'workers', (select coalesce(json_object_agg(worker, count), '{}') from (select worker, count(*) from (
       select worker from jobs where line = line_of(q.number, ${is.active}) order by rank desc, seq desc limit q.counts[${is.active}]
     ) active group by worker) workers),
@@ -68,7 +72,7 @@ begin
     'limits', q.limits, 'isPaused', q.is_paused, 'meta', q.meta, 'lastNumber', q.last_number, 'lastToken', q.token);
 end $$;
 
--- Answers [from, next, end, [[start, events], ...]].
+-- Returns [from, next, end, [[start, events], ...]]: byte offsets in the event log, and its rows from there.
 create function read_events(q job_queues, p_from bigint) returns text language plpgsql stable as $$
 declare
   v_end bigint := coalesce(q.events_end, 1);
@@ -96,7 +100,7 @@ begin
   end case;
 end $$;
 
--- Answers null while staged jobs remain to be taken in.
+-- Returns null while staged jobs remain to be taken in. It answers only once everything that it saw is durable.
 create function read_jobs(p_name text, p_kind text, p_query jsonb) returns text language plpgsql ${entrySettings} as $$
 declare
   v_answer text;
@@ -114,7 +118,7 @@ begin
   return v_answer;
 end $$;
 
--- The notifications that these queues would send now.
+-- Returns the notifications that these queues would send now, for clients that poll.
 create function poll_queues(p_names text[]) returns json language plpgsql stable ${entrySettings} as $$
 begin
   return to_json(array(

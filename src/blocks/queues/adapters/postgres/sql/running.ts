@@ -1,3 +1,10 @@
+// The SQL functions that run one write call of the job store: `run_jobs` (at the end) calls `apply_call`, which calls
+// `apply_steps`. A call takes the store's lock if it has a `txn` on store keys, then an advisory lock for each queue.
+// `q` is a queue's row, which changes in memory until `save_queue` writes it. `tables.ts` has the columns.
+//
+// A call does not hold a queue while the disk syncs: it commits without waiting, then waits in a second transaction.
+// So clients share syncs. A call that only reads first waits for the sync of the queue's last writer, so no answer
+// rests on a commit that a crash could undo. `marks` is SQL that records up to where the store is durable.
 import { storeLimits } from '../../../../../core/contracts/store.ts'
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { byIndex } from '../../../../../engines/postgres/sql/flush-marks.ts'
@@ -13,13 +20,8 @@ failed limits meta spared is_paused held_until_ms dropped_ms events_from events_
     /\s/,
   )
 
-// The SQL functions that run one write call of the job store. `tables.ts` defines their terms. A call takes the
-// store's lock if it has a `txn`, then an advisory lock for each queue, so a queue's calls run one after the other.
-//
-// A call does not hold a queue while the disk syncs: it commits without waiting, then waits in a second transaction.
-// So clients share syncs. A call that only reads first waits for the sync of the queue's last writer, so no answer
-// rests on a commit that a crash could undo.
 export const running = usingMarks`
+-- The payload of a queue's notification: its name and three counters.
 create function queue_marks(q job_queues) returns text language sql stable as $$
   select concat_ws('/', q.name, q.work_notices, q.taken_notices, q.events_end)
 $$;
@@ -44,7 +46,7 @@ begin
   return true;
 end $$;
 
--- Applies the step's txn, unless it returns why the step is refused.
+-- Checks a step's conditions, and applies its txn. Returns why the step is refused, or null.
 create function admit_step(p_step jsonb, p_queues job_queues[], p_now bigint) returns jsonb language plpgsql as $$
 declare
   v_command jsonb;
@@ -71,6 +73,7 @@ begin
   return null;
 end $$;
 
+-- Runs each command of each step. claims has [queue index, queue number, token] for each claim that got jobs.
 create function apply_steps(
   inout queues job_queues[], p_names text[], p_steps jsonb, p_now bigint, out reply text, out claimed text, out claims bigint[]
 ) language plpgsql as $$
@@ -125,7 +128,7 @@ begin${directStart}
   reply := array_to_string(v_steps, ',');
 end $$;
 
--- The answer to a repeated call, with the claimed jobs that its workers still hold. Those of a plain claim share their version.
+-- Answers a retry with the stored reply, and the claimed jobs that are still held. seq orders those of equal version.
 create function answer_again(s job_sessions, p_names text[]) returns text language sql as $$
   select concat('[[', s.reply, '],{', string_agg(concat(to_json(p_names[s.claims[i][1]] || '/' || s.claims[i][3]), ':[', (
     select string_agg(${jobJson}, ',' order by j.version, j.seq) from jobs j
@@ -133,7 +136,8 @@ create function answer_again(s job_sessions, p_names text[]) returns text langua
   from generate_subscripts(s.claims, 1) i
 $$;
 
--- Answers [replies, claimed jobs]; or null, without running the steps, while staged jobs remain to be taken in.
+-- Locks the queues, runs the steps, and stores the reply in the client's session. Returns [replies, claimed jobs], or
+-- null while jobs from users' transactions remain to be taken in. p_is_in_doubt: an earlier send got no answer.
 create function apply_call(p_client uuid, p_sequence bigint, p_is_in_doubt boolean, p_has_txn boolean, p_names text[], p_steps jsonb)
 returns text language plpgsql ${entrySettings} as $$
 declare
@@ -169,6 +173,7 @@ begin
   v_done := apply_steps(v_before, p_names, p_steps, v_now);
   for i in 1 .. cardinality(p_names) loop
     q := v_done.queues[i];
+    -- *= compares whole rows, so this skips unchanged queues.
     continue when q.name is null or q *= v_before[i];
     q.writer := p_client;
     q.writer_sequence := p_sequence;
@@ -178,12 +183,12 @@ begin
     update job_sessions set ${nextSequence}, used_ms = v_now, reply = v_done.reply, claims = v_done.claims
     where ${isSession('p_client')} and sequence < p_sequence;
     if not found then
-      -- A copy of an earlier call that hung in the network fails here, on the primary key.
+      -- A new client gets a session, and those unused for a day go. A late copy of an earlier call fails here.
       insert into job_sessions values (p_client, p_sequence, 0, v_now, v_done.reply, v_done.claims);
       if (select era > 0 from session_row(p_client)) then raise unique_violation; end if;
       delete from job_sessions where ctid = any(array(select ctid from job_sessions where used_ms < v_now - 86400000 for update skip locked));
     end if;
-    -- With a txn, run_jobs does this.
+    -- Commit without waiting for the disk. With a txn, run_jobs decides that.
     if not p_has_txn then perform set_config('synchronous_commit', 'off', true); end if;
   end if;
   return concat('[[', v_done.reply, '],{', v_done.claimed, '}]');

@@ -1,3 +1,8 @@
+// The fast path for a call that only adds one job, as a web request does. PL/pgSQL sets up each expression again in
+// every transaction, so this uses few statements, and calls no function unless a worker must be notified.
+// One statement updates the queue's row, inserts the job and its event, and stores the reply in the client's session.
+// If the queue is not simple or the id is taken, it matches no row, and the empty answer makes the client use
+// `run_jobs`.
 import { commitDurably, entrySettings, nowMs } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { byIndexHere } from '../../../../../engines/postgres/sql/flush-marks.ts'
 import type { Marks } from '../../../../../engines/postgres/sql/without-marks.ts'
@@ -7,11 +12,10 @@ import { notifyAll } from './offers.ts'
 import { is } from './tables.ts'
 
 const waiting = `counts[${is.waiting}]`
+/** SQL for whether the new job heads the waiting ones: there are none, or all have a negative priority. */
 const isFirst = `${waiting} = 0 or head_rank[${is.waiting}] > 0`
 const byIndex = `${byIndexHere}, set_config('plan_cache_mode', 'force_generic_plan', true)`
 
-// The fast path for a call that only adds one job, as a web request does. PL/pgSQL sets up each expression again in
-// every transaction, so this uses few statements, and calls no function unless a worker must be notified.
 export const singleAdd = (schema: string, marks: Marks): string => `
   create function announce_add(p_name text) returns void language plpgsql ${entrySettings} as $$
   declare q job_queues := (select k from queue_row(p_name) k);
@@ -25,7 +29,9 @@ export const singleAdd = (schema: string, marks: Marks): string => `
   declare
     v_lock bigint := hashtextextended('${schema.slice(1, -1)}/' || p_name, 0);
     v_events text := to_json(array[p_id || '/${is.none}/${is.waiting}/0']);
+    -- Alone: no other client writes the queue, so it may stay locked during the sync. Heard: a worker must be notified.
     v_is_alone boolean := pg_try_advisory_xact_lock(v_lock);
+    -- v_void only serves to evaluate expressions, which is cheaper than "perform".
     v_void text := concat(${byIndex}, pg_advisory_xact_lock(v_lock));
     v_is_heard boolean;
     v_is_ahead boolean;
@@ -56,6 +62,7 @@ export const singleAdd = (schema: string, marks: Marks): string => `
       rollback;
       answer := '';
     elsif not v_is_alone then
+      -- Unlock the queue by a commit that does not wait for the disk, and wait in a second transaction.
       if v_is_heard then perform ${schema}.announce_add(p_name); end if;
       v_void := set_config('synchronous_commit', 'off', true);
       commit;

@@ -1,9 +1,15 @@
+// The SQL for jobs that a user's transaction adds or completes. That transaction only inserts into `job_staged`, so
+// it locks nothing while it is open. Every call and read of a queue first applies the committed rows (`take_staged`).
+// So to all observers, they took effect at the commit.
+// A row's `path` is `QUEUE/ID`. Its `delivery` is set for a completion, and its `writer` is the transaction's id.
 import { entries, isInTheWay } from './changing.ts'
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { markOf, stagedIn } from './hot-rows.ts'
 import { common } from './offers.ts'
 
+/** One statement takes in at most this many rows and bytes. */
 const maxTaken = 2_000
+const maxTakenBytes = 8_000_000
 
 /** The SQLSTATEs of a delivery that has ended, and of a transaction in another database. */
 export const staleState = 'AL001'
@@ -12,16 +18,15 @@ export const foreignState = 'AL002'
 export const stale = (path: string): string =>
   `raise sqlstate '${staleState}' using message = format('the job %s has ended, or has gone to another worker', ${path})`
 
-// The SQL for jobs that a user's transaction adds or completes. That transaction only inserts into `job_staged`, so
-// it locks nothing while it is open. Every call and read of a queue first applies the committed rows. So to all
-// observers, they took effect at the commit.
 export const staging = `
+-- Converts a path to the job's primary key, QUEUE_NUMBER/ID.
 create function job_name(p_path text) returns text language plpgsql stable as $$
 begin
   return (select number from queue_row(split_part(p_path, '/', 1))) || '/' || split_part(p_path, '/', 2);
 end $$;
 
--- Returns t or f for each job to add; for an end, the id of the transaction or savepoint.
+-- Runs in the user's transaction. For adds, it returns t (new) or f (duplicate) for each job. For a completion, it
+-- returns the id of the transaction or savepoint: the row's 32-bit xmin, widened to 64 bits.
 create function stage_jobs(p_request jsonb) returns text language plpgsql ${entrySettings} as $$
 declare
   v_now bigint := now_ms();
@@ -51,7 +56,7 @@ begin
       values (v_queue, v_path, v_writer, v_entries->(c.ordinality::int - 1) || jsonb_build_object('atMs', moment_of(c."atMs", c."delayMs", v_now)));
     v_reply := v_reply || 't';
   end loop;
-  -- NOTIFY holds a server-wide lock through the commit, so producers announce their jobs afterwards. Others cannot.
+  -- NOTIFY holds a server-wide lock through the commit. So it is left to a client that announces its jobs afterwards.
   if p_request ? 'announces' then return v_reply; end if;
   perform pg_notify(${common}, v_queue), notify_queue(v_queue, 'all', v_queue), notify_queue(v_queue, 'workers', v_queue);
   return v_reply;
@@ -59,7 +64,7 @@ end $$;
 
 create function is_end_committed(p_transaction xid8, p_fence bytea, p_delivery bigint) returns boolean language plpgsql ${entrySettings} as $$
 begin
-  -- After a crash, another transaction may have got this id.
+  -- If the delivery's fence still exists, the completion has not committed. A crash may have reused the transaction id.
   if exists (select from job_key(p_fence) where create_revision = p_delivery) then return false; end if;
   return pg_xact_status(p_transaction) is not distinct from 'committed';
 exception when invalid_parameter_value then
@@ -67,7 +72,7 @@ exception when invalid_parameter_value then
   return false;
 end $$;
 
--- The caller holds the queue. Returns false where more is staged than one statement should take.
+-- Applies the oldest staged rows to the queue, which the caller has locked. Returns false if more remain.
 create function take_staged(p_name text) returns boolean language plpgsql as $$
 declare
   v_before job_queues := (select k from queue_row(p_name) k where dropped_ms is null);
@@ -81,7 +86,7 @@ begin
   -- The producer has announced these jobs, so nobody is notified.
   q.followed_until_ms := 0;
   with first as (
-    select ctid, sum(bytes) over (order by seq) - bytes < 8000000 as fits from job_staged where queue = p_name and seq >= (
+    select ctid, sum(bytes) over (order by seq) - bytes < ${maxTakenBytes} as fits from job_staged where queue = p_name and seq >= (
       select case when count(*) < ${maxTaken} then min(seq) else 0 end from (select seq ${stagedIn('p_name', 'q.staged_from')} limit ${maxTaken}) live
     ) order by seq limit ${maxTaken}
   ), taken as (

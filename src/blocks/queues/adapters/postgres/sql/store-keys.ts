@@ -1,4 +1,5 @@
-// Emulates store keys for the jobs in PostgreSQL's tables, so that store transactions can compare a job's fence.
+// Emulates store keys for the jobs in PostgreSQL's tables, so that store transactions can compare a job's fence. The
+// keys are `/althing/queues/QUEUE/fence/ID` and `/althing/queues/QUEUE/job/ID`.
 import { hexOf } from '../../../../../engines/postgres/command-json.ts'
 import { jobKeyPattern } from '../../../../../engines/postgres/key-bounds.ts'
 import { comparesHold, rangeReply } from '../../../../../engines/postgres/sql/reading.ts'
@@ -16,6 +17,7 @@ const hexPattern = `^${hexOf(queuesPrefix)}([^2].|2[^f])+(${hexOf('/job/')}|${he
 
 /** Extends the store's SQL functions with these keys. All other keys are unaffected. */
 export const storeKeys = (schema: string): string => `
+-- Returns an emulated key as a row of "keys", if it exists. It counts the adds and completions in job_staged too.
 create function job_key(p_key bytea) returns setof keys language plpgsql stable rows 1 ${entrySettings} as $$
 declare
   v_parts text[] := string_to_array(encode(p_key, 'escape'), '/');
@@ -41,7 +43,7 @@ ${rangeReply(
     union all select * from ${schema}.job_key(v_from) where v_at is null and p_range->>'from' ~ '${hexPattern}' and v_end = v_from || decode('00', 'hex')`,
 )}
 
--- A write that compares such a key holds the queue until it commits. Otherwise the job's next delivery could start without seeing it.
+-- A write that compares such a key locks the queue until it commits, so that the job's next delivery sees the write.
 create function apply_batch(p_client uuid, p_sequence bigint, p_commands jsonb, p_budget bigint) returns jsonb language plpgsql as $$
 declare
   v_keys jsonb := jsonb_path_query_array(p_commands, '$[*].compare[*][1] ? (@ like_regex "${hexPattern}")');

@@ -1,10 +1,14 @@
 import { idling } from './offers.ts'
 
-/** The Lua for the command `claim`. `q` is a loaded queue: `layout.ts` describes it and its keys. */
+// The Lua for the command `claim`: start reading at `commands.claim`, at the end. `q` is a loaded queue, and
+// `members` reads one of its sorted sets (`layout.ts`). Job keys take turns, and a key at its limit is parked until a
+// time. `touch` loads a key's state for a change, and `settleKeys` stores it (`turns.ts`). `never` is beyond every
+// time.
 export const claiming = String.raw`${idling}
 -- The session keeps a copy of the claimed jobs, which must fit into the reserve of a full server.
 local claimedMax, claimedBytesMax, dueMax = 1000, 524288, 1000
 
+-- Touches the parked keys that are due, or were parked under older limits.
 local function wakeKeys(q, most)
   for _, member in ipairs(members(q, 'parked', '-', '(' .. pack('>dd', q.head.limitsVersion, now + 1), most)) do touch(q, idOfMember(member)) end
 end
@@ -16,7 +20,7 @@ local function nextWake(q)
   return version < q.head.limitsVersion and now or time
 end
 
--- Returns when the next delayed job is due.
+-- Makes the due delayed jobs wait. Returns when the next one is due.
 local function promote(q)
   if q.head.counts[stateCodes.delayed] == 0 then return never end
   local due = members(q, 'delayed', '-', '(' .. pack('>d', now + 1), dueMax)
@@ -33,6 +37,7 @@ local function promote(q)
   return first and unpackStruct('>d', first) or never
 end
 
+-- Makes a job active, with a new fencing token. job.starts notes the rate limits that count it: 1 queue, 2 key.
 local function start(q, job, worker)
   local head = q.head
   index(q, job, -1)
@@ -51,14 +56,14 @@ local function start(q, job, worker)
   emit(q, job.id, 'waiting', 'active', job.attempts, worker)
 end
 
--- The key whose turn comes before that of this job without a key.
+-- Returns the key whose turn comes before that of "plain", the next job without a key. That begins with its priority.
 local function keyBefore(q, plain)
   if q.head.keyed == 0 then return nil end
   local turn = members(q, 'turns', '-', plain and '(' .. sub(plain, 1, 8) .. pack('>d', q.head.turn) or '+', '1')[1]
   return turn and idOfMember(turn)
 end
 
--- Returns the jobs, and when more may start.
+-- Starts one job at a time, of a key or without one, whichever has the turn. Returns them, and when more may start.
 local function startJobs(q, worker, most)
   local jobs, bytes, taken = {}, 0, 0
   local plain = heldUntil(q) > now and {} or members(q, 'waiting', '-', '+', min(most, claimedMax))
@@ -83,7 +88,7 @@ local function startJobs(q, worker, most)
   return jobs, now
 end
 
--- -> { jobs, milliseconds until more may start or -1, whether a rate applies, the place on the idle list }
+-- Returns { jobs, milliseconds until more may start or -1, whether a rate applies, the place on the idle list }
 function commands.claim(q, command)
   local head, jobs, time = q.head, {}, never
   local dueAt = promote(q)

@@ -1,7 +1,9 @@
 import { eventFormat, isChosenId } from './layout.ts'
 
-// The Lua for the commands `add` and `change`. Each command takes a loaded queue `q` (see `layout.ts`) and its own
-// decoded JSON, and returns a reply that `replies.ts` reads.
+// The Lua for the commands `add` and `change`. Each takes a loaded queue `q` and its own decoded JSON, and returns a
+// reply that `replies.ts` reads. `write` buffers a write to one of the queue's keys (`layout.ts`), and `touch` loads
+// the state of a job key for a change (`turns.ts`). Flags on `q`, such as `mayHaveWork`, tell `run.ts` whom to
+// notify.
 export const commands = String.raw`
 local commands = {}
 
@@ -39,13 +41,13 @@ local function save(q, job)
   write(q, 'jobs', job.id, recordOf(job))
 end
 
--- Returns the new length.
+-- Stores a body or note that had this many bytes before. Returns its new length.
 local function setText(q, name, text, bytes)
   if bytes + #text > 0 then write(q, 'texts', name, #text > 0 and text) end
   return #text
 end
 
--- A stored index may still have the ids of removed jobs. Once a call, this checks a sample if there are more ids than jobs.
+-- Updates the index of chosen ids. If that has ids of removed jobs, a removal also cleans a sample, once in each call.
 local function indexId(q, id, isIn)
   if not (${isChosenId('q.name', 'id')}) then return end
   if not isIn and not q.writes.ids and call('ZCARD', q.prefix .. 'ids') > call('HLEN', q.prefix .. 'jobs') then
@@ -65,6 +67,7 @@ local function remove(q, job)
   q.jobs[job.id], q.isChanged = false, true
 end
 
+-- Moves a job to the front (side -1) or the back (side 1) of the queue.
 local function place(q, job, side)
   q.head.order = q.head.order + 1
   job.order, job.whenDue = side * q.head.order, 0
@@ -86,6 +89,7 @@ local function setFields(q, job, given, state)
     if given.state then job.atMs, job.mark = wholeMs(given.atMs or now), job.version end
   elseif state == 'waiting' then q.mayHaveWork = true end
   if given.place then
+    -- The place is front, back, front-when-due or back-when-due. The short names apply at once.
     local side = sub(given.place, 1, 5) == 'front' and -1 or 1
     if #given.place <= 5 then place(q, job, side) else job.whenDue = side end
   end
@@ -105,7 +109,7 @@ local function nextNumber(q)
   return id
 end
 
--- -> for each job 0 (taken), -1 (added under its own id), or its number
+-- Returns for each job 0 (its id is taken), -1 (added under its own id), or its generated number.
 function commands.add(q, command)
   local replies = {}
   loadJobs(q, command.jobs, idOfGiven)
@@ -138,6 +142,7 @@ end
 
 local function change(q, job, given)
   local head, from, to = q.head, job.state, given.state or job.state
+  -- The first change after a claim lets its start age in the rate limit of the queue (bit 1) and of the key (bit 2).
   if job.starts % 2 == 1 then beginAging(head.starts, q.limits.rate) end
   if job.starts >= 2 then beginAging(touch(q, job.key).starts, keyRate(q)) end
   job.starts = 0
@@ -156,7 +161,7 @@ local function change(q, job, given)
   return to == 'removed' and 0 or job.version
 end
 
--- -> for each job its version, or -1
+-- Returns for each job its new version, 0 if it was removed, or -1 if a precondition has failed.
 function commands.change(q, command)
   local versions = {}
   loadJobs(q, command.changes, idOfGiven)
@@ -172,7 +177,8 @@ end
 export const upkeep = String.raw`
 local sparedMax = 1000
 
--- After many unique jobs a trim stops. The next goes on from there, until the first of them is no longer unique.
+-- Deletes the oldest finished jobs, but spares those whose ids are still reserved. After many of those it stops, and
+-- saves { position, time } in head.spared. Later trims continue from there, until the first reservation expires.
 function commands.trim(q, command)
   local ids, low, untilMs, spared, known = {}, '-', never, 0, q.head.spared[command.state]
   local surplus = q.head.counts[stateCodes[command.state]] - (command.keep or never)

@@ -1,32 +1,34 @@
 import { storedStates } from '../../../../../core/contracts/job-store.ts'
 import { jobRecordStart } from '../../../../../engines/redis/scripts/job-keys.ts'
 
+/** The `struct.pack` formats of a job's record (see `recordOf`) and of an event: id, from, to, attempts, text. */
 export const recordFormat = `${jobRecordStart}sBi4ddddddI4I4bB`
 export const eventFormat = '>sBBds'
 export const maxEventBytes = 4 * 1024 * 1024
 
-/** A Lua condition. It leaves out the ids that Althing generates: numbers, UUIDs of version 7, and those of workflows' jobs. */
+// Lua for whether a caller chose the id. Althing generates numbers, UUIDs of version 7, and the ids of workflows' jobs.
 export const isChosenId = (queue: string, id: string): string =>
   `not (#${id} == 36 and string.find(${id}, '^%x+%-%x+%-7')) and string.find(${id}, '%D') and not string.find(${queue}, '^transactions%%2F')`
 
-/**
- * A queue's keys begin with `{STORE}:queues/NAME/`, so they share the store's slot. `{STORE}:queues` lists the names.
- *
- *     head      string  counts, settings and counters, as MessagePack
- *     jobs      hash    id -> record
- *     texts     hash    id -> body, id/ -> note: a claim rewrites neither
- *     ids       zset    the ids that callers chose, for a search by prefix
- *     STATE     zset    (priority or time, order, id); `waiting` has only the jobs without a key
- *     keyed     zset    the same for waiting jobs with a key
- *     lanes     zset    (key, priority, order, id) of those
- *     held      zset    (worker, 0, order, id) of active jobs
- *     keys, turns, parked: see turns.ts
- *     meta      hash
- *     events    stream  one entry for each call
- *
- * All scores are 0, and members sort as bytes. Writes are buffered, so a batch costs a few commands however many jobs it has.
- */
+// The Lua that reads and writes a queue's Redis keys, which the other scripts build on. `q` is a queue as `queueOf`
+// loads it. Its keys begin with `{STORE}:queues/NAME/`, so they share the store's slot. `{STORE}:queues` lists the
+// names.
+//
+//     head      string  counts, settings and counters, as MessagePack
+//     jobs      hash    id -> record
+//     texts     hash    id -> body, id/ -> note: a claim rewrites neither
+//     ids       zset    the ids that callers chose, for a search by prefix
+//     STATE     zset    (priority or time, order, id); `waiting` has only the jobs without a key
+//     keyed     zset    the same for waiting jobs with a key
+//     lanes     zset    (key, priority, order, id) of those
+//     held      zset    (worker, 0, order, id) of active jobs
+//     keys, turns, parked: see turns.ts
+//     meta      hash
+//     events    stream  one entry for each call
+//
+// All scores are 0, and members sort as bytes. Writes are buffered, so a batch costs a few commands however large.
 export const layout = String.raw`
+-- META is the key {STORE}:meta, and "call" is redis.call.
 local QUEUES = string.sub(META, 1, -5) .. 'queues'
 local pack, unpackStruct, sub, min, max = struct.pack, struct.unpack, string.sub, math.min, math.max
 local states = { '${storedStates.join("', '")}' }
@@ -55,7 +57,7 @@ local function queueOf(name)
   return queues[name]
 end
 
--- A text sets a field of a hash, true adds a member to a zset, and false removes either.
+-- Buffers a write to a queue's key. A text sets a hash field, true adds a zset member, and false removes either.
 local function write(q, part, name, value)
   local writes = q.writes[part]
   if not writes then
@@ -126,7 +128,7 @@ local function jobAt(q, id)
   return q.jobs[id]
 end
 
--- Only doubles that are not negative sort as bytes.
+-- A job's member in its state's zset: two doubles (16 bytes) and the id. Offsets keep them positive, to sort as bytes.
 local function memberOf(job)
   local state, first = job.state, 0
   if state == 'waiting' then first = 2 ^ 31 - job.priority
@@ -134,7 +136,7 @@ local function memberOf(job)
   return pack('>ddc0', first, ended[state] and job.mark or 2 ^ 52 + job.order, job.id)
 end
 
--- For each job its id, record, body and note, in one string.
+-- Packs jobs for a reply: the id, record, body and note of each, in one string.
 local function shown(q, jobs)
   local texts, names, parts = {}, {}, {}
   local unsent, records = q.writes.texts or texts, q.writes.jobs or {}

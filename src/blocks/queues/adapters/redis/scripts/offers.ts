@@ -1,15 +1,13 @@
 import { maxOffers } from '../../../model/idle-workers.ts'
 import { queuesPrefix } from '../../../queue-keys.ts'
 
-/**
- * The Lua that wakes one idle worker instead of all: an offer.
- * `head.idle` is the idle list, oldest first, and absent while it is empty. The channels are:
- *
- *     offers/WORKER   an offer
- *     offers          `taken`, for workers that do not hear `notices`
- *     ends/ID         the job has ended
- *     ends            has a subscriber while any of those has
- */
+// The Lua that wakes one idle worker instead of all: an offer. `head.idle` lists the idle workers, oldest first, and
+// is absent while there are none. The channels are:
+//
+//     offers/WORKER   an offer
+//     offers          `taken`, for workers that do not hear `notices`
+//     ends/ID         the job has ended
+//     ends            has a subscriber while any of those has
 export const offers = String.raw`
 local function offerWork(q)
   local idle, left = q.head.idle, max(1, min(${maxOffers}, q.head.counts[stateCodes.waiting]))

@@ -1,6 +1,8 @@
-// The Lua of Redis's fast path, for a producer or worker whose queue is nearly empty. It writes what the general path
-// would, before the script has spent time on creating that path's functions. In any unusual case it changes nothing,
-// and rewrites ARGV for the general path. `layout.ts` describes the keys.
+// The Lua of Redis's fast path, for a producer or worker whose queue is nearly empty. Start at `plainCalls`, at the
+// end, which lists ARGV and joins the fragments. It writes what the general path would, before the script has spent
+// time on creating that path's functions. In any unusual case it changes nothing, and rewrites ARGV for the general
+// path.
+// `layout.ts` describes the keys, and the packed records and zset members. A stamp is the counter behind versions.
 import { type StoredState, storedStates } from '../../../../../core/contracts/job-store.ts'
 import { reserveShares } from '../../../../../core/contracts/store-reserve.ts'
 import { sessionMs } from '../../../../../engines/redis/scripts/writing.ts'
@@ -16,7 +18,7 @@ const removed = storedStates.length + 1
 /** The fast path lets the event log exceed its limit by this much, so the general path trims many events at once. */
 const eventBytesSlack = 16 * 1024
 
-/** Lua that declares `stored`, the queue's head. That is false on a replica, and in another store. */
+/** Lua that reads the queue's head record into `stored`. That is false on a replica, and in another store. */
 const entering = `
   local name = ARGV[3]
   local prefix, sequence = string.sub(META, 1, -5) .. 'queues/' .. name .. '/', tonumber(ARGV[2])
@@ -27,7 +29,7 @@ const clock = `
   local time = call('TIME')
   local now = time[1] * 1000 + math.floor(time[2] / 1000)`
 
-/** Lua that stores the answer in the session. This first write fails if memory is full, and is undone for a retry. */
+/** Lua that stores the answer in the client's session. This first write fails if memory is full. A retry undoes it. */
 const remembering = (answer: string): string => `
   local session = redis.pcall('SET', KEYS[11], cmsgpack.pack(sequence, ${answer}), 'PX', '${sessionMs}', 'GET')
   if type(session) == 'table' then return end
@@ -39,7 +41,7 @@ const remembering = (answer: string): string => `
 /** Adds one job that has only an id and a body. Returns 1. */
 const plainAdd = `${entering}${readingCounters}
   local id, body = ARGV[4], ARGV[5]
-  -- The general path makes offers.
+  -- Decline for a new queue, one with idle workers to wake, a full event log, a job in the inbox, or a taken id.
   if not stored or not lastEntry or string.find(rest, 'idle', 1, true) or eventBytes > ${maxEventBytes + eventBytesSlack}
     or call('ZLEXCOUNT', INDEX, ARGV[6], ARGV[7]) > 0 or call('HEXISTS', prefix .. 'jobs', id) == 1 then return end${remembering('1')}${clock}
   local version, order = math.max(stamp + 1, now * 1000), order + 1
@@ -58,6 +60,7 @@ const plainAdd = `${entering}${readingCounters}
 const isPlainQueue = `counts[${waiting}] <= 1 and counts[${delayed}] + head.prioritized + head.retrying[${waiting}] == 0
     and head.limits == '{}' and head.heldUntil <= now and not (head.hasKeys or head.isPaused)`
 
+/** Lua that reads the head and the job to end, and declines unless all is as expected. `isKept`: that job completes. */
 const checking = `${entering}${clock}
   local head = stored and cmsgpack.unpack(stored)
   local counts = head and head.counts
@@ -100,6 +103,7 @@ const choosing = String.raw`
     return answer
   end`
 
+/** Lua that completes or removes the job that the worker has finished. */
 const ending = String.raw`
   if ended then
     local member = struct.pack('>ddc0', 0, 2 ^ 52 + endedOrder, ended)
@@ -122,6 +126,7 @@ const ending = String.raw`
     events = struct.pack('${eventFormat}', ended, ${active}, isKept and ${completed} or ${removed}, attempts, ARGV[13])
   end`
 
+/** Lua that stores the chosen job as active. */
 const starting = String.raw`
   if added then
     call('HSET', prefix .. 'texts', id, texts)
@@ -151,6 +156,7 @@ const storing = `
 /** Ends one job, adds one, and claims the only waiting one. Returns the end's version and the packed, claimed job. */
 const plainTurn = `${checking}${choosing}${remembering('answer')}${ending}${starting}${storing}`
 
+/** Lua that rewrites ARGV as the steps that the general script (`run.ts`) expects. */
 const fallingThrough = `
   local general = { ARGV[1], '', ARGV[2], ARGV[8] and '0' or '1', 0 }
   local function step(command, ...)
@@ -165,15 +171,13 @@ const fallingThrough = `
   if (ARGV[8] or '') ~= '' then step({ type = 'claim', worker = ARGV[8], most = tonumber(ARGV[9]) }, '${reserveShares.start} ') end
   for i = 1, math.max(#ARGV, #general) do ARGV[i] = general[i] end`
 
-/**
- * ARGV, of which an empty id or worker stands for none:
- *
- *     1-3     store, batch, queue
- *     4-7     an add: id, body, and the bounds of the keys that must be absent
- *     8-9     a claim: worker, most
- *     10-13   an end: id, delivery, version, event
- *     14-15   if that job is kept: its body and note, each behind `=`, or empty to leave it
- */
+// The whole fast path. In ARGV, an empty id or worker stands for none:
+//
+//     1-3     store, batch, queue
+//     4-7     an add: id, body, and the bounds of the keys that must be absent
+//     8-9     a claim: worker, most
+//     10-13   an end: id, delivery, version, event
+//     14-15   if that job is kept: its body and note, each behind `=`, or empty to leave it
 export const plainCalls = `
 do
   local function optional(i) return (ARGV[i] or '') ~= '' and string.sub(ARGV[i], 2) or nil end

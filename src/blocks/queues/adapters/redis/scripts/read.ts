@@ -1,4 +1,6 @@
-// The Lua script for all reads of the job store on Redis. `q` is a loaded queue: `layout.ts` describes its keys.
+// The Lua script for all reads of the job store on Redis. Its last line calls one of the functions in `reads`, with a
+// loaded queue `q`. Each state's jobs are members of a sorted set, which sort as bytes: see `layout.ts`. `take`
+// returns the next argument. The event log is a stream, whose entry ids are a number followed by `-0`.
 import { script } from '../../../../../engines/redis/script.ts'
 import { prelude, scanning, timekeeping } from '../../../../../engines/redis/scripts/prelude.ts'
 import { reading } from '../../../../../engines/redis/scripts/reading.ts'
@@ -8,7 +10,7 @@ import { rates } from './turns.ts'
 const main = String.raw`
 local reads = {}
 
--- -> { how many of the items fit into a reply, their jobs }
+-- Returns { how many of the items fit into a reply, their jobs }.
 local function pageOf(q, items, idOf)
   local jobs, bytes, count = {}, 0, 0
   loadJobs(q, items, idOf)
@@ -24,7 +26,7 @@ function reads.get(q, ids)
   return pageOf(q, ids, tostring)
 end
 
--- The members of an index that a query covers, by rank. Returns a function that reads some of them.
+-- Finds the ranks of the members that a query covers. Returns a function that reads them by offset and count.
 local function spanOf(q, part, query, cursor)
   local key, prefix = q.prefix .. part, part == 'held' and query.worker .. '\0' or ''
   local function rank(bound) return call('ZLEXCOUNT', key, '-', '(' .. prefix .. bound) end
@@ -43,7 +45,7 @@ local function spanOf(q, part, query, cursor)
   end
 end
 
--- A page of two spans as if they were one. Each round skips half of the offset.
+-- Reads a page of two spans as if they were one: waiting jobs without and with a key. Each round halves the offset.
 local function merged(left, right, query)
   local function isFirst(a, b) return not b or (a and less(a, b) ~= (query.isDescending == true)) end
   local l, r, page = 0, 0, {}
@@ -58,7 +60,7 @@ local function merged(left, right, query)
   return page
 end
 
--- -> { jobs, cursor }
+-- Returns { jobs, cursor }. It reads one job more than the limit, to learn whether another page follows.
 function reads.list(q, query)
   local cursor = take()
   local span = spanOf(q, query.state == 'active' and query.worker and 'held' or query.state, query, cursor)
@@ -71,6 +73,7 @@ end
 
 function reads.status(q)
   local head, workers, low = q.head, {}, '-'
+  -- Count each worker's active jobs, and skip to the next worker. Members begin with the worker's name and a zero byte.
   while true do
     local member = members(q, 'held', low, '+', '1')[1]
     if not member then break end
@@ -83,7 +86,7 @@ function reads.status(q)
     { now, head.prioritized, head.isPaused and 1 or 0, heldUntil(q) - now, head.number, head.token } }
 end
 
--- A stored index may still have the ids of removed jobs.
+-- Returns the ids with a prefix. The index may still have those of removed jobs, so each is checked.
 function reads.ids(q, query)
   local ids = {}
   for _, id in ipairs(members(q, 'ids', '[' .. query.prefix, '(' .. query.prefix .. '\255', '1000')) do
@@ -96,7 +99,7 @@ function reads.queues()
   return call('ZRANGE', QUEUES, 0, -1)
 end
 
--- The entries from a number on. -> { newest entry, newest forgotten entry, { entry, events }... }
+-- Reads the event log from an entry on. Returns { newest entry, newest trimmed entry, { entry, events }... }.
 function reads.events(q, from)
   local newest, bytes = q.head.lastEntry or 0, 0
   local answer = { newest, q.head.forgotten }
@@ -119,7 +122,7 @@ local function endIn(events, id)
   end
 end
 
--- The newest end of one job. -> as reads.events
+-- Searches the log backwards for the event that ends one job. Answers as reads.events does.
 function reads.ending(q, query)
   local newest, job = q.head.lastEntry or 0, jobAt(q, query.id)
   local answer = { newest, q.head.forgotten }

@@ -1,4 +1,6 @@
-// The Lua scripts for all writes of the job store on Redis. `q` is a loaded queue: `layout.ts` describes its keys.
+// The Lua scripts for all writes of the job store on Redis. `runScript`, at the end, describes the arguments, and
+// joins the parts. `q` is a loaded queue (`layout.ts`), whose writes are buffered until `storeQueue`. `take` returns
+// the next argument. The other helpers, such as `enter` and `applyTxn`, come from the store's own scripts.
 import { script } from '../../../../../engines/redis/script.ts'
 import { prelude, scanning, timekeeping } from '../../../../../engines/redis/scripts/prelude.ts'
 import { reading } from '../../../../../engines/redis/scripts/reading.ts'
@@ -10,6 +12,7 @@ import { offers } from './offers.ts'
 import { plainCalls } from './plain-calls.ts'
 import { rates, turns } from './turns.ts'
 
+/** Lua that answers a retried batch from the client's session, and finds out whether the server's memory is full. */
 const begin = String.raw`
 local SESSION = KEYS[11]
 enter(true)
@@ -20,7 +23,7 @@ local last = session and select(2, cmsgpack.unpack_one(session)) or 0
 if last == sequence then return (select(2, cmsgpack.unpack(session))) end
 if last > sequence then fail('ALTHINGLATE', 'batch ' .. digits(sequence) .. ' came after batch ' .. digits(last)) end
 readClock()
--- Neither command changes anything. The first tells whether the memory is full, and after the second every write is let in.
+-- Neither command changes anything. SET fails if memory is full. After DEL, Redis lets the script make any write.
 local unused = string.sub(META, 1, -5) .. 'queues/'
 local isFull = isOutOfMemory(redis.pcall('SET', unused, '', 'XX'))
 if isFull then call('DEL', unused) end
@@ -76,7 +79,8 @@ local function applyCommand(command)
   return commands[command.type](queueOf(command.queue), command)
 end
 
--- A script is not undone, so every refusal comes before the first change.
+-- Runs the next step in ARGV: commands, reserve share and flags (a: atomic, k: a key range that must be empty, t: txn).
+-- Redis cannot undo a script, so every refusal comes before the first change.
 local function applyStep()
   -- A plain call that falls through has decoded its steps.
   local isJson, step = true, take()
@@ -106,12 +110,13 @@ local function storeEvents(q)
   end
   head.eventBytes, head.lastEntry = head.eventBytes + #entry, nextStamp(q)
   call('XADD', key, digits(head.lastEntry) .. '-0', '', entry)
-  -- The previous release makes no offers while these two are equal.
+  -- Older scripts offer no jobs to idle workers while stamp equals lastEntry, so keep the two apart.
   head.stamp = head.stamp + 1
   redis.pcall('PUBLISH', key, '')
   if q.ended[1] then announceEnds(q) end
 end
 
+-- Writes a queue's changes, and notifies its workers. Returns whether anything was written.
 local function storeQueue(q)
   settleKeys(q)
   if q.isTaken then

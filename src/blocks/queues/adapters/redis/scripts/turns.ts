@@ -1,7 +1,7 @@
 // The Lua for rate limits. A sliding window of job starts is `{ pending, time, count, time, count, ... }`, where each
 // time is the end of a twentieth of the window. Pending starts count, but do not age yet.
 export const rates = String.raw`
--- When the next start is allowed.
+-- Drops the expired starts, and returns when the next start is allowed.
 local function freeAt(starts, rate)
   if not rate then return now end
   -- An earlier, longer window may have rounded a start far into the future.
@@ -19,6 +19,7 @@ local function freeAt(starts, rate)
   return now
 end
 
+-- Moves one pending start into the current twentieth of the window.
 local function beginAging(starts, rate)
   starts[1] = max(0, starts[1] - 1)
   local partMs, n = rate and rate.perMs / 20 or 1, #starts
@@ -32,17 +33,16 @@ local function heldUntil(q)
 end
 `
 
-/**
- * The Lua that decides which job key goes next. A claim never walks over keys that cannot start a job.
- *
- *     keys      hash   key -> its active and retrying jobs, its starts, and its member of one of these:
- *     turns     zset   (priority of its first job, turn, key)
- *     parked    zset   (version of the limits, when to look again, key): new limits make all of them due
- */
+// The Lua that decides which job key goes next. A claim never walks over keys that cannot start a job. `q` is a
+// loaded queue, and `members` and `write` access its Redis keys (`layout.ts`):
+//
+//     keys      hash   key -> its active and retrying jobs, its starts, and its member of one of these:
+//     turns     zset   (priority of its first job, turn, key)
+//     parked    zset   (version of the limits, when to look again, key): new limits make all of them due
 export const turns = String.raw`
 local never = 2 ^ 53
 
--- Stamps follow the clock, so they do not repeat after a drop, or after the server has lost writes.
+-- Returns a new version number. These follow the clock, so they do not repeat after a drop or after lost writes.
 local function nextStamp(q)
   local stamp = max(q.head.stamp + 1, now * 1000)
   q.head.stamp, q.isChanged = stamp, true
@@ -53,7 +53,7 @@ local function keyRate(q)
   return q.limits.perKey and q.limits.perKey.rate
 end
 
--- The state of a key, which settleKeys stores.
+-- Returns the state of a job key, and marks it as changed. settleKeys stores all such keys.
 local function touch(q, name)
   local key = q.keys[name]
   if not key then
@@ -76,6 +76,7 @@ local function firstOfKey(q, name)
   return member and sub(member, #name + 2)
 end
 
+-- Returns the zset in which the key belongs now, if any, and its member there.
 local function placeOfKey(q, name, key)
   local first, rate, time = firstOfKey(q, name), keyRate(q), now
   if first then time = keyFreeAt(q, key)
