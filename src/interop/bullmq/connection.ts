@@ -48,9 +48,10 @@ export class Connection {
   readonly #given: Althing | undefined
   readonly #target: Target
   readonly #key: unknown
-  #used: SharedStore | undefined
+  #shared: SharedStore | undefined
 
   constructor(connection: ConnectionOptions) {
+    // Only an `Althing` has `raw`.
     this.#given = 'raw' in Object(connection) ? (connection as Althing) : undefined
     this.#target = targetOf(this.#given === undefined ? connection : '')
     this.#key = 'client' in this.#target ? this.#target.client : JSON.stringify(this.#target)
@@ -59,37 +60,38 @@ export class Connection {
   /** Opens the store at the first call, and again if that has failed. */
   async open(): Promise<Althing> {
     if (this.#given !== undefined) return this.#given
-    const used = this.#used ?? this.#share()
+    const shared = this.#shared ?? this.#acquireShared()
     try {
-      return await used.althing
+      return await shared.althing
     } catch (error) {
-      if (sharedStores.get(this.#key) === used) sharedStores.delete(this.#key)
-      if (this.#used === used) this.#used = undefined
+      if (sharedStores.get(this.#key) === shared) sharedStores.delete(this.#key)
+      if (this.#shared === shared) this.#shared = undefined
       throw error
     }
   }
 
   async close(): Promise<void> {
-    const used = this.#used
-    this.#used = undefined
-    if (used === undefined) return
-    used.users -= 1
-    if (used.users > 0) return
-    if (sharedStores.get(this.#key) === used) sharedStores.delete(this.#key)
-    await (await used.althing).close()
+    const shared = this.#shared
+    this.#shared = undefined
+    if (shared === undefined) return
+    shared.users -= 1
+    if (shared.users > 0) return
+    if (sharedStores.get(this.#key) === shared) sharedStores.delete(this.#key)
+    await (await shared.althing).close()
   }
 
-  #share(): SharedStore {
-    const used = sharedStores.get(this.#key) ?? { althing: openTarget(this.#target), users: 0 }
-    sharedStores.set(this.#key, used)
-    used.users += 1
-    this.#used = used
-    return used
+  #acquireShared(): SharedStore {
+    const shared = sharedStores.get(this.#key) ?? { althing: openTarget(this.#target), users: 0 }
+    sharedStores.set(this.#key, shared)
+    shared.users += 1
+    this.#shared = shared
+    return shared
   }
 }
 
 const bindingOptions: object = { [asBinding]: true }
 
+/** Opens a URL as usual. Redis options that no URL can hold need a direct connection, except in a simulation. */
 async function openTarget(target: Target): Promise<Althing> {
   if ('url' in target && (target.more === undefined || simulatedPlaceOf({})))
     return await open(target.url, bindingOptions)

@@ -64,12 +64,10 @@ export const jobErrors = {
   otherParent: (key: string) => coded(-7, `The parent job ${key} cannot be replaced. addJob`),
   scheduled: (id: string) =>
     coded(-8, `Job ${id} belongs to a job scheduler and cannot be removed directly. removeJob`),
-  failedChild: (id: string, call: string) =>
-    coded(
-      -9,
-      `Cannot complete job ${id} because it has at least one failed child. ${call}`,
-      UnrecoverableError,
-    ),
+  failedChild(id: string, call: string) {
+    const message = `Cannot complete job ${id} because it has at least one failed child. ${call}`
+    return coded(-9, message, UnrecoverableError)
+  },
 }
 
 /** Returns an `invalid-argument` error with BullMQ's own message for the mistake. */

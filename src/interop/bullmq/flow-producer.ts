@@ -43,21 +43,17 @@ export class FlowProducer extends QueueBase {
   add(flow: FlowJob, ...rest: unknown[]): Promise<JobNode>
   async add(flow: FlowJob, options?: unknown): Promise<JobNode> {
     const start = { operation: 'addFlow', attributes: { 'flow.name': flow.name } }
-    const [root] = await traced(otherQueue(this, flow.queueName), start, () =>
-      this.#add([flow], options as FlowOpts),
-    )
+    const addFlow = () => this.#add([flow], options as FlowOpts)
+    const [root] = await traced(otherQueue(this, flow.queueName), start, addFlow)
     return root as JobNode
   }
 
   /** Adds several flows. */
   async addBulk(flows: readonly FlowJob[]): Promise<JobNode[]> {
-    const attributes = {
-      'job.bulk.count': flows.length,
-      'job.bulk.names': flows.map(({ name }) => name).join(),
-    }
-    return await traced(otherQueue(this, ''), { operation: 'addBulkFlows', attributes }, () =>
-      this.#add(flows),
-    )
+    const names = flows.map(({ name }) => name).join()
+    const attributes = { 'job.bulk.count': flows.length, 'job.bulk.names': names }
+    const start = { operation: 'addBulkFlows', attributes }
+    return await traced(otherQueue(this, ''), start, () => this.#add(flows))
   }
 
   /** Returns a job with its descendants, or `undefined` if it does not exist. */
@@ -83,12 +79,13 @@ export class FlowProducer extends QueueBase {
     return roots
   }
 
+  /** Checks a job and its descendants, gives each an id, and appends them to the plan. It stores nothing. */
   #plan(plan: Plan, flow: FlowJob, parent: JobsOptions['parent']): Promise<JobNode> {
     const { name, queueName, children = [] } = flow
     keySegment('queueName', queueName)
-    const home = otherQueue(this, queueName, flow.prefix)
-    return traced(home, { operation: 'addNode' }, async (trace) => {
-      const data = await home.data()
+    const queue = otherQueue(this, queueName, flow.prefix)
+    return traced(queue, { operation: 'addNode' }, async (trace) => {
+      const data = await queue.data()
       const defaults = plan.queuesOptions?.[queueName]?.defaultJobOptions ?? {}
       const given = withDefaults(defaults, { ...flow.opts, parent })
       const opts = trace?.passOn(given) ?? given
@@ -97,12 +94,12 @@ export class FlowProducer extends QueueBase {
         throw badOption('deduplication', opts.deduplication, message)
       const added = newJob(data, { name, data: flow.data, opts })
       const id = added.id || data.ids.v7()
-      const job = new Job(home, name, flow.data, opts, id)
+      const job = new Job(queue, name, flow.data, opts, id)
       trace?.set({ 'job.name': name, 'job.id': id })
       plan.jobs.set(job, { ...added, id, children: children.length })
       const nodes: JobNode[] = []
       for (const child of children)
-        nodes.push(await this.#plan(plan, child, { id, queue: home.qualifiedName }))
+        nodes.push(await this.#plan(plan, child, { id, queue: queue.qualifiedName }))
       return nodes.length === 0 ? { job } : { job, children: nodes }
     })
   }

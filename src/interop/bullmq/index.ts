@@ -31,16 +31,6 @@ export { QueueEvents, type QueueEventsOptions, QueueEventsProducer } from './que
 export { getNextMillis, type RepeatOptions, type RepeatStrategy } from './repeat-times.ts'
 export type { SandboxedJob } from './sandbox/sandbox-pool.ts'
 export type { Telemetry } from './telemetry.ts'
-export type {
-  AdvancedOptions,
-  BaseJobOptions,
-  BulkJobOptions,
-  FinishedStatus,
-  FlowChildJob,
-  JobSchedulerTemplateOptions,
-  MinimalJob,
-  RateLimiterOptions,
-  RedisOptions,
-} from './type-names.ts'
+export type * from './type-names.ts'
 export { type Processor, Worker } from './worker.ts'
 export type { WorkerOptions } from './worker-options.ts'

@@ -15,6 +15,7 @@ export type BackoffStrategy = (
   job?: Job,
 ) => number | Promise<number>
 
+const noRetry = -1
 const maxTextChars = 8_000
 const maxTracesChars = 64_000
 const maxDelayMs = 100 * 365 * 86_400_000
@@ -28,7 +29,7 @@ export async function failureOf(
 ): Promise<Failure> {
   const isRejected = error instanceof UnrecoverableError || error.name === 'UnrecoverableError'
   let message = String(error.message as string | undefined).slice(0, maxTextChars)
-  let delayMs = -1
+  let delayMs = noRetry
   try {
     if (!isRejected && job.attemptsMade + 1 < (job.opts.attempts ?? 0))
       delayMs = Math.min((await backoffMs(world, job, error, strategy)) || 0, maxDelayMs)
@@ -44,12 +45,7 @@ export async function failureOf(
   return { failure: { reason: isRejected ? 'rejected' : 'failed', message, stack }, stacktrace, delayMs }
 }
 
-async function backoffMs(
-  { random }: World,
-  job: Job,
-  error: Error,
-  strategy?: BackoffStrategy,
-): Promise<number> {
+async function backoffMs({ random }: World, job: Job, error: Error, strategy?: BackoffStrategy) {
   const { type = 'fixed', delay = 0, jitter = 0 } = backoffOf(job.opts) ?? {}
   if (type === 'fixed' || type === 'exponential')
     return Math.round(delay * (type === 'fixed' ? 1 : 2 ** job.attemptsMade) * (1 - jitter * random.float()))

@@ -104,6 +104,7 @@ export class JobFields<DataType, ReturnType, NameType extends string> {
     }
   }
 
+  /** Fills the properties from a stored job. Its `note` has the changing details, and `bull` the fixed ones. */
   protected read(entry: Entry): this {
     const { note, bull, state, attempts, stored } = entry
     this.data = valueIn(entry.data) as DataType

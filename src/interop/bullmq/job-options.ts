@@ -108,6 +108,7 @@ export function checkJobOptions(options: JobsOptions & { readonly debounce?: unk
   const { jobId, priority, attempts, deduplication, repeat, debounce, parent } = options
   const debounceMessage = 'Debounce option has been removed. Use deduplication option instead'
   if (debounce !== undefined) throw badOption('debounce', debounce, debounceMessage)
+  // Only a scheduler may set `repeat`, and it always adds a count.
   if (repeat !== undefined && repeat.count === undefined)
     throw lacking('the option repeat of a job', 'use queue.upsertJobScheduler()')
   warnOfUnknownOption(options, optionNames)
@@ -144,6 +145,7 @@ export function checkMs(field: string, ms: number): number {
 function checkJobId(id: string): void {
   if (/^0(:|$)/.test(id)) throw badOption('jobId', id, "JobId cannot be '0' or start with '0:'")
   if (/^[1-9]\d*$/.test(id)) throw badOption('jobId', id, 'Custom Id cannot be integers')
+  // BullMQ allows exactly two colons, as in a scheduler's `repeat:ID:TIME`.
   if (!/^[^:]*(:[^:]*:[^:]*)?$/.test(id)) throw badOption('jobId', id, 'Custom Id cannot contain :')
   keySegment('jobId', id)
 }

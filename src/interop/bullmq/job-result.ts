@@ -25,12 +25,7 @@ export interface FinishedEvents {
 const lateEventMs = 1_000
 
 /** Implements `job.waitUntilFinished`: it listens for the job's end, and reads the job in case it has ended. */
-export async function resultOf(
-  home: JobHome,
-  { id, name }: Job,
-  events: FinishedEvents,
-  ttl?: number,
-): Promise<unknown> {
+export async function resultOf(home: JobHome, { id, name }: Job, events: FinishedEvents, ttl?: number) {
   const data = await home.data()
   const { promise, resolve, reject } = createDeferred<JobEnd>()
   const checkStoredJob = async (): Promise<void> => {
@@ -39,6 +34,7 @@ export async function resultOf(
     if (entry?.state === 'completed') resolve({ returnvalue: entry.note.result ?? null })
     if (entry?.state === 'dead') resolve({ failedReason: entry.note.failure?.message ?? '' })
     if (entry !== undefined) return
+    // The job is gone. It may have removed itself on ending, and its event has then come or is about to.
     const recent = events.recentEnd?.(id)
     if (recent !== undefined) return resolve(recent)
     await settledWithin(data.world, promise, lateEventMs)

@@ -1,3 +1,6 @@
+// Supplies a BullMQ worker with jobs. It runs the native `ClaimLoop`, which starts with no slots, under BullMQ's
+// rules. A `Hold` is the lock on an active job. A job stalls, and is requeued, if its worker dies or its lock
+// expires.
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { ClaimReply, QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import { ifError } from '../../core/contracts/errors.ts'
@@ -40,7 +43,6 @@ const markEveryMs = 3_600_000
 /** A shorter lease would be lost to ordinary delays. */
 const minLeaseMs = 1_000
 
-/** A worker's claim loop with BullMQ's rules: schedulers, locks and stalled jobs. It starts with no slots. */
 export class JobSource {
   readonly loop: ClaimLoop
   readonly holds = new Map<string, Hold>()
@@ -52,7 +54,7 @@ export class JobSource {
   #nextTurn: Promise<void> | undefined
   /** The strictest `limiter` of all running workers. */
   #limiter: RateLimit | undefined
-  #limiting: Chore | undefined
+  #limiterChore: Chore | undefined
   #onStatus: ((status: QueueStatus) => void) | undefined
 
   constructor(worker: QueueBase<WorkerOptions>, data: QueueData, sink: JobSink) {
@@ -114,14 +116,14 @@ export class JobSource {
     const { limiter } = mergeStated<Limits>(stated, { limiter: slower }).options
     if (JSON.stringify(limiter) === JSON.stringify(this.#limiter)) return
     this.#limiter = limiter
-    this.#limiting?.request()
+    this.#limiterChore?.request()
   }
 
   async #applyLimiter(): Promise<void> {
     const change = { limiter: this.#limiter }
     await changeLimits(this.#data, change).catch((error: unknown) => {
       if (!isStoreFull(error)) throw error
-      return changeLimits(this.#data, change, false)
+      return changeLimits(this.#data, change, { isRecorded: false })
     })
   }
 
@@ -129,7 +131,7 @@ export class JobSource {
   async #join(member: Membership): Promise<void> {
     const data = this.#data
     const { settings } = this.#worker.opts
-    this.#limiting = member.chore(() => this.#applyLimiter())
+    this.#limiterChore = member.chore(() => this.#applyLimiter())
     await this.#applyLimiter()
     const sweeping = member.chore(async () => {
       await sweepOwners(data.link, data.keys.range('duplicates'))
@@ -140,20 +142,18 @@ export class JobSource {
     void converting.follow(data.link.keys.range('repeats'))
     const nativeUpkeep = startUpkeep(data.link, member, () => ({}))
     let nextUpkeepMs = -Infinity
-    let markedMs = 0
+    let lastSeenMs = 0
     const marking = member.chore(async () => {
-      const meta = { [bullWorkerMeta]: String(markedMs) }
-      await data.link
-        .run({ commands: [{ queue: data.link.queue, type: 'configure', meta }] })
-        .catch(ifError('no-space'))
+      const meta = { [bullWorkerMeta]: String(lastSeenMs) }
+      await data.link.configure({ meta }).catch(ifError('no-space'))
     })
     this.#onStatus = (status) => {
       if (data.world.clock.monotonicMs() < nextUpkeepMs) return
       nextUpkeepMs = data.world.clock.monotonicMs() + upkeepEveryMs
       sweeping.request()
       converting.request()
-      markedMs = Math.floor(status.nowMs)
-      if (markedMs - Number(status.meta[bullWorkerMeta] ?? -Infinity) >= markEveryMs) marking.request()
+      lastSeenMs = Math.floor(status.nowMs)
+      if (lastSeenMs - Number(status.meta[bullWorkerMeta] ?? -Infinity) >= markEveryMs) marking.request()
       // Hide the completed jobs from the native trim, since they stay as long as their options say.
       nativeUpkeep({ ...status, counts: { ...status.counts, completed: 0 } })
     }
@@ -169,6 +169,7 @@ export class JobSource {
     for (const holds of registries) holds.set(job.id, hold)
     claim.lost.listen((reason) => {
       hold.release()
+      // A job that this process has moved on itself was not lost.
       if (hold.hasMoved) return
       if (!this.loop.closing.aborted) this.#worker.emit('lockRenewalFailed', [job.id])
       hold.cancelling.abort(reason)

@@ -1,9 +1,12 @@
+// BullMQ's `Job`. Each method edits the stored job in an optimistic transaction: an `Edit`, in which an `Entry` is
+// the decoded job. `call` is BullMQ's name for an operation, for its error messages. A `Hold` is a worker's lock on
+// its job.
 import { refusal } from '../../core/contracts/errors.ts'
 import { valueIn } from '../../blocks/queues/job-record.ts'
 import type { Any } from './any.ts'
 import type { Edit } from './storage/edit.ts'
 import type { Entry, JobState } from './storage/entry.ts'
-import { type Hold, lockError } from './storage/hold.ts'
+import { anyToken, type Hold, lockError } from './storage/hold.ts'
 import { addJobs, sharedLane } from './storage/job-addition.ts'
 import {
   type Dependencies,
@@ -144,7 +147,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     this.progress = progress
     await this.#edit('updateProgress', (entry) => {
       this.#refuseIfLost(entry, 'updateProgress')
-      entry.tell('progress', { data: progress }).note.progress = progress
+      entry.emit('progress', { data: progress }).note.progress = progress
     })
     this.#home.emit('progress', this, progress)
   }
@@ -247,7 +250,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
 
   /** Makes a delayed job ready to run immediately. */
   async promote(): Promise<void> {
-    await this.#editIn('delayed', 'promote', (entry) => entry.toWaiting(false))
+    await this.#editIn('delayed', 'promote', (entry) => entry.toWaiting('back'))
     this.delay = 0
   }
 
@@ -265,6 +268,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     const { priority = 0, lifo } = options
     checkPriority(priority)
     await this.#edit('changePriority', (entry) => {
+      // Lower priorities run first in BullMQ, and higher ones in the job store.
       entry.set({ priority: 0 - priority })
       if (entry.state === 'waiting') entry.set({ place: lifo ? 'front' : 'back' })
     })
@@ -295,7 +299,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
    */
   async moveToWait(token?: string): Promise<number> {
     await this.#leaveActive('moveJobFromActiveToWait', token, 'waiting', (entry) =>
-      refund(entry).toWaiting(true),
+      refund(entry).toWaiting('front'),
     )
     return (await (await this.#home.data()).link.status()).heldForMs
   }
@@ -321,6 +325,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
       const result = data.json('result', returnValue)
       const kept = keptBy(this.opts.removeOnComplete ?? this.#home.opts.removeOnComplete)
       const { nowMs } = data
+      // Old jobs are trimmed in the same request if possible, and otherwise afterwards.
       let trimmed = Promise.resolve(false)
       const move: Change<void> = (entry, edit) => complete(edit, entry, result, kept.count !== 0)
       await this.#leaveActive('moveToFinished', token, 'completed', move, () => {
@@ -339,6 +344,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     this.failedReason = error.message
     const failed = await failureOf(data.world, this, error, this.#home.opts.settings?.backoffStrategy)
     const kept = keptBy(this.opts.removeOnFail ?? this.#home.opts.removeOnFail)
+    // A negative delay means no retry, and 0 a retry at once.
     const { delayMs } = failed
     const { nowMs } = data
     const retryKind = delayMs > 0 ? 'delay' : 'retry'
@@ -409,7 +415,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     })
   }
 
-  /** A processor that has lost its job must not overwrite the work of its successor. */
+  /** Throws if this job object's processor has lost the job, so that it cannot overwrite its successor's work. */
   #refuseIfLost(entry: Entry, call: string): void {
     const error = this.#hold?.hasMoved === false ? lockError(entry, call, '', this.#hold) : undefined
     if (error !== undefined) throw error
@@ -426,7 +432,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     const data = await this.#home.data()
     const hold = this.#hold ?? data.holds.get(this.id)
     const change: Change<boolean> = async (entry, edit) => {
-      const error = lockError(entry, call, token ?? '0', this.#hold)
+      const error = lockError(entry, call, token ?? anyToken, this.#hold)
       if (error !== undefined) throw error
       const { note, stored } = entry
       note.processedOn = stored?.atMs
@@ -447,12 +453,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
   }
 
   /** Updates the metrics and trims old jobs. The outcome is already stored, so a failure here does not fail the job. */
-  async #afterFinish(
-    data: QueueData,
-    state: 'completed' | 'failed',
-    kept: KeepJobs,
-    atMs: number,
-  ): Promise<void> {
+  async #afterFinish(data: QueueData, state: 'completed' | 'failed', kept: KeepJobs, atMs: number) {
     const maxPoints = this.#home.opts.metrics?.maxDataPoints
     this.finishedOn = atMs
     try {

@@ -23,16 +23,16 @@ export class ManualFetcher implements JobSink {
     this.#worker = worker
     this.#data = data
     this.source = new JobSource(worker, data, this)
-    void this.source.loop.closed.then(() => this.#dismiss([...this.#requests]))
+    void this.source.loop.closed.then(() => this.#answerWithNoJob([...this.#requests]))
   }
 
   next(token: string, isBlocking: boolean): Promise<Job | undefined> {
     const request = { ...createDeferred<Job | undefined>(), token, isBlocking }
     const waitMs = (this.#worker.opts.drainDelay ?? 5) * 1_000
     const { world } = this.#data
-    const timer = world.timers.after(waitMs, () => this.#dismiss([request]))
+    const timer = world.timers.after(waitMs, () => this.#answerWithNoJob([request]))
     this.#requests.add(request)
-    this.#resize()
+    this.#updateSlots()
     return request.promise.finally(() => timer.cancel())
   }
 
@@ -56,26 +56,26 @@ export class ManualFetcher implements JobSink {
       request.reject(error)
     } finally {
       this.#handedOut -= 1
-      this.#resize()
+      this.#updateSlots()
     }
   }
 
   onShort(): void {
     // The first callers will get the jobs that are claimed but not handed out yet. Other non-blocking callers get none.
     const unserved = [...this.#requests].slice(this.source.holds.size - this.#handedOut)
-    this.#dismiss(unserved.filter(({ isBlocking }) => !isBlocking))
+    this.#answerWithNoJob(unserved.filter(({ isBlocking }) => !isBlocking))
   }
 
   onError(error: unknown): void {
     this.#worker.emit('error', error)
   }
 
-  #dismiss(requests: readonly Request[]): void {
+  #answerWithNoJob(requests: readonly Request[]): void {
     for (const request of requests) if (this.#requests.delete(request)) request.resolve(undefined)
-    if (requests.length > 0) this.#resize()
+    if (requests.length > 0) this.#updateSlots()
   }
 
-  #resize(): void {
+  #updateSlots(): void {
     this.source.loop.setConcurrency(this.#handedOut + this.#requests.size)
   }
 }

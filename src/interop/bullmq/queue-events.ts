@@ -30,6 +30,7 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
   constructor(name: string, options: QueueEventsOptions) {
     super(name, options, ['autorun', 'lastEventId'])
     const { lastEventId } = options
+    // As in a Redis stream, `$` means only new events, and `12` means `12-0`.
     this.#position = lastEventId === '$' ? undefined : lastEventId?.replace(/^\d+$/, '$&-0')
     this.#watching.promise.catch(() => {})
     if (options.autorun !== false) this.run().catch((error: unknown) => this.report(error))
@@ -80,6 +81,7 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
       const { id, text, position } = event
       const jobId = decodeURIComponent(id)
       if (event.from === undefined) this.#recentEnds.delete(jobId)
+      // This layer lists its BullMQ events in a stored event's text. Other writers do not.
       const bullEvents = text.startsWith(eventsMark)
         ? (valueIn(text.slice(1)) as BullEvent[])
         : await impliedEvents(data, event)
@@ -99,7 +101,8 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
   }
 
   #remember(jobId: string, end: JobEnd): void {
-    const [oldest = jobId] = this.#recentEnds.set(jobId, end).keys()
+    this.#recentEnds.set(jobId, end)
+    const [oldest = jobId] = this.#recentEnds.keys()
     if (this.#recentEnds.size > maxRecent.ends) this.#recentEnds.delete(oldest)
   }
 }
@@ -113,15 +116,13 @@ export class QueueEventsProducer extends QueueBase {
   ): Promise<void> {
     const { editor, name } = await this.data()
     const texts = Object.fromEntries(Object.entries(fields).map(([field, value]) => [field, String(value)]))
-    await editor.run((edit) => edit.tell(name, eventName, texts))
+    await editor.run((edit) => edit.emit(name, eventName, texts))
   }
 }
 
 /** Derives BullMQ's events from a stored event that lists none: a claim, a completion, or a native queue's change. */
-async function impliedEvents(
-  data: QueueData,
-  { id, from, to, text }: StoredJobEvent,
-): Promise<readonly BullEvent[]> {
+async function impliedEvents(data: QueueData, event: StoredJobEvent): Promise<readonly BullEvent[]> {
+  const { id, from, to, text } = event
   if (to === undefined) return text === 'paused' || text === 'resumed' ? [[text]] : []
   const prev = from && bullStates[from]
   const isCompletion = to === 'completed' || (to === 'removed' && from === 'active')
@@ -129,6 +130,7 @@ async function impliedEvents(
     return [['completed', { returnvalue: valueIn(text) ?? null, prev }]]
   if (to === 'removed' || to === 'cancelled') return [['removed', { prev }]]
   if (from !== undefined && from !== to && (to === 'active' || to === 'waiting')) return [[to, { prev }]]
+  // The remaining events need details that only the job's record has.
   const { note, header, stored } = (await data.find(decodeURIComponent(id))) ?? {}
   if (from === to) return note?.progress === undefined ? [] : [['progress', { data: note.progress }]]
   if (isCompletion) return [['completed', { returnvalue: note?.result ?? null, prev }]]

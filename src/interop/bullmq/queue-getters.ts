@@ -1,3 +1,4 @@
+import { sum } from '../../core/base/sum.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import type { MemberRecord } from '../../blocks/queues/claims/membership.ts'
@@ -131,7 +132,7 @@ export class QueueGetters<
 
   /** Returns the total number of jobs in the given states. */
   async getJobCountByTypes(...types: JobType[]): Promise<number> {
-    return Object.values(await this.getJobCounts(...types)).reduce((sum, count) => sum + count, 0)
+    return sum(Object.values(await this.getJobCounts(...types)))
   }
 
   /** Counts the jobs that have not started. */
@@ -250,6 +251,7 @@ export class QueueGetters<
   /** Lists the queue's workers. */
   async getWorkers(): Promise<Record<string, string>[]> {
     const { link } = await this.data()
+    // BullMQ names its Redis clients `PREFIX:BASE64_OF_QUEUE`, plus `:w:NAME` for a named worker.
     const client = this.qualifiedName.slice(0, -this.name.length) + Buffer.from(this.name).toString('base64')
     return byCreation((await readWholeRange(link.store, link.keys.range('members'))).kvs).map((kv) => {
       const [addr = '', name] = recordIn<MemberRecord>(kv).program.split(workerNameMark)

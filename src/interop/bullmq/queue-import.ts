@@ -1,3 +1,6 @@
+// Moves the jobs of a real BullMQ queue that have not started into Althing. Each job is taken (hidden from BullMQ's
+// workers), stored here together with a mark, and deleted in Redis. Then the mark is removed. So an interrupted
+// import continues where it stopped, and no job is lost or duplicated.
 import { refusal } from '../../core/contracts/errors.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
@@ -47,9 +50,6 @@ const shortNames: Readonly<Record<string, string>> = {
   rdof: 'removeDependencyOnFailure',
 }
 
-// Moves the jobs of a BullMQ queue that have not started. Each job is hidden from BullMQ's workers, stored here
-// together with a mark, and deleted in Redis. Then the mark is removed. So an interrupted import continues where it
-// stopped, and no job is lost or duplicated.
 export async function importQueue(althing: Althing, options: QueueImportOptions): Promise<QueueImportReport> {
   const { from, queue, to = queue, prefix = 'bull', dryRun = false } = options
   const run = async (): Promise<QueueImportReport> => {
@@ -78,12 +78,13 @@ async function move(
     const jobs = await redis.taken()
     await target.add(jobs)
     await redis.delete(jobs.map(({ id }) => id))
-    await target.forget()
+    await target.removeMarks()
     movedSoFar += jobs.length
     progressed?.(movedSoFar)
   }
   if (!dryRun) {
-    await target.forget((await redis.taken()).map(({ id }) => id))
+    // First finish the batch that an interrupted import has left.
+    await target.removeMarks((await redis.taken()).map(({ id }) => id))
     await moveTaken()
   }
   const moved = { waiting: 0, prioritized: 0, delayed: 0 }
@@ -94,6 +95,7 @@ async function move(
       const { seen, tied, unfit } = await redis.take(request)
       if (seen === 0) break
       if (!dryRun) await moveTaken()
+      // Moved jobs have left the source, so only those that stay are skipped.
       skip += dryRun ? seen : tied + unfit
       left.tied += tied
       left.unfit += unfit
@@ -146,7 +148,7 @@ class ImportTarget {
   }
 
   /** Removes the marks of the jobs that are gone from Redis. `stillInRedis` are the ids of the others. */
-  async forget(stillInRedis: readonly string[] = []): Promise<void> {
+  async removeMarks(stillInRedis: readonly string[] = []): Promise<void> {
     const gone = [...(await this.#marked())].filter((id) => !stillInRedis.includes(id))
     for (let at = 0; at < gone.length; at += maxBatch)
       await this.#data.link.store.txn({
@@ -166,7 +168,7 @@ class ImportTarget {
 }
 
 function entryOf(queue: string, { id, fields }: RedisJob): Entry {
-  const { name = '', data = '{}', priority = 0, atm = 0, failedReason, althingDueMs = 0 } = fields
+  const { name = '', data = '{}', priority = 0, atm: attempts = 0, failedReason, althingDueMs = 0 } = fields
   const given = Object.entries(JSON.parse(fields['opts'] ?? '{}') as JobsOptions)
   const opts: JobsOptions = Object.fromEntries(given.map(([key, value]) => [shortNames[key] ?? key, value]))
   const timestamp = Number(fields['timestamp'])
@@ -174,7 +176,7 @@ function entryOf(queue: string, { id, fields }: RedisJob): Entry {
   const delay = Number(althingDueMs) - timestamp
   const place = { priority: Number(priority), timestamp, delay, lifo: false }
   const entry = newEntry({ queue, id, name, data, opts: { ...opts, ...place } }, timestamp)
-  entry.set({ attempts: Number(atm) }).setBody({ opts })
+  entry.set({ attempts: Number(attempts) }).setBody({ opts })
   if (failedReason !== undefined) entry.note.failure = { reason: 'failed', message: failedReason }
   return entry
 }

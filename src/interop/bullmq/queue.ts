@@ -139,7 +139,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
   async updateJobProgress(jobId: string, progress: JobProgress): Promise<void> {
     await this.#traced('updateJobProgress', (data) =>
       data.editJob(jobId, 'updateProgress', (entry) => {
-        entry.tell('progress', { data: progress }).note.progress = progress
+        entry.emit('progress', { data: progress }).note.progress = progress
       }),
     )
     this.emit('progress', jobId, progress)
@@ -245,14 +245,15 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
       const selection = selectionOf(type)
       const hasEnded = type === 'completed' || type === 'failed'
       const untilMs = (hasEnded ? (await data.link.status()).nowMs : data.nowMs) - grace
-      const spares = async (edit: Edit, entry: Entry): Promise<boolean> =>
-        !((entry.note.processedOn ?? entry.header.atMs) <= untilMs) ||
-        (await isNextOfScheduler(edit, entry)) ||
-        (type === 'active' &&
-          (await edit.read(data.link.keys.of('members', entry.stored?.worker ?? ''))) !== undefined)
+      const spares = async (edit: Edit, entry: Entry): Promise<boolean> => {
+        const isOldEnough = (entry.note.processedOn ?? entry.header.atMs) <= untilMs
+        if (!isOldEnough || (await isNextOfScheduler(edit, entry))) return true
+        const workerKey = data.link.keys.of('members', entry.stored?.worker ?? '')
+        return type === 'active' && (await edit.read(workerKey)) !== undefined
+      }
       const pass = { change: purge, most: limit || Infinity, ...(hasEnded ? { untilMs } : { spares }) }
       const ids = selection === undefined ? [] : await editEach(data, selection, pass)
-      await data.editor.run((edit) => edit.tell(data.name, 'cleaned', { count: String(ids.length) }))
+      await data.editor.run((edit) => edit.emit(data.name, 'cleaned', { count: String(ids.length) }))
       trace?.set({
         'queue.grace': grace,
         'job.type': type,
@@ -292,7 +293,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
   /** Makes all delayed jobs ready to run immediately. */
   promoteJobs(_options: { readonly count?: number } = {}): Promise<void> {
     return this.#traced('promoteJobs', async (data) => {
-      await editEach(data, { state: 'delayed' }, { change: (_, entry) => entry.toWaiting(false) })
+      await editEach(data, { state: 'delayed' }, { change: (_, entry) => entry.toWaiting('back') })
     })
   }
 
@@ -306,6 +307,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
   }
 }
 
+/** Edits in the same lane run in order, so a process's changes of one scheduler do not conflict. */
 function schedulerLane(id: string): { readonly lane: string; readonly id: string } {
   return { lane: `scheduler ${id}`, id }
 }

@@ -33,8 +33,8 @@ export interface Taken {
 }
 
 // Moves the oldest jobs from a source to the list KEYS[1], where BullMQ's workers do not find them. The children and
-// parents of flows, and the next job of a scheduler, stay. A delayed job's due time exists only as its score, so it
-// is copied into the job's hash. ARGV: key prefix, source, jobs to skip, jobs to take, most bytes of data, dry run.
+// parents of flows, and the next job of a scheduler, stay. A delayed job's due time exists only in its score, as
+// time * 4096, so it is copied into its hash. ARGV: prefix, source, jobs to skip and to take, most data bytes, dry run.
 const takeScript = `
 local prefix, source, skip, most = ARGV[1], ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
 local key, isList = prefix .. source, source == 'wait' or source == 'paused'

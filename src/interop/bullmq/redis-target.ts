@@ -9,7 +9,7 @@ import { lacking } from './errors.ts'
 export type Target = { readonly url: string; readonly more?: RedisOptions } | { readonly client: RedisClient }
 
 /** The ioredis options that say how to reach the server. Althing retries, pipelines and times out by its own rules. */
-const passedOn = [
+const passedOnOptions = [
   ...['family', 'path', 'keepAlive', 'noDelay', 'connectionName', 'natMap', 'Connector', 'disableClientInfo'],
   ...['sentinels', 'name', 'sentinelUsername', 'sentinelPassword', 'sentinelTLS', 'enableTLSForSentinelMode'],
   ...['updateSentinels', 'protocol'],
@@ -24,13 +24,18 @@ export function targetOf(connection: string | Record<string, Any>): Target {
     throw invalidArgument('connection', connection, allowed)
   const { isCluster, options, duplicate, sendCommand } = connection
   if (isCluster === true) return { client: connection as RedisClient }
-  // ioredis fills in its defaults, and turns keepAlive off. It takes an empty value as unset.
+  // This is an ioredis client. It has filled in its defaults, turned keepAlive off, and takes an empty value as unset.
   if (isCluster === false && options)
-    return ofOptions({ ...withoutEmpty(options), url: undefined, keepAlive: options.keepAlive || undefined })
-  if (duplicate === undefined && sendCommand === undefined) {
+    return targetFromOptions({
+      ...withoutEmpty(options),
+      url: undefined,
+      keepAlive: options.keepAlive || undefined,
+    })
+  const isPlainOptions = duplicate === undefined && sendCommand === undefined
+  if (isPlainOptions) {
     const why = 'in althing/bullmq; pass the result of open(url, { timeout }) as the connection'
     warnOfNoEffect(connection, ['connectTimeout', 'commandTimeout', 'socketTimeout'], why)
-    return ofOptions(connection)
+    return targetFromOptions(connection)
   }
   const advice = `${allowed}: for this client, write 'redis://HOST:PORT'`
   if (!('isOpen' in connection && 'options' in connection))
@@ -38,15 +43,15 @@ export function targetOf(connection: string | Record<string, Any>): Target {
   // This is a client of node-redis.
   const { username, password, database: db, socket } = options ?? {}
   const { host, port, path, family, tls, reconnectStrategy: _, ...secure } = socket ?? {}
-  if (options?.url && host === undefined && path === undefined) return ofOptions({ url: options.url })
-  return ofOptions({ host, port, path, family, username, password, db, tls: tls && secure })
+  if (options?.url && host === undefined && path === undefined) return targetFromOptions({ url: options.url })
+  return targetFromOptions({ host, port, path, family, username, password, db, tls: tls && secure })
 }
 
 function withoutEmpty(options: object): Record<string, Any> {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => !['', null, NaN].includes(value)))
 }
 
-function ofOptions(options: Record<string, Any>): Target {
+function targetFromOptions(options: Record<string, Any>): Target {
   const { tls, keyPrefix, sentinels } = options
   if (keyPrefix) throw lacking('the option keyPrefix of connection', "use the queue's prefix, as in BullMQ")
   if (sentinels && !options['name']) throw lacking('the option sentinels of connection without name')
@@ -54,7 +59,7 @@ function ofOptions(options: Record<string, Any>): Target {
   if (!/^(redis|valkey)/.test(fullUrl)) return { url: fullUrl }
   const isSecure = /^(rediss|valkeys):/.test(fullUrl)
   const more = Object.entries(options).filter(
-    ([name, value]) => passedOn.includes(name) && (value ?? undefined) !== undefined,
+    ([name, value]) => passedOnOptions.includes(name) && (value ?? undefined) !== undefined,
   )
   if (isSecure && Object.keys(tls || {}).length > 0) more.push(['tls', tls])
   if (sentinels) more.push(['followsSentinels', true])

@@ -66,13 +66,11 @@ export interface SpanStart {
   readonly attributes?: Attributes
 }
 
-const kinds = { internal: 0, producer: 3, consumer: 4 }
+/** BullMQ's numbers for the kind of a span. */
+const spanKinds = { internal: 0, producer: 3, consumer: 4 }
 
-export function traced<T>(
-  { name, opts }: Traced,
-  start: SpanStart,
-  work: (trace?: Trace) => Promise<T>,
-): Promise<T> {
+/** Runs `work`, within a span if the queue has a telemetry provider. */
+export function traced<T>({ name, opts }: Traced, start: SpanStart, work: (trace?: Trace) => Promise<T>) {
   return opts.telemetry ? inSpan(opts.telemetry, name, start, work) : work()
 }
 
@@ -82,10 +80,10 @@ async function inSpan<T>(
   { operation, target = queue, metadata, attributes }: SpanStart,
   work: (trace: Trace) => Promise<T>,
 ): Promise<T> {
-  const kind =
-    operation === 'process' ? 'consumer' : /^add|^retryJobs/.test(operation) ? 'producer' : 'internal'
+  const otherKind = /^add|^retryJobs/.test(operation) ? 'producer' : 'internal'
+  const kind = operation === 'process' ? 'consumer' : otherKind
   const origin: unknown = metadata ? contexts.fromMetadata(contexts.active(), metadata) : undefined
-  const span = tracer.startSpan(`${operation} ${target}`.trim(), { kind: kinds[kind] }, origin)
+  const span = tracer.startSpan(`${operation} ${target}`.trim(), { kind: spanKinds[kind] }, origin)
   const context: unknown = span.setSpanOnContext(origin ?? contexts.active())
   const trace: Trace = {
     set: (more) => span.setAttributes(prefixed(more)),

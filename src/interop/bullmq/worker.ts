@@ -35,6 +35,7 @@ export type Processor<DataType = Any, ResultType = Any, NameType extends string 
   signal?: AbortSignal,
 ) => Promise<ResultType>
 
+/** A processor throws one of these after it has moved its job itself. */
 const movedErrors = new Set(['DelayedError', 'WaitingError', 'WaitingChildrenError'])
 
 /**
@@ -57,6 +58,7 @@ export class Worker<
   readonly #processor: Processor<Any, unknown, Any> | undefined
   readonly #sandboxes: SandboxPool | undefined
   readonly #opened: Promise<unknown>
+  /** `#source` supplies the processor with jobs, and `#fetcher` serves `getNextJob`. */
   #source: JobSource | undefined
   #fetcher: ManualFetcher | undefined
   /** Resolves when the outcome of the job that returned last is stored, and its event is emitted. */
@@ -117,7 +119,8 @@ export class Worker<
     if (this.#processor === undefined) throw new Error('No process function is defined.')
     if (this.isRunning()) throw new Error('Worker is already running.')
     if (this.#isPaused || this.closing !== undefined || this.#source?.loop.closing.aborted) return
-    const run = (this.#run = createDeferred())
+    const run = createDeferred<void>()
+    this.#run = run
     try {
       await this.#opened
       this.#applyConcurrency()
@@ -260,14 +263,11 @@ export class Worker<
     this.emit('drained')
   }
 
+  /** Calls the processor, and stores the outcome. `hold` is the worker's lock, which `processJob` does not have. */
   #process(job: Job, token: string, hold?: Hold): Promise<void> {
     return traced(this, { operation: 'process', metadata: job.opts.telemetry?.metadata }, async (trace) => {
-      trace?.set({
-        'worker.id': this.id,
-        'worker.name': this.opts.name,
-        'job.id': job.id,
-        'job.name': job.name,
-      })
+      const { id, name } = job
+      trace?.set({ 'worker.id': this.id, 'worker.name': this.opts.name, 'job.id': id, 'job.name': name })
       const attempt = { job, token, hold, trace }
       let ending: Promise<void>
       try {
@@ -276,7 +276,8 @@ export class Worker<
         ending = this.#fail(attempt, thrown)
       }
       if (hold !== undefined) hold.hasReturned = true
-      await (this.#lastEnd = ending.catch((error: unknown) => this.#isSettled(attempt) || this.report(error)))
+      this.#lastEnd = ending.catch((error: unknown) => this.#isSettled(attempt) || this.report(error))
+      await this.#lastEnd
       trace?.set({
         'job.attempts.made': job.attemptsMade,
         'job.processed.timestamp': job.processedOn,
@@ -295,9 +296,8 @@ export class Worker<
     const trace = parseTraceparent(header.traceparent)
     const dueMs = header.notBeforeMs ?? header.atMs
     const waitedMs = job.attemptsStarted === 1 ? Math.max(0, hold.claim.job.atMs - dueMs) : 0
-    return handleTraced({ id: job.id, header, destination: this.name, waitedMs }, () =>
-      withinTrace(trace, call),
-    )
+    const message = { id: job.id, header, destination: this.name, waitedMs }
+    return handleTraced(message, () => withinTrace(trace, call))
   }
 
   async #complete(attempt: Attempt, result: unknown): Promise<void> {

@@ -1,3 +1,6 @@
+// Who is calling on one ZooKeeper connection. Two checks apply to each request. The principal is a user of the
+// Althing cluster, whose permissions (`rights`) cover store keys. The identities are ZooKeeper's, which its ACLs
+// name.
 import type { CallerOrigin, Credentials } from '../../cluster/access/access-control.ts'
 import type { RightSet } from '../../cluster/access/grants.ts'
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
@@ -23,24 +26,23 @@ export function rightsOf({ node }: EndpointHost, principal: PrincipalRef): Right
   }
 }
 
-/** The identity of one ZooKeeper connection: a principal of the cluster, and any number of identities for ACLs. */
 export class Caller implements ZnodeCaller {
   principal: PrincipalRef
   identities: readonly Identity[]
   readonly session: LeaseId
   readonly #endpointHost: EndpointHost
   readonly #origin: CallerOrigin
-  readonly #fence: Compare
-  #taken: CallerStore | undefined
-  #wasAdmitted: boolean
+  readonly #sessionFence: Compare
+  #borrowedStore: CallerStore | undefined
+  #hadAccess: boolean
 
   constructor(endpointHost: EndpointHost, origin: CallerOrigin, principal: PrincipalRef, session: Session) {
     this.#endpointHost = endpointHost
     this.#origin = origin
-    this.#fence = session.fence
+    this.#sessionFence = session.fence
     this.principal = principal
     this.session = session.lease
-    this.#wasAdmitted = this.rights !== undefined
+    this.#hadAccess = this.rights !== undefined
     const { identity, remoteAddress } = origin
     const certified = identity?.kind === 'certificate' ? [{ scheme: 'x509', id: `CN=${identity.name}` }] : []
     this.identities = [{ scheme: 'ip', id: hostOf(remoteAddress) }, ...certified]
@@ -53,21 +55,24 @@ export class Caller implements ZnodeCaller {
   // True if the client's sign-in was revoked, or access control was switched on. The client must reconnect, or its
   // watches would silently stop.
   get isOutdated(): boolean {
-    return this.#wasAdmitted && this.rights === undefined
+    return this.#hadAccess && this.rights === undefined
   }
 
-  /** Throws `overloaded`. */
+  /** The store, acting as this principal. It is borrowed until `release`. Throws `overloaded` if none is free. */
   get store(): EndpointStore {
-    this.#taken ??= this.#endpointHost.take(this.principal)
-    return this.#taken.store
+    this.#borrowedStore ??= this.#endpointHost.take(this.principal)
+    return this.#borrowedStore.store
   }
 
-  /** The session's fence, if the caller may read its key, which a condition requires. */
+  // A condition for writes that fails once the session has ended or moved to another connection. The store lets only
+  // readers of a key compare it, so a caller who may not read the session's key gets none.
   get fence(): Compare | undefined {
-    return this.rights?.covers('read', { key: this.#fence.key }) === true ? this.#fence : undefined
+    return this.rights?.covers('read', { key: this.#sessionFence.key }) === true
+      ? this.#sessionFence
+      : undefined
   }
 
-  /** Checks the credentials and resolves with whether they are valid. Rejects if that cannot be decided now. */
+  // Handles ZooKeeper's `auth` request. Resolves with whether the credentials are valid, and rejects if it cannot tell.
   async addAuth({ scheme, auth }: RequestOf<'auth'>): Promise<boolean> {
     // These identities come from the connection itself.
     if (scheme === 'ip' || scheme === 'x509') return this.identities.some((each) => each.scheme === scheme)
@@ -75,6 +80,7 @@ export class Caller implements ZnodeCaller {
     const text = Buffer.from(auth).toString('utf8')
     if (scheme === 'token') return await this.#signIn({ token: text })
     if (scheme !== 'digest') return false
+    // `user:password` signs in to the cluster, and also adds an identity for ACLs.
     const [user = '', ...rest] = text.split(':')
     if (!(await this.#signIn({ user, password: rest.join(':') }))) return false
     const identity = digestIdentity(auth)
@@ -85,12 +91,12 @@ export class Caller implements ZnodeCaller {
   }
 
   release(): void {
-    this.#taken?.release()
-    this.#taken = undefined
+    this.#borrowedStore?.release()
+    this.#borrowedStore = undefined
   }
 
   async #signIn(credentials: Credentials): Promise<boolean> {
-    // The handshake has brought this replica up to date. If access control comes on later, the connection is outdated.
+    // Without access control, any credentials pass. If it is switched on later, `isOutdated` ends this connection.
     if (!this.#endpointHost.node.access.isEnabled) return true
     try {
       this.principal = await this.#endpointHost.signIn(credentials, this.#origin)
@@ -98,7 +104,8 @@ export class Caller implements ZnodeCaller {
       if (isAlthingError(error, 'unauthenticated') || isAlthingError(error, 'permission-denied')) return false
       throw error
     }
-    this.#wasAdmitted = true
+    this.#hadAccess = true
+    // The borrowed store still acts as the previous principal.
     this.release()
     return true
   }

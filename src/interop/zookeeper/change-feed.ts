@@ -1,3 +1,5 @@
+// The ZooKeeper endpoint's only watch on the node's replica. It covers all keys, so it learns of every revision. It
+// gets each change synchronously, as that is applied, and lags only after a large delete or an installed snapshot.
 import { refusal } from '../../core/contracts/errors.ts'
 import type { KeyRange, WatchBatch, WatchEvent } from '../../core/contracts/store.ts'
 import type { StoreHost } from '../../cluster/store/store-host.ts'
@@ -24,8 +26,6 @@ export function isIn({ key, end }: KeyRange, event: WatchEvent): boolean {
   return eventKey(event) >= key && (typeof end !== 'string' || eventKey(event) < end)
 }
 
-// The ZooKeeper endpoint's only watch on the node's replica. It covers all keys, so it learns of every revision. It
-// gets a change in the turn in which that is applied, and lags only after a large delete or an installed snapshot.
 export class ChangeFeed {
   /** All changes up to this revision have been delivered. */
   revision = 0

@@ -26,7 +26,7 @@ export class Connection {
   conversation: Conversation | undefined
   readonly #parts: EndpointParts
   readonly #socket: Socket
-  #state: 'new' | 'greeting' | 'open' | 'over' = 'new'
+  #state: 'new' | 'handshaking' | 'open' | 'over' = 'new'
   /** When the socket is cut, unless its state is `open`. */
   #deadlineMs: number
 
@@ -43,7 +43,7 @@ export class Connection {
     socket.on('close', () => this.#stop())
   }
 
-  /** Called a few times a second. */
+  /** Cuts the socket after its deadline, if its session has lapsed, or if the node has lost or regained its quorum. */
   check(nowMs: number): void {
     const session = this.#state === 'open' ? this.conversation?.session : undefined
     if (session === undefined) {
@@ -97,13 +97,15 @@ export class Connection {
     const isWord = firstInt > maxConnectBytes
     const frame = isWord ? undefined : frames.next(maxConnectBytes)
     if (!isWord && frame === undefined) return
-    this.#state = 'greeting'
+    this.#state = 'handshaking'
     const { endpointHost } = this.#parts
+    // No credentials have come yet, but a client certificate may identify the caller.
     const principal = await endpointHost.signIn({}, this.origin)
     const rights = rightsOf(endpointHost, principal)
     if (frame === undefined) {
-      const word = String.fromCharCode(...[24, 16, 8, 0].map((shift) => (firstInt >> shift) & 0xff))
-      const answer = this.#parts.answerWord(word, rights?.has('admin') === true)
+      const word = Buffer.alloc(4)
+      word.writeInt32BE(firstInt)
+      const answer = this.#parts.answerWord(word.toString('latin1'), rights?.has('admin') === true)
       if (answer !== undefined && this.#socket.writable) this.#socket.write(answer)
       this.end()
       return
@@ -112,7 +114,7 @@ export class Connection {
     const session = await this.#sessionFor(request, rights === undefined)
     this.#replyToHandshake(request, session)
     if (session === undefined) this.end()
-    else if (this.#state !== 'greeting') this.#parts.sessions.release(session)
+    else if (this.#state !== 'handshaking') this.#parts.sessions.release(session)
     else {
       this.#state = 'open'
       const caller = new Caller(endpointHost, this.origin, principal, session)
@@ -121,21 +123,22 @@ export class Connection {
     }
   }
 
-  /** Returns `undefined` if the requested session has expired. */
+  /** Begins or resumes a session, or opens a read-only one without a quorum. Returns `undefined` if it has expired. */
   async #sessionFor(request: ConnectRequest, isUnauthenticated: boolean): Promise<Session | undefined> {
-    const { sessions, strangers, isReadOnly, endpointHost } = this.#parts
+    const { sessions, anonymousSessions, isReadOnly, endpointHost } = this.#parts
     if (isReadOnly) {
       endpointHost.node.assertServing()
       if (request.readOnly === true) return sessions.readOnly(request)
       throw refusal('unavailable', 'this node has no quorum')
     }
     if (request.sessionId === 0n) {
-      if (isUnauthenticated && strangers.take(endpointHost.world.clock.monotonicMs()) > 0)
+      // `take` returns how long to wait for a token.
+      if (isUnauthenticated && anonymousSessions.take(endpointHost.world.clock.monotonicMs()) > 0)
         throw refusal('overloaded', 'too many unauthenticated ZooKeeper sessions are being opened')
       return await sessions.begin(request.timeoutMs)
     }
     try {
-      return await sessions.resume(request, () => this.#state === 'greeting')
+      return await sessions.resume(request, () => this.#state === 'handshaking')
     } catch (error) {
       if (isAlthingError(error, 'lease-not-found')) return undefined
       throw error

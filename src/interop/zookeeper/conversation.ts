@@ -1,3 +1,6 @@
+// Runs the requests of a ZooKeeper session on one connection, one after the other, and answers them in that order.
+// Watch events join the same stream as soon as a change is applied, so they precede every answer that shows it. A run
+// is a series of pipelined writes, or of syncs, that can share a commit. A zxid is a revision of the store.
 import type { Caller } from './caller.ts'
 import type { Connection } from './connection.ts'
 import type { EndpointParts } from './endpoint-parts.ts'
@@ -22,8 +25,6 @@ const sliceMs = 5
 const errorNames = new Map<number, string>(Object.entries(errorNumbers).map(([name, code]) => [code, name]))
 const eventHeader = { xid: specialXids.event, zxid: -1, error: errorNumbers.ok }
 
-// Runs the requests of a ZooKeeper session on one connection, one after the other, and answers them in that order.
-// Watch events join the same stream as soon as a change is applied, so they precede every answer that shows it.
 export class Conversation implements Client {
   readonly session: Session
   readonly caller: Caller
@@ -102,6 +103,7 @@ export class Conversation implements Client {
     const { inbox, outbox } = this.#connection
     for (let nowMs = sinceMs; !this.isClosed; nowMs = this.#nowMs()) {
       if (nowMs - sinceMs > sliceMs || outbox.isFull) return outbox.room()
+      // A read must not show a change whose watch events have not been sent.
       if (this.#parts.feed.isBehind) return this.#parts.feed.reached()
       const call = inbox.peek()
       if (call === undefined) return undefined
@@ -113,7 +115,7 @@ export class Conversation implements Client {
       inbox.take(nowMs)
       const run = takeRun(call, inbox, nowMs)
       for (const each of run) this.#countAgainstLimit(each)
-      const wait = run.length === 1 ? this.#run(call) : this.#runTogether(run)
+      const wait = run.length === 1 ? this.#runOne(call) : this.#runTogether(run)
       if (wait === undefined) continue
       this.outstanding = run.length
       return wait
@@ -126,14 +128,14 @@ export class Conversation implements Client {
     this.#parts.traffic.received++
   }
 
-  /** Throws `overloaded`. */
+  /** Counts a request, also against the caller's rate limit. Throws `overloaded` beyond that. */
   #countAgainstLimit({ request, bytes }: Call): void {
     this.#countReceived()
     if (request?.op !== 'ping')
       this.#parts.endpointHost.count(this.caller.principal, this.#connection.origin, bytes)
   }
 
-  #run(call: Call): Promise<void> | undefined {
+  #runOne(call: Call): Promise<void> | undefined {
     const answer = this.#answerTo(call)
     if (answer instanceof Promise) return answer.then((late) => this.#reply(call, late))
     this.#reply(call, answer)
@@ -165,13 +167,10 @@ export class Conversation implements Client {
     const objection =
       this.session.state === 'moved' ? { error: errorNumbers.sessionMoved } : objectionTo(this)
     if (objection !== undefined) return [objection]
-    if (calls[0]?.request?.op !== 'sync')
-      return await znodes.writeRun(
-        this.caller,
-        calls.map(({ request }) => request as WriteRequest),
-      )
+    const requests = calls.map(({ request }) => request)
+    if (requests[0]?.op !== 'sync') return await znodes.writeRun(this.caller, requests as WriteRequest[])
     await znodes.sync()
-    return calls.map(({ request }) => ({ error: errorNumbers.ok, body: request?.body }))
+    return requests.map((request) => ({ error: errorNumbers.ok, body: request?.body }))
   }
 
   #reply({ xid, request, startedMs }: Call, answer: Answer): void {

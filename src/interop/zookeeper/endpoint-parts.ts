@@ -15,7 +15,7 @@ export interface EndpointParts {
   readonly watches: WatchTable
   readonly traffic: Traffic
   /** Limits how fast unauthenticated clients begin sessions, which cost writes and start before any sign-in. */
-  readonly strangers: TokenBucket
+  readonly anonymousSessions: TokenBucket
   /** True if the node has known no leader for longer than an election takes. */
   readonly isReadOnly: boolean
   /** Returns the answer to a four-letter command, or `undefined` if the word is not one. */

@@ -1,6 +1,7 @@
 // ZooKeeper's four-letter commands, such as `ruok`, which monitoring sends instead of a handshake. They carry no
 // password, so none shows a path or any data.
 import { prefixRange } from '../../core/base/bytes.ts'
+import { sum } from '../../core/base/sum.ts'
 import { parseAddress } from '../../core/contracts/address.ts'
 import { nodesPrefix } from '../../blocks/tree/tree-path.ts'
 import { version } from '../../core/base/version.ts'
@@ -24,21 +25,17 @@ const forAll = new Map<string, (endpoint: Endpoint, isAdmin: boolean) => string>
   ['srvr', (endpoint) => serverText(endpoint, '')],
   [
     'stat',
-    (endpoint, isAdmin) => serverText(endpoint, `Clients:\n${isAdmin ? clientsText(endpoint, false) : ''}\n`),
+    (endpoint, isAdmin) => serverText(endpoint, `Clients:\n${isAdmin ? clientsText(endpoint) : ''}\n`),
   ],
   ['mntr', monitorText],
   ['conf', configurationText],
   ['envi', () => `Environment:\nzookeeper.version=${release}\nalthing.version=${version}\n`],
-  [
-    'wchs',
-    ({ watches }) =>
-      `${watches.owners} connections watching ${watches.paths} paths\nTotal watches:${watches.size}\n`,
-  ],
+  ['wchs', watchesText],
 ])
 
 /** These commands show other clients, or change something. */
 const forAdmins = new Map<string, (endpoint: Endpoint) => string>([
-  ['cons', (endpoint) => `${clientsText(endpoint, true)}\n`],
+  ['cons', (endpoint) => `${clientsText(endpoint, { isLong: true })}\n`],
   ['srst', (endpoint) => reset([endpoint.traffic], 'Server')],
   ['crst', (endpoint) => reset(trafficOfConnections(endpoint), 'Connection')],
 ])
@@ -61,6 +58,10 @@ function modeOf({ endpointHost, isReadOnly }: Endpoint): string | undefined {
   return members.some(({ id, isVoter }) => id === endpointHost.node.id && isVoter) ? 'follower' : 'observer'
 }
 
+function watchesText({ watches }: Endpoint): string {
+  return `${watches.owners} connections watching ${watches.paths} paths\nTotal watches:${watches.size}\n`
+}
+
 function readOnlyText(endpoint: Endpoint): string {
   if (modeOf(endpoint) === undefined) return 'null'
   return endpoint.isReadOnly ? 'ro' : 'rw'
@@ -71,7 +72,7 @@ function countKeys({ endpointHost }: Endpoint, prefix: string): number {
 }
 
 function outstandingOf({ connections }: Endpoint): number {
-  return [...connections].reduce((sum, { conversation }) => sum + (conversation?.outstanding ?? 0), 0)
+  return sum([...connections].map(({ conversation }) => conversation?.outstanding ?? 0))
 }
 
 function latenciesOf({ latencyMsMin, latencyMsMean, latencyMsMax }: Traffic): [number, string, number] {
@@ -151,7 +152,7 @@ function configurationText({ address, endpointHost }: Endpoint): string {
   return lines(settings, '=')
 }
 
-function clientsText({ connections }: Endpoint, isLong: boolean): string {
+function clientsText({ connections }: Endpoint, { isLong = false } = {}): string {
   const rows = [...connections].map(({ origin, conversation, establishedWallMs }) => {
     if (conversation === undefined) return ` /${origin.remoteAddress}[0](queued=0,recved=0,sent=0)\n`
     const { session, traffic, outstanding } = conversation

@@ -16,7 +16,7 @@ export interface Call {
   readonly startedMs: number
 }
 
-/** Throws `corrupt`. */
+/** Decodes a request's frame. Throws `corrupt`. */
 export function decodeCall(frame: Buffer, startedMs: number): Call {
   const reader = new JuteReader(frame)
   const { xid, opcode } = requestHeader.read(reader)
@@ -32,7 +32,8 @@ const sheddable = /^(create|get|exists|setData|setACL|multi|sync)/
 export class Inbox {
   readonly frames = new FrameSplitter()
   readonly #socket: Socket
-  readonly #place: Place
+  /** The endpoint's overload metrics. */
+  readonly #metrics: Place
   readonly #detector = new OverloadDetector()
   readonly #calls = new IndexWindow<Call>()
   #first = 0
@@ -40,9 +41,9 @@ export class Inbox {
   /** A decoding error, which is thrown once the requests before it have run. */
   #corruption: unknown
 
-  constructor(socket: Socket, place: Place) {
+  constructor(socket: Socket, metrics: Place) {
     this.#socket = socket
-    this.#place = place
+    this.#metrics = metrics
   }
 
   push(chunk: Buffer): void {
@@ -59,14 +60,14 @@ export class Inbox {
         this.#detector.arrived(nowMs, this.#calls.size, nowMs + timeoutMs)
         this.#calls.set(this.#first + this.#calls.size, decodeCall(frame, nowMs))
         this.#bytes += frame.length
-        this.#place.waiting++
+        this.#metrics.waiting++
       }
     } catch (error) {
       this.#corruption = error
     }
   }
 
-  /** Throws `corrupt`. */
+  /** Returns the first request. Once none is left, it throws the error of a frame that could not be decoded. */
   peek(): Call | undefined {
     if (this.#calls.size === 0 && this.#corruption !== undefined) throw this.#corruption
     return this.#calls.get(this.#first)
@@ -74,8 +75,8 @@ export class Inbox {
 
   /** Removes the first request, to run it. */
   take(nowMs: number): void {
-    this.#place.waitedMs += nowMs - this.#shift().startedMs
-    this.#place.admitted++
+    this.#metrics.waitedMs += nowMs - this.#shift().startedMs
+    this.#metrics.admitted++
     this.#detector.started(nowMs)
   }
 
@@ -86,12 +87,12 @@ export class Inbox {
     if (!isStale || !sheddable.test(request?.op ?? '')) return false
     this.#shift()
     this.#detector.shedStale()
-    this.#place.countShed(nowMs)
+    this.#metrics.countShed(nowMs)
     return true
   }
 
   clear(): void {
-    this.#place.waiting -= this.#calls.size
+    this.#metrics.waiting -= this.#calls.size
     this.#calls.clear()
   }
 
@@ -102,7 +103,7 @@ export class Inbox {
   #shift(): Call {
     const call = this.#calls.take(this.#first++) as Call
     this.#bytes -= call.bytes
-    this.#place.waiting--
+    this.#metrics.waiting--
     if (this.#heldBytes <= 2 * maxRequestBytes && this.#socket.isPaused()) this.#socket.resume()
     return call
   }

@@ -1,5 +1,4 @@
-// Jute, the encoding of ZooKeeper's protocol: big-endian numbers, and a length before each text, buffer, list and
-// frame.
+// Jute, ZooKeeper's encoding: big-endian numbers, and a length before each text, buffer, list and frame (-1: null).
 import { AlthingError } from '../../core/contracts/errors.ts'
 
 /** How one type is read and written. Reading throws `corrupt`. */
@@ -91,7 +90,7 @@ export const int: Jute<number> = {
   },
 }
 
-/** A zxid or a time: exact up to 2^53. */
+/** A 64-bit zxid or time, exact up to 2^53. A value beyond the range is written as the largest one. */
 export const long: Jute<number> = {
   read: (reader) => int.read(reader) * 2 ** 32 + (int.read(reader) >>> 0),
   write(writer, value) {

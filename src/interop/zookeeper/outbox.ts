@@ -31,12 +31,13 @@ export class Outbox {
     return this.#writer.length + this.#socket.writableLength > roomBytes && !this.#socket.destroyed
   }
 
-  /** The caller ends the frame, and calls {@link flush} or {@link flushSoon}. */
+  /** Starts an answer's frame. The caller ends it, and calls {@link flush} or {@link flushSoon}. */
   beginAnswer(): JuteWriter {
     this.#hasAnswer = true
     return this.#writer.beginFrame()
   }
 
+  /** Sends a watch event. `#eventBytes` counts those that were added while the outbox was full. */
   event(write: (writer: JuteWriter) => void): void {
     if (this.#isEnding || this.#socket.destroyed) return
     if (!this.isFull) this.#eventBytes = 0

@@ -1,8 +1,6 @@
-/**
- * The messages of ZooKeeper's client protocol, 3.4 to 3.9, for both directions. A connection begins with
- * `connectRequest` and `connectReply`. Each later frame is a header and the body of its operation; a reply with an
- * error has no body.
- */
+// The messages of ZooKeeper's client protocol, 3.4 to 3.9, for both directions. A connection begins with
+// `connectRequest` and `connectReply`. Each later frame is a header and the body of its operation; a reply with an
+// error has no body. An xid numbers a request, and a zxid a change of the data.
 import {
   bigLong,
   bool,
@@ -95,12 +93,8 @@ const creation = { path: text, data: buffer, acl, flags: int }
 const created = record({ path: text, stat })
 const oneShotWatches = { relativeZxid: long, data: texts, exist: texts, child: texts }
 
-function operation<Request, Reply>(
-  opcode: number,
-  request: Jute<Request>,
-  reply: Jute<Reply>,
-): { readonly opcode: number; readonly request: Jute<Request>; readonly reply: Jute<Reply> } {
-  return { opcode, request, reply }
+function operation<Request, Reply>(opcode: number, request: Jute<Request>, reply: Jute<Reply>) {
+  return { opcode, request, reply } as const
 }
 
 /** The operations that a `multi` or a `multiRead` may contain. */
@@ -119,6 +113,7 @@ const stepsAndError = { ...steps, error: operation(-1, nothing, record({ error: 
 
 type Side = 'request' | 'reply'
 type Table = Record<string, { readonly opcode: number } & Record<Side, Jute<unknown>>>
+/** The union of `{ op, body }` for the requests, or the replies, of all operations in a table. */
 type Tagged<Of extends Table, Which extends Side> = {
   [Name in keyof Of]: { readonly op: Name; readonly body: JuteValue<Of[Name][Which]> }
 }[keyof Of]

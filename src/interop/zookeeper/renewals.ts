@@ -1,3 +1,5 @@
+// Renews the leases of a node's ZooKeeper sessions. One call is in flight at a time, and the next call takes all the
+// renewals that were requested meanwhile.
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { type LeaseId, type Store, storeLimits } from '../../core/contracts/store.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
@@ -13,8 +15,6 @@ export interface Renewable {
 const callTimeoutMs = 1_000
 const retryMs = 50
 
-// Renews the leases of a node's ZooKeeper sessions. One call is in flight at a time, and the next call takes all the
-// renewals that were requested meanwhile.
 export class Renewals {
   readonly #world: World
   readonly #store: Store
@@ -48,6 +48,7 @@ export class Renewals {
     const batch = [...this.#requested].slice(0, storeLimits.renewalsMax)
     const sentMs = this.#world.clock.monotonicMs()
     const leases = batch.map(({ lease }) => lease)
+    // Each result is a renewal or an error. If the whole call fails, there are none.
     const results = await this.#store
       .keepLeasesAlive?.(leases, { timeoutMs: callTimeoutMs })
       .catch(() => undefined)

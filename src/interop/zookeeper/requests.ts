@@ -1,3 +1,5 @@
+// Runs one ZooKeeper request. A read is answered synchronously, together with setting its watch, so no change can
+// come between the two. Writes and syncs go to the cluster, and reject if that cannot decide.
 import { isPath } from '../../blocks/tree/tree-path.ts'
 import type { Caller } from './caller.ts'
 import type { EndpointParts } from './endpoint-parts.ts'
@@ -12,7 +14,7 @@ import {
 } from './records.ts'
 import { restoreWatches, type ReconnectedClient } from './restore-watches.ts'
 import type { Session } from './session.ts'
-import { watchKinds } from './watch-table.ts'
+import { anyWatchKind, watchKinds } from './watch-table.ts'
 import type { ReadName, WriteRequest, ZnodeAnswer } from './znodes-types.ts'
 
 export interface Answer extends ZnodeAnswer<unknown> {
@@ -29,10 +31,11 @@ export interface Client extends ReconnectedClient {
 
 const maxMultiReadBytes = 16 * 1024 * 1024
 const done: Answer = { error: errorNumbers.ok, body: {} }
+/** Maps the protocol's watcher types, and below its `addWatch` modes, to the bits of our watch table. */
 const kindsByType: Readonly<Record<number, number>> = {
   [watcherTypes.children]: watchKinds.child,
   [watcherTypes.data]: watchKinds.data,
-  [watcherTypes.any]: ~0,
+  [watcherTypes.any]: anyWatchKind,
   [watcherTypes.persistent]: watchKinds.persistent,
   [watcherTypes.recursive]: watchKinds.recursive,
 }
@@ -41,8 +44,6 @@ const kindsByMode: Readonly<Record<number, number>> = {
   [addWatchModes.recursive]: watchKinds.recursive,
 }
 
-// Runs one ZooKeeper request. A read is answered synchronously, together with setting its watch, so no change can
-// come between the two. It fails if the cluster cannot decide.
 export function runRequest(parts: EndpointParts, client: Client, request: Request): Answer | Promise<Answer> {
   const { znodes } = parts
   const { caller, session } = client
@@ -104,12 +105,8 @@ function askCluster(
   return znodes.sync().then(() => ({ error: errorNumbers.ok, body: request.body }))
 }
 
-function read(
-  parts: EndpointParts,
-  client: Client,
-  op: ReadName,
-  { path, watch }: RequestOf<'getData'>,
-): Answer {
+function read(parts: EndpointParts, client: Client, op: ReadName, body: RequestOf<'getData'>): Answer {
+  const { path, watch } = body
   const answer = parts.znodes.read(client.caller, op, path)
   if (!watch) return answer
   const mayBeCreated = op === 'exists' && answer.error === errorNumbers.noNode && isPath(path)
@@ -141,11 +138,7 @@ function addWatch({ watches }: EndpointParts, client: Client, { path, mode }: Re
   return { error: errorNumbers.ok, body: { error: errorNumbers.ok } }
 }
 
-async function setWatches(
-  parts: EndpointParts,
-  client: Client,
-  watches: RequestOf<'setWatches'>,
-): Promise<Answer> {
+async function setWatches(parts: EndpointParts, client: Client, watches: RequestOf<'setWatches'>) {
   if (client.caller.rights === undefined) return { error: errorNumbers.noAuth }
   await restoreWatches(parts, client, watches)
   // A client with many watches sends several such requests. The zxid must not pass events that later ones will replay.

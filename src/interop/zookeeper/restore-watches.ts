@@ -1,3 +1,6 @@
+// Sets the watches of a ZooKeeper client that has reconnected, and sends the events that it missed after
+// `relativeZxid`. As in ZooKeeper, the present state decides data and child watches. The history is replayed for the
+// rest: a znode that was created and deleted again, and the events of persistent watches.
 import { refusal } from '../../core/contracts/errors.ts'
 import { isPath } from '../../blocks/tree/tree-path.ts'
 import type { EndpointParts } from './endpoint-parts.ts'
@@ -23,9 +26,6 @@ const oneShotWatches = [
   { list: 'child', zxid: 'pzxid', event: eventTypes.childrenChanged },
 ] as const
 
-// Sets the watches of a ZooKeeper client that has reconnected, and sends the events that it missed after
-// `relativeZxid`. As in ZooKeeper, the present state decides data and child watches. The history is replayed for the
-// rest: a znode that was created and deleted again, and the events of persistent watches.
 export async function restoreWatches(
   parts: EndpointParts,
   owner: ReconnectedClient,
@@ -34,32 +34,32 @@ export async function restoreWatches(
   const { feed, endpointHost } = parts
   const { model } = endpointHost.node.host
   const { relativeZxid, persistent = [], recursive = [] } = watches
-  const restored = new WatchTable()
+  const pending = new WatchTable()
   const add = (paths: readonly string[], kind: number): void => {
-    for (const path of paths) if (isPath(path)) restored.add(owner, path, kind)
+    for (const path of paths) if (isPath(path)) pending.add(owner, path, kind)
   }
   add(watches.exist, watchKinds.data)
   add(persistent, watchKinds.persistent)
   add(recursive, watchKinds.recursive)
   let replayedRevision = Math.max(0, relativeZxid)
   const isInHistory = (revision: number) => revision >= model.compactRevision && revision < model.revision
-  while (restored.size > 0 && isInHistory(replayedRevision)) {
+  while (pending.size > 0 && isInHistory(replayedRevision)) {
     const to = Math.min(model.revision, replayedRevision + revisionsPerTurn)
     for (const { events } of model.eventsBetween(znodeKeys, replayedRevision + 1, to))
-      for (const change of changesOf(events)) restored.fire(change)
+      for (const change of changesOf(events)) pending.fire(change)
     replayedRevision = to
     if (replayedRevision < model.revision) await owner.waitForRoom()
     if (feed.isBehind) await feed.reached()
     if (owner.isClosed) return
   }
   // From here on nothing is awaited, so no change falls between the replay and the feed.
-  const stillMissing = watches.exist.filter((path) => restored.kindsOf(owner, path) & watchKinds.data)
+  const stillMissing = watches.exist.filter((path) => pending.kindsOf(owner, path) & watchKinds.data)
   add(watches.data, watchKinds.data)
   add(watches.child, watchKinds.child)
   const stateOf = (path: string) => parts.znodes.read(owner.caller, 'exists', path)
   const fire = (type: number, path: string, kinds: number): void => {
-    if (!(restored.kindsOf(owner, path) & kinds) || !owner.mayWatch(path)) return
-    restored.remove(owner, path, kinds)
+    if (!(pending.kindsOf(owner, path) & kinds) || !owner.mayWatch(path)) return
+    pending.remove(owner, path, kinds)
     owner.notify(type, path)
   }
   for (const path of stillMissing)
@@ -70,7 +70,7 @@ export async function restoreWatches(
       if (error === errorNumbers.noNode) fire(eventTypes.deleted, path, watchKinds.data | watchKinds.child)
       else if (body !== undefined && body.stat[zxid] > relativeZxid) fire(event, path, watchKinds[list])
     }
-  for (const path of restored.pathsOf(owner))
-    if (!parts.watches.add(owner, path, restored.kindsOf(owner, path)))
+  for (const path of pending.pathsOf(owner))
+    if (!parts.watches.add(owner, path, pending.kindsOf(owner, path)))
       throw refusal('overloaded', 'this node has reached its limit of ZooKeeper watches')
 }

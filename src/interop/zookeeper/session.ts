@@ -1,3 +1,8 @@
+// A ZooKeeper session, as one connection holds it. It is backed by a lease that lasts a margin longer than its
+// timeout.
+//
+// A client counts its timeout from the last answer that it got. So an answer may leave only within the margin after a
+// confirmed renewal was sent: the lease then lasts for a whole timeout after that answer.
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { Compare, LeaseId } from '../../core/contracts/store.ts'
 import type { Renewable, Renewals } from './renewals.ts'
@@ -29,11 +34,6 @@ export interface SessionClaim {
   readonly revision?: number
 }
 
-// A ZooKeeper session, as one connection holds it. It is backed by a lease that lasts a margin longer than its
-// timeout.
-//
-// A client counts its timeout from the last answer that it got. So an answer may leave only within the margin after a
-// confirmed renewal was sent: the lease then lasts for a whole timeout after that answer.
 export class Session implements Renewable {
   readonly id: bigint
   readonly lease: LeaseId

@@ -1,3 +1,7 @@
+// The ZooKeeper sessions that are connected to this node. A session is a lease, and has that lease's id. A connection
+// claims a session by writing its key, so the key's revision tells which connection has it. `own` is the store with
+// the node's own permissions. A zxid is a revision of the store.
+import { writtenAt } from '../../core/block/key-operations.ts'
 import { createHash } from 'node:crypto'
 import { equalSecrets } from '../../cluster/access/token.ts'
 import { textFromBytes } from '../../core/base/bytes.ts'
@@ -30,9 +34,10 @@ interface SessionRecord {
 export const passwordBytes = 16
 /** This bit is set in the ids of sessions that began without a quorum. No lease has it. */
 const readOnlyBit = 1n << 62n
+const behindMessage =
+  "this node is behind the client's last zxid (ZooKeeper transaction id), and has no quorum to catch up"
 const ownPrefixes = [sessionsPrefix, '/althing/tree/']
 
-/** The ZooKeeper sessions that are connected to this node. A session is a lease, and has that lease's id. */
 export class Sessions {
   readonly #endpointHost: EndpointHost
   readonly #feed: ChangeFeed
@@ -79,11 +84,7 @@ export class Sessions {
     const { sessionId, lastZxidSeen } = request
     const isNew = sessionId === 0n
     const isKnown = sessionId >= readOnlyBit || recordOf(this.#kvOf(Number(sessionId)), request) !== undefined
-    if (lastZxidSeen > this.#feed.revision || !(isNew || isKnown))
-      throw refusal(
-        'unavailable',
-        "this node is behind the client's last zxid (ZooKeeper transaction id), and has no quorum to catch up",
-      )
+    if (lastZxidSeen > this.#feed.revision || !(isNew || isKnown)) throw refusal('unavailable', behindMessage)
     const claim = {
       id: isNew ? readOnlyBit | BigInt(random.integer(1, 2 ** 31 - 1)) : sessionId,
       password: isNew ? random.bytes(passwordBytes) : Uint8Array.from(request.password ?? []),
@@ -103,7 +104,7 @@ export class Sessions {
   async end(session: Session): Promise<void> {
     this.release(session)
     if (session.isReadOnly) return
-    // The node's permissions must not delete other keys that are attached to this lease. Then it is left to expire.
+    // If another API has attached its own keys to this lease, the node must not delete them. The lease then expires.
     const keys = this.#endpointHost.node.host.model.lease(session.lease)?.keys ?? []
     if (!keys.every((key) => ownPrefixes.some((prefix) => key.startsWith(prefix)))) return
     const { revision } = await this.#endpointHost.own.revokeLease(session.lease)
@@ -125,7 +126,7 @@ export class Sessions {
   async #claim(lease: LeaseId, lastRevision: number, record: SessionRecord): Promise<number> {
     const key = sessionKey(lease)
     const { succeeded, revision } = await this.#endpointHost.own.txn({
-      compare: [{ target: 'modRevision', key, op: '=', value: lastRevision }],
+      compare: [writtenAt(key, lastRevision)],
       then: [{ op: 'put', key, value: jsonBytes(record), lease }],
     })
     if (!succeeded) throw takenMeanwhile()

@@ -5,6 +5,7 @@ import type { ZnodeChange } from './znodes-types.ts'
 /** Bits, since a connection may have several kinds on one path. A watch on a missing znode is a `data` watch. */
 export const watchKinds = { data: 1, child: 2, persistent: 4, recursive: 8 } as const
 const { data, child, persistent, recursive } = watchKinds
+export const anyWatchKind = data | child | persistent | recursive
 
 export interface WatchOwner {
   mayWatch(path: string, acl?: ZnodeChange['acl']): boolean
@@ -14,7 +15,7 @@ export interface WatchOwner {
 /** The limit for one cluster node. */
 export const maxWatches = 1_000_000
 
-/** Records which ZooKeeper client watches which path. It gets one event per change, however many watches match. */
+/** Records which ZooKeeper client (owner) watches which path. A client gets one event for each change. */
 export class WatchTable {
   readonly #byPath = new Map<string, Map<WatchOwner, number>>()
   readonly #byOwner = new Map<WatchOwner, Set<string>>()
@@ -50,7 +51,7 @@ export class WatchTable {
       this.#size++
       this.#byOwner.set(owner, (this.#byOwner.get(owner) ?? new Set<string>()).add(path))
     }
-    if (kinds & ~before & recursive) this.#recursiveCount++
+    if (kinds & recursive && !(before & recursive)) this.#recursiveCount++
     const owners = this.#byPath.get(path) ?? new Map<WatchOwner, number>()
     this.#byPath.set(path, owners.set(owner, before | kinds))
     return true
@@ -74,7 +75,7 @@ export class WatchTable {
   }
 
   removeAll(owner: WatchOwner): void {
-    for (const path of this.pathsOf(owner)) this.remove(owner, path, ~0)
+    for (const path of this.pathsOf(owner)) this.remove(owner, path, anyWatchKind)
   }
 
   /** Notifies the watchers of the znode, the recursive watchers of its ancestors, and its parent's child watchers. */
@@ -99,6 +100,7 @@ export class WatchTable {
     const notified = new Set<WatchOwner>()
     for (const [owner, kinds] of this.#byPath.get(path) ?? []) {
       if (!(kinds & wanted) || !owner.mayWatch(path, acl)) continue
+      // Data and child watches fire only once.
       this.remove(owner, path, wanted & (data | child))
       notified.add(owner)
       owner.notify(type, path)

@@ -44,11 +44,9 @@ export function admits(
   identities: readonly Identity[],
 ): boolean {
   if (acl === undefined || acl.length === 0) return true
-  return acl.some(
-    (entry) =>
-      (entry.perms & bits) !== 0 &&
-      (entry.scheme === 'world' || identities.some((each) => matches(entry, each))),
-  )
+  const applies = (entry: AclEntry) =>
+    entry.scheme === 'world' || identities.some((each) => matches(entry, each))
+  return acl.some((entry) => (entry.perms & bits) !== 0 && applies(entry))
 }
 
 /** Returns the ACL to show. Only a caller that may change it sees the hashes of passwords. */

@@ -1,3 +1,6 @@
+// Derives ZooKeeper's watch events from the store's events. The tree block keeps each znode in a key, and its
+// metadata in keys beside it (notes): `facts` has the ACL, and `steps` lists the changes of a transaction in their
+// order.
 import { type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
@@ -23,7 +26,7 @@ export const znodeKeys: KeySpan = prefixRange(treePrefix)
 /** Converts the store events of one revision to changes of znodes, in the order in which they were requested. */
 export function changesOf(events: readonly WatchEvent[]): readonly ZnodeChange[] {
   const changes: ZnodeChange[] = []
-  // A znode's notes, the keys with its metadata, sort before it. So they are known when its own event comes.
+  // Notes sort before their znode, so they are known when its own event comes.
   const facts = new Map<string, KeyValue | undefined>()
   for (const event of events) {
     const key = event.type === 'put' ? event.kv.key : event.key
@@ -46,6 +49,7 @@ export function changesOf(events: readonly WatchEvent[]): readonly ZnodeChange[]
   return changes
 }
 
+/** Decodes a `steps` note, which may span several keys. Returns `undefined` if it is malformed. */
 function stepsIn({ key }: KeyValue, events: readonly WatchEvent[]): readonly ZnodeChange[] | undefined {
   const value = Buffer.concat(
     events.flatMap((event) => (event.type === 'put' && event.kv.key.startsWith(key) ? [event.kv.value] : [])),
@@ -54,14 +58,15 @@ function stepsIn({ key }: KeyValue, events: readonly WatchEvent[]): readonly Zno
   const steps: StepsNote['changes'] | undefined = Array.isArray(changes) ? changes : undefined
   if (steps?.every((step) => isPath(step?.path)) !== true) return undefined
   let puts: ReadonlyMap<string, KeyValue> | undefined
-  const drawn = (path: string): string => {
+  // The store may have given a sequential znode a later number than was planned. Its parent's counter shows that.
+  const withFinalNumber = (path: string): string => {
     puts ??= new Map(events.flatMap((event) => (event.type === 'put' ? [[event.kv.key, event.kv]] : [])))
     const parent = parentOf(path)
     return renumbered(path, countOf(puts.get(counterKey(parent))) - (counts[parent] ?? 0))
   }
   return steps.map(({ type, path, acl = openAcl, isNumbered }) => ({
     type,
-    path: isNumbered ? drawn(path) : path,
+    path: isNumbered ? withFinalNumber(path) : path,
     acl,
   }))
 }

@@ -1,3 +1,5 @@
+// Reads the tree of znodes from this node's own replica, which may be behind. It checks no permissions. Each znode is
+// a store key. Keys beside it have its metadata, among them a counter once it has had children.
 import { type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
@@ -20,10 +22,10 @@ import type { Watcher } from '../../cluster/store/watch-hub.ts'
 const catchUpMs = 200
 const missing: PathRead = { node: undefined, numChildren: 0 }
 
-/** Reads the tree of znodes from this node's own replica, which may be behind. It checks no permissions. */
 export class TreeReplica {
-  // By parent: the revision at which a child on a lease was last deleted. The end of a lease writes nothing, so this
-  // is part of `pzxid` until the sweeper has stored it and removes the entry.
+  // By parent: the revision at which an ephemeral child was last deleted. An expiring lease updates no parent, so
+  // this supplies `pzxid`, the parent's last change of children, until the sweeper has stored that and removes the
+  // entry.
   readonly ended = new Map<string, number>()
   readonly #world: World
   readonly #host: StoreHost
@@ -56,7 +58,8 @@ export class TreeReplica {
     const read = revision === undefined ? this.#readNow(path) : this.#readAt(path, revision)
     if (read.counter === undefined) return read
     const endedAt = this.ended.get(path) ?? 0
-    return endedAt === 0 || endedAt > (revision ?? endedAt) ? read : { ...read, endedAt }
+    const hadEnded = endedAt > 0 && (revision === undefined || endedAt <= revision)
+    return hadEnded ? { ...read, endedAt } : read
   }
 
   node(path: string): TreeNode | undefined {
@@ -82,14 +85,14 @@ export class TreeReplica {
   /** Resolves when the replica has this committed revision. Usually it has, or soon will, without asking the leader. */
   reach(revision: number): Promise<void> | undefined {
     if (this.revision >= revision) return undefined
-    this.#timer ??= this.#world.timers.after(catchUpMs, () => this.#stopWaiting())
+    this.#timer ??= this.#world.timers.after(catchUpMs, () => this.#askLeader())
     return new Promise((resolve) => this.#waiting.push({ revision, resolve }))
   }
 
   close(): void {
     this.#watcher.close()
     this.#timer?.cancel()
-    this.#stopWaiting()
+    this.#askLeader()
   }
 
   #readNow(path: string): PathRead {
@@ -110,18 +113,13 @@ export class TreeReplica {
     return this.#counted(path, node, model.range({ ...stateRange(path), revision }).kvs, revision)
   }
 
-  /** Adds the number of children. Only a znode that has had children has a counter. */
-  #counted(
-    path: string,
-    node: KeyValue | undefined,
-    beside: readonly KeyValue[],
-    revision?: number,
-  ): PathRead {
+  /** Builds the result of a read. A znode without a counter has no children, so they need not be counted. */
+  #counted(path: string, node: KeyValue | undefined, beside: readonly KeyValue[], revision?: number) {
     const hasCounter = beside[0] !== undefined && noteOf(beside[0].key) === 'counter'
     return pathRead(node, beside, hasCounter ? this.count(childrenRange(path), revision) : 0)
   }
 
-  #stopWaiting(): void {
+  #askLeader(): void {
     this.#timer = undefined
     for (const { resolve } of this.#waiting.splice(0)) resolve(this.sync())
   }

@@ -1,4 +1,5 @@
-// Translates ZooKeeper's requests to steps of the tree block, and the tree's nodes and errors back.
+// Translates ZooKeeper's requests to steps of the tree block, and the tree's nodes and errors back. Invalid requests
+// throw a `ZnodeRefusal`. The checks run in ZooKeeper's order, so that a client gets the error that it expects.
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { storeLimits } from '../../core/contracts/store.ts'
 import { cversionOf, noData, type TreeNode } from '../../blocks/tree/tree-node.ts'
@@ -6,7 +7,7 @@ import { isPath, isWithin, parentOf } from '../../blocks/tree/tree-path.ts'
 import type { StepResult as PlannedStep, TreePlan, TreeStep } from '../../blocks/tree/tree-plan.ts'
 import type { NodeKind, TreeConflict } from '../../blocks/tree/tree-types.ts'
 import { errorNumbers, type ReplyOf, type Step, type WireStat } from './records.ts'
-import { storedAcl } from './znodes-acl.ts'
+import { permissionBits, storedAcl } from './znodes-acl.ts'
 import { type WriteName, type WriteRequest, type ZnodeCaller, ZnodeRefusal } from './znodes-types.ts'
 
 export type SingleRequest = Step | Extract<WriteRequest, { op: 'setACL' }>
@@ -30,6 +31,7 @@ const modes: readonly { readonly kind: NodeKind; readonly sequential: boolean }[
   { kind: 'ttl', sequential: true },
 ]
 const maxTtlMs = 2 ** 40 - 1
+const sampleSequenceNumber = '0000000000'
 /** Characters that ZooKeeper refuses although the tree allows them. Java uses UTF-16, so all above U+FFFF count. */
 const refusedInNames = /[\u0080-\u009f\ud800-\uf8ff\ufff0-\uffff]/
 
@@ -40,7 +42,7 @@ const conflicts: Readonly<Record<TreeConflict, number>> = {
   'no-children-allowed': errorNumbers.noChildrenForEphemerals,
 }
 
-/** Throws a {@link ZnodeRefusal}. */
+/** Translates one write. Only creations have no `version`, and -1 matches any. */
 export function stepOf(request: SingleRequest, caller: ZnodeCaller, plan: TreePlan): TreeStep {
   if (request.op === 'getData' || request.op === 'getChildren') throw new ZnodeRefusal('badArguments')
   if (!('version' in request.body)) return creationOf(request as Creation, caller, plan)
@@ -73,7 +75,7 @@ function creationOf({ op, body }: Creation, caller: ZnodeCaller, plan: TreePlan)
   if (mode === undefined || !isTtlRight || !path.includes('/')) throw new ZnodeRefusal('badArguments')
   const { kind, sequential } = mode
   const acl = storedAcl(body.acl, caller.identities)
-  if (!isValid(sequential ? `${path}0000000000` : path)) {
+  if (!isValid(sequential ? path + sampleSequenceNumber : path)) {
     expectParent(plan, path, 'create')
     throw new ZnodeRefusal('badArguments')
   }
@@ -109,18 +111,18 @@ export function replyOf(
 /** Builds a znode's `Stat`. `revision` replaces the placeholder revision of a planned change. */
 export function wireStat(path: string, node: TreeNode, revision = Number.POSITIVE_INFINITY): WireStat {
   // ZooKeeper counts its own znodes as children, but their creation is not in `cversion`.
-  const others = path === '/' ? 1 : (builtIn.get(path)?.length ?? 0)
+  const builtInChildren = path === '/' ? 1 : (builtIn.get(path)?.length ?? 0)
   return {
     czxid: Math.min(node.czxid, revision),
     mzxid: Math.min(node.mzxid, revision),
     ctime: node.ctime,
     mtime: node.mtime,
     version: node.version | 0,
-    cversion: (cversionOf(node) - others) | 0,
+    cversion: (cversionOf(node) - builtInChildren) | 0,
     aversion: node.aversion,
     ephemeralOwner: node.kind === 'ephemeral' ? BigInt(node.lease) : 0n,
     dataLength: node.data?.byteLength ?? 0,
-    numChildren: node.numChildren + others,
+    numChildren: node.numChildren + builtInChildren,
     pzxid: Math.min(Math.max(node.pzxid, node.czxid), revision),
   }
 }
@@ -128,7 +130,7 @@ export function wireStat(path: string, node: TreeNode, revision = Number.POSITIV
 export const builtInNode: TreeNode = {
   kind: 'persistent',
   data: noData,
-  acl: [{ perms: 1, scheme: 'world', id: 'anyone' }],
+  acl: [{ perms: permissionBits.read, scheme: 'world', id: 'anyone' }],
   czxid: 0,
   mzxid: 0,
   pzxid: 0,

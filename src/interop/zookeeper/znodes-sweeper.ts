@@ -1,4 +1,7 @@
+// The tree's background work: it deletes expired containers and TTL znodes, and stores when ephemeral children ended.
+// Every endpoint runs it at its own moment, and conditions make each change happen once.
 import { prefixRange } from '../../core/base/bytes.ts'
+import { deleteKey, isAsRead } from '../../core/block/key-operations.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -21,8 +24,6 @@ export interface SweeperOptions {
   readonly sweepMs: number
 }
 
-// The tree's background work: it deletes expired containers and TTL znodes, and stores when ephemeral children ended.
-// Every endpoint runs it at its own moment, and conditions make each change happen once.
 export class TreeSweeper {
   readonly #options: SweeperOptions
   readonly #closing = new AbortController()
@@ -48,7 +49,8 @@ export class TreeSweeper {
     const { world } = this.#options
     const { signal } = this.#closing
     while (!signal.aborted) {
-      await pause(world, everyMs * (0.75 + world.random.float() / 4), signal)
+      const jitteredMs = everyMs * (0.75 + world.random.float() / 4)
+      await pause(world, jitteredMs, signal)
       const paths = signal.aborted ? [] : list()
       for (let from = 0; from < paths.length && !signal.aborted; from += pathsAtOnce) {
         const outcomes = await Promise.allSettled(paths.slice(from, from + pathsAtOnce).map(work))
@@ -75,8 +77,8 @@ export class TreeSweeper {
     if (node === undefined || !needsSweep(node)) {
       // Stored data may still have the mark of a deleted TTL znode.
       await store.txn({
-        compare: [{ target: 'modRevision', key: nodeKey(path), op: '=', value: read.node?.modRevision ?? 0 }],
-        then: [{ op: 'delete', key: containerKey(path) }],
+        compare: [isAsRead(nodeKey(path), read.node)],
+        then: [deleteKey(containerKey(path))],
       })
     } else if (isExpired(node, world.clock.wallMs())) {
       // A refusal means that another endpoint was faster, or that the znode is in use again.
@@ -84,20 +86,18 @@ export class TreeSweeper {
     }
   }
 
-  /** Stores when a child ended with its lease, so that `pzxid` outlasts the history. A later call drops the entry. */
+  /** Stores when an ephemeral child ended, in the parent's `left` key, so its `pzxid` outlasts the store's history. */
   async #noteEnd(path: string): Promise<void> {
     const { replica, store } = this.#options
     const { endedAt = 0, ...read } = replica.read(path)
     const node = nodeFrom(path, read)
-    if (node === undefined || Math.max(node.pzxid, node.czxid) >= endedAt) {
-      replica.ended.delete(path)
-      return
-    }
+    const isStored = node === undefined || Math.max(node.pzxid, node.czxid) >= endedAt
+    if (isStored) return void replica.ended.delete(path)
     const key = noteKey(path, 'left')
     await store.txn({
       compare: [
         { target: 'createRevision', key: nodeKey(path), op: '=', value: read.node?.createRevision ?? 0 },
-        { target: 'modRevision', key, op: '=', value: read.left?.modRevision ?? 0 },
+        isAsRead(key, read.left),
       ],
       then: [{ op: 'put', key, value: encodeLeft(endedAt) }],
     })

@@ -1,3 +1,6 @@
+// Commits a run of znode changes in one round of consensus. It plans them on the node's own replica: a `TreePlan`
+// applies them in memory, and gives a transaction with conditions on what it has read. If those fail, the replica was
+// behind, so it syncs and plans again. A refusal is a change that throws, such as a create of an existing znode.
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { Compare, TxnReply } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -40,8 +43,6 @@ interface Planned extends Omit<Committed, 'revision'> {
   readonly plan: TreePlan | undefined
 }
 
-// Commits a run of znode changes in one round of consensus. It plans them on the node's own replica, and plans again
-// if the transaction's conditions show that the replica was behind.
 export class TreeWriter {
   readonly #world: World
   readonly #replica: TreeReplica
@@ -84,7 +85,8 @@ export class TreeWriter {
     throw new AlthingError('conflict', message, { outcome: 'none', retryable: true })
   }
 
-  /** Refusals at the head of the run need only a fresh replica, and are answered alone. Later ones need conditions. */
+  // Plans the first `length` changes. Leading refusals are returned alone, since they need only a fresh replica. A
+  // refusal after a planned change is included only if the transaction's conditions can confirm it.
   #plan({ beforeRead, permit, changes }: Run, length: number): Planned {
     const nowMs = Math.round(this.#world.clock.wallMs())
     const read = (path: string): PathRead => {
@@ -125,18 +127,14 @@ export class TreeWriter {
   }
 }
 
-/** No condition can show that a znode has some child, or that the caller lacks a permission. */
+/** Whether conditions can confirm this refusal. None can show that a znode has some child, or a missing permission. */
 function isShownByCompares(refusal: unknown): boolean {
   if (isAlthingError(refusal, 'conflict')) return refusal.details?.['reason'] !== 'not-empty'
   return refusal instanceof ZnodeRefusal || isAlthingError(refusal, 'not-found')
 }
 
 /** Renames sequential znodes by the numbers that the store has assigned. */
-function numbered(
-  outcomes: readonly Outcome[],
-  txn: TreeTransaction,
-  { replies }: TxnReply,
-): readonly Outcome[] {
+function numbered(outcomes: readonly Outcome[], txn: TreeTransaction, { replies }: TxnReply) {
   const shifts = new Map<string, number>()
   for (const { parent, put, from } of txn.numberings) {
     const reply = replies[put]

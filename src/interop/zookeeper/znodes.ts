@@ -1,5 +1,5 @@
 // ZooKeeper's data, on the tree block. Reads use the node's own replica. Writes go through the planner that
-// `althing.tree` uses too.
+// `althing.tree` uses too. Each access must pass the znode's ACL and the caller's permissions on store keys.
 import { authorizeRead } from '../../cluster/access/requirements.ts'
 import type { KeyRange } from '../../core/contracts/store.ts'
 import type { TreeNode } from '../../blocks/tree/tree-node.ts'
@@ -47,16 +47,11 @@ export class Znodes {
   readonly #sweeper: TreeSweeper
 
   constructor({ world, node, own }: Host, { sweepMs = 60_000 }: ZnodesOptions = {}) {
+    const replica = new TreeReplica(world, node.host)
     this.#node = node
-    this.#replica = new TreeReplica(world, node.host)
-    this.#writer = new TreeWriter(world, this.#replica)
-    this.#sweeper = new TreeSweeper({
-      world,
-      replica: this.#replica,
-      writer: this.#writer,
-      store: own,
-      sweepMs,
-    })
+    this.#replica = replica
+    this.#writer = new TreeWriter(world, replica)
+    this.#sweeper = new TreeSweeper({ world, replica, writer: this.#writer, store: own, sweepMs })
   }
 
   /** The revision of the node's own replica, which all reads use. */
@@ -241,22 +236,29 @@ export class Znodes {
     { outcomes, revision, nowMs }: Committed,
   ): readonly Outcome[] {
     const [head] = outcomes
-    if (head === undefined || !('results' in head) || !run.some((steps) => steps.some(isChange)))
+    if (head === undefined || !('results' in head) || !run.some((steps) => steps.some(updatesZnode)))
       return outcomes
-    const first = outcomes.length === 1 && head.results.length === 1 ? head.results[0] : undefined
-    const node = first && this.#replica.node(first.path)
-    if (first && node?.mzxid === revision && node.pzxid < revision && node.aversion === first.node?.aversion)
-      return [{ results: [{ path: first.path, node }] }]
+    const only = outcomes.length === 1 && head.results.length === 1 ? head.results[0] : undefined
+    const node = only && this.#replica.node(only.path)
+    const isAsLeft =
+      node?.mzxid === revision && node.pzxid < revision && node.aversion === only?.node?.aversion
+    if (only && isAsLeft) return [{ results: [{ path: only.path, node }] }]
     const plan = new TreePlan({ read: (path) => this.#replica.read(path, revision - 1), nowMs })
-    const replan = (request: SingleRequest, made: PlannedStep): PlannedStep => {
+    const replan = (request: SingleRequest, planned: PlannedStep): PlannedStep => {
       const step = stepOf(request, caller, plan)
-      const result = plan.apply(step.op === 'create' ? { ...step, path: made.path, sequential: false } : step)
-      return isChange(request) ? result : made
+      const result = plan.apply(
+        step.op === 'create' ? { ...step, path: planned.path, sequential: false } : step,
+      )
+      return updatesZnode(request) ? result : planned
     }
     try {
       return outcomes.map((outcome, index) =>
         'results' in outcome
-          ? { results: outcome.results.map((made, at) => replan(run[index]?.[at] as SingleRequest, made)) }
+          ? {
+              results: outcome.results.map((planned, at) =>
+                replan(run[index]?.[at] as SingleRequest, planned),
+              ),
+            }
           : outcome,
       )
     } catch {
@@ -266,6 +268,6 @@ export class Znodes {
   }
 }
 
-function isChange({ op }: SingleRequest): boolean {
+function updatesZnode({ op }: SingleRequest): boolean {
   return op === 'setData' || op === 'setACL'
 }

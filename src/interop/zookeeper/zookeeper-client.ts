@@ -1,3 +1,6 @@
+// A minimal ZooKeeper client: one session on one connection. Calls are pipelined, and those of one turn of the event
+// loop leave in one write. It does not reconnect. When the connection ends, `lost` fires and all calls reject with
+// `unavailable`.
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls, type ConnectionOptions } from 'node:tls'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -53,10 +56,8 @@ const closeWithinMs = 1_000
 /** A list of children can be far longer than the 1 MiB that a server accepts. This holds millions of names. */
 const maxReplyBytes = 256 * 1024 * 1024
 const maxCalls = 10_000
+const maxXid = 2 ** 31 - 1
 
-// A minimal ZooKeeper client: one session on one connection. Calls are pipelined, and those of one turn of the event
-// loop leave in one write. It does not reconnect. When the connection ends, `lost` fires and all calls reject with
-// `unavailable`.
 export class ZooKeeperClient {
   readonly #options: ZooKeeperClientOptions
   readonly #socket: Socket
@@ -85,9 +86,9 @@ export class ZooKeeperClient {
     this.#socket.on('error', (error) => this.#lose(error.message, error))
     this.#socket.on('close', () => this.#lose('it closed the connection'))
     this.#timer = world.timers.after(connectWithinMs, () => this.#lose('it did not answer'))
-    const fresh = { protocolVersion: 0, lastZxidSeen: 0, sessionId: 0n, password: new Uint8Array(16) }
+    const newSession = { protocolVersion: 0, lastZxidSeen: 0, sessionId: 0n, password: new Uint8Array(16) }
     this.#frame()
-      .put(connectRequest, { ...fresh, timeoutMs, readOnly: false })
+      .put(connectRequest, { ...newSession, timeoutMs, readOnly: false })
       .endFrame()
   }
 
@@ -119,7 +120,7 @@ export class ZooKeeperClient {
       if (this.#calls.length >= maxCalls)
         throw refusal('overloaded', `${maxCalls} calls are already waiting for ZooKeeper`)
       const { opcode, request, reply } = operations[name]
-      this.#xid = (this.#xid % 0x7fff_ffff) + 1
+      this.#xid = (this.#xid % maxXid) + 1
       const xid = name === 'auth' || name === 'ping' ? specialXids[name as 'auth' | 'ping'] : this.#xid
       this.#frame()
         .put(requestHeader, { xid, opcode })

@@ -38,6 +38,7 @@ export async function startZooKeeperEndpoint(
   }
 }
 
+/** Holds the connections of one node, and passes each change of the store on to their sessions and watches. */
 class ZooKeeperEndpoint implements EndpointServer, EndpointParts {
   readonly endpointHost: EndpointHost
   readonly znodes: Znodes
@@ -45,10 +46,10 @@ class ZooKeeperEndpoint implements EndpointServer, EndpointParts {
   readonly sessions: Sessions
   readonly watches = new WatchTable()
   readonly traffic = new Traffic()
-  readonly strangers = new TokenBucket({ tokensMax: 10_000, tokensPerMs: 0.1 })
+  readonly anonymousSessions = new TokenBucket({ tokensMax: 10_000, tokensPerMs: 0.1 })
   readonly connections = new Set<Connection>()
   isReadOnly = false
-  readonly #stopReviews: () => void
+  readonly #stopAccessListener: () => void
   #listener: EndpointListener | undefined
   #timer: Timer | undefined
   #leaderSeenMs: number
@@ -63,7 +64,7 @@ class ZooKeeperEndpoint implements EndpointServer, EndpointParts {
       missed: (cause) => this.#missed(cause),
     })
     this.sessions = new Sessions(endpointHost, this.feed)
-    this.#stopReviews = endpointHost.node.access.onChange(() => {
+    this.#stopAccessListener = endpointHost.node.access.onChange(() => {
       for (const each of this.connections) if (each.conversation?.caller.isOutdated === true) each.end()
     })
   }
@@ -83,7 +84,7 @@ class ZooKeeperEndpoint implements EndpointServer, EndpointParts {
 
   async close(): Promise<void> {
     this.#timer?.cancel()
-    this.#stopReviews()
+    this.#stopAccessListener()
     for (const connection of this.connections) connection.end()
     this.sessions.close()
     this.feed.close()
@@ -100,7 +101,8 @@ class ZooKeeperEndpoint implements EndpointServer, EndpointParts {
   #check(): void {
     const { world, node } = this.endpointHost
     const nowMs = world.clock.monotonicMs()
-    if (node.copies.size > 0 && node.host.group.leader !== 0) this.#leaderSeenMs = nowMs
+    const knowsLeader = node.copies.size > 0 && node.host.group.leader !== 0
+    if (knowsLeader) this.#leaderSeenMs = nowMs
     this.isReadOnly = nowMs - this.#leaderSeenMs > maxLeaderlessMs
     for (const connection of this.connections) connection.check(nowMs)
     this.#timer = world.timers.after(checkEveryMs, () => this.#check())

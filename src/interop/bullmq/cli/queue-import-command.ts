@@ -39,11 +39,9 @@ function formatReport({ moved, left }: QueueImportReport, isDryRun: boolean): st
     'waiting for a flow or a scheduler': left.tied,
     'too large, or with an id that is too long': left.unfit,
   }).flatMap(([what, count]) => (count === 0 ? [] : [`${count} ${what}`]))
-  return textLines([
-    `${isDryRun ? 'would move' : 'moved'} ${total} jobs: ${kinds}`,
-    ...(leftBehind.length === 0 ? [] : [`still in BullMQ: ${leftBehind.join(', ')}`]),
-    ...(left.schedulers === 0
-      ? []
-      : [`${left.schedulers} schedulers: recreate them with upsertJobScheduler()`]),
-  ])
+  const lines = [`${isDryRun ? 'would move' : 'moved'} ${total} jobs: ${kinds}`]
+  if (leftBehind.length > 0) lines.push(`still in BullMQ: ${leftBehind.join(', ')}`)
+  if (left.schedulers > 0)
+    lines.push(`${left.schedulers} schedulers: recreate them with upsertJobScheduler()`)
+  return textLines(lines)
 }

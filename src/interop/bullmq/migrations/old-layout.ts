@@ -1,11 +1,8 @@
-/**
- * Converts what release 0.1 stored. Every step is atomic.
- *
- *     ended/ID, order/TIME/ID   become a completed job
- *     parents/ID                becomes a blocked job, and `waits/ID` until it starts
- *     pending/PARENT/CHILD      stays until the child ends
- *     a repeat of the queue     becomes a scheduler
- */
+// Converts the BullMQ data that release 0.1 stored. Every step is atomic.
+// - `ended/ID` and `order/TIME/ID` become a completed job;
+// - `parents/ID` becomes a blocked job, and `waits/ID` until it starts;
+// - `pending/PARENT/CHILD` stays until the child ends;
+// - a repeat of the native queue becomes a scheduler.
 import { type KeySpan, textFromBytes } from '../../../core/base/bytes.ts'
 import { readKeys, writtenAt } from '../../../core/block/key-operations.ts'
 import { keysIn } from '../../../core/block/range-pages.ts'
@@ -49,13 +46,14 @@ export async function sweepOldLayout(data: QueueData): Promise<void> {
       const parent = await edit.job({ queue: data.name, id: lastName(key) })
       if (parent?.state !== 'blocked') return edit.write(key, undefined)
       const dead = (await childrenOf(edit, parent)).filter(({ state }) => state === 'dead')
+      // Apply the failure policy of the first child for which it changes anything.
       for (const child of dead) if (edit.isEmpty) await childFailed(edit, child)
       await releaseIfReady(edit, parent)
     })
   await removeBareResults(data)
 }
 
-/** Jobs that had removed themselves left a native result, which would count as a completed job. */
+// Removes, once, the bare native results that self-removing jobs have left, since they would count as completed jobs.
 async function removeBareResults(data: QueueData): Promise<void> {
   const { link, keys, editor } = data
   const markers = [`${link.keys.prefix}upgraded`, keys.of('converted')]
@@ -79,8 +77,10 @@ async function convertAll(data: QueueData, range: KeySpan, convert: Convert): Pr
       }
       return []
     })
-  for await (const { key } of keysIn(link.store, { ...range, keysOnly: true }))
-    if (page.push(key) >= link.maxAtomicJobs) await convertPage()
+  for await (const { key } of keysIn(link.store, { ...range, keysOnly: true })) {
+    page.push(key)
+    if (page.length >= link.maxAtomicJobs) await convertPage()
+  }
   if (page.length > 0) await convertPage()
 }
 

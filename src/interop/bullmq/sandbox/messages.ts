@@ -35,14 +35,14 @@ export class Calls {
 
   async ask(method: string, ...args: unknown[]): Promise<unknown> {
     const answer = createDeferred<unknown>()
-    // In a plain list, JSON would turn `undefined` into `null`.
     this.#lastId += 1
+    // Each argument is wrapped, because in a plain list JSON would turn `undefined` into `null`.
     this.#send({ id: this.#lastId, method, args: args.map((value) => ({ value })) })
     this.#open.set(this.#lastId, answer)
     return await answer.promise
   }
 
-  /** Ignores the messages that the user's code sends on the same channel. */
+  /** Serves a call, or settles the one that a reply answers. It ignores messages that the user's code has sent. */
   async receive(envelope: unknown): Promise<void> {
     const { althing } = Object(envelope) as { althing?: unknown }
     if (typeof althing !== 'string') return
@@ -53,7 +53,7 @@ export class Calls {
       try {
         return this.#send({ id, value: await this.#serve(message.method, args) })
       } catch (thrown) {
-        return this.#send({ id, error: portable(thrown) })
+        return this.#send({ id, error: errorFields(thrown) })
       }
     }
     if (message.error === undefined) this.#open.get(id)?.resolve(message.value)
@@ -72,7 +72,7 @@ export class Calls {
 }
 
 /** Returns an error's fields as plain data, which can be sent. */
-export function portable(thrown: unknown): object {
+export function errorFields(thrown: unknown): object {
   const error =
     (Object(thrown) as Error).message === undefined ? new Error(String(thrown)) : (thrown as Error)
   const seen = new Set<unknown>([error])

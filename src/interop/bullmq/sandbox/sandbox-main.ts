@@ -1,7 +1,7 @@
 // The entry point of a sandbox: the process or thread that runs a user's processor file, one job at a time.
 import { parentPort } from 'node:worker_threads'
 import type { Any } from '../any.ts'
-import { Calls, jobMethods, portable } from './messages.ts'
+import { Calls, jobMethods, errorFields } from './messages.ts'
 
 let processor: (job: object, token: string, signal: AbortSignal) => unknown
 let cancelling = new AbortController()
@@ -34,7 +34,7 @@ const calls = new Calls(
 
 const channel: { on(event: 'message', hear: (envelope: unknown) => void): unknown } = parentPort ?? process
 channel.on('message', (envelope) => void calls.receive(envelope))
-process.on('uncaughtException', (error) => void calls.ask('crashed', portable(error)))
+process.on('uncaughtException', (error) => void calls.ask('crashed', errorFields(error)))
 process.on('disconnect', () => process.exit())
 // A signal to the process group must leave the worker time to finish its jobs.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => {})

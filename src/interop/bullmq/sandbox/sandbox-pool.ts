@@ -48,6 +48,7 @@ export class SandboxPool {
   }
 }
 
+/** One child process or thread. `job` is the job that it is running, and whose methods it may call. */
 class Sandbox {
   job: Job | undefined
   hasEnded = false
@@ -91,9 +92,9 @@ class Sandbox {
 
   #serve(method: string, [subject, ...args]: unknown[]): unknown {
     if (method === 'crashed') return this.end(Object.assign(new Error(), subject))
-    // A late call must not change the next job.
-    if (this.job === undefined || this.job.id !== subject || !jobMethods.some((name) => name === method))
-      return undefined
+    // Otherwise `subject` is the job's id. A late call must not change the next job.
+    if (this.job === undefined || this.job.id !== subject) return undefined
+    if (!jobMethods.some((name) => name === method)) return undefined
     return Reflect.apply(Reflect.get(this.job, method) as () => unknown, this.job, args)
   }
 }
@@ -106,20 +107,14 @@ function start({ useWorkerThreads, workerForkOptions, workerThreadsOptions }: Sa
   const main = new URL('./sandbox-main.js', import.meta.url)
   if (useWorkerThreads === true) {
     const thread = new (process.getBuiltinModule('node:worker_threads').Worker)(main, workerThreadsOptions)
-    return {
-      events: thread,
-      post: (envelope) => thread.postMessage(envelope, []),
-      kill: () => thread.terminate(),
-    }
+    const post = (envelope: object) => thread.postMessage(envelope, [])
+    return { events: thread, post, kill: () => thread.terminate() }
   }
   const child = process
     .getBuiltinModule('node:child_process')
     .fork(main, [], { stdio: 'pipe', ...workerForkOptions })
   for (const name of ['stdout', 'stderr'] as const)
     child[name]?.on('data', (chunk: Buffer) => process[name].write(chunk))
-  return {
-    events: child,
-    post: (envelope) => child.send(envelope, () => {}),
-    kill: () => child.kill('SIGKILL'),
-  }
+  const post = (envelope: object) => child.send(envelope, () => {})
+  return { events: child, post, kill: () => child.kill('SIGKILL') }
 }

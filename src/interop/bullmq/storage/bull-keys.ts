@@ -5,21 +5,17 @@ type Kind =
   | ('results' | 'children' | 'logs' | 'duplicates' | 'schedulers' | 'metrics' | 'limits' | 'imported')
   | ('ended' | 'order' | 'parents' | 'pending' | 'waits' | 'converted')
 
-/**
- * The store keys that the BullMQ layer keeps for a queue, beside its jobs:
- *
- *     results/PARENT/CHILD           what a child returned
- *     children/PARENT/OUTCOME/CHILD  why it failed: `ignored` or `failed`
- *     children/PARENT/list/N         children that do not fit the parent's note
- *     logs/ID/ROW
- *     duplicates/ID                  the job that has this deduplication id
- *     schedulers/ID
- *     metrics/STATE/PART
- *     limits/
- *     imported/QUEUE/ID              it came from this queue of BullMQ, where it may still be
- *
- * `migrations/old-layout.ts` describes the other kinds.
- */
+// The store keys that the BullMQ layer keeps for a queue, beside its jobs. `migrations/old-layout.ts` has the others.
+//
+//     results/PARENT/CHILD           what a child returned
+//     children/PARENT/OUTCOME/CHILD  why it failed: `ignored` or `failed`
+//     children/PARENT/list/N         children that do not fit the parent's note
+//     logs/ID/ROW
+//     duplicates/ID                  the job that has this deduplication id
+//     schedulers/ID
+//     metrics/STATE/PART
+//     limits/
+//     imported/QUEUE/ID              it came from this queue of BullMQ, where it may still be
 export class BullKeys {
   readonly #prefix: ByteString
 

@@ -1,3 +1,7 @@
+// An `Edit` is an optimistic transaction over jobs of any queues and keys of the store. It reads its own writes. It
+// commits as one atomic step, unless a job that it changes or a key that it has read was changed meanwhile. An
+// `Entry` is one decoded job: `stored` is the job as it was read, absent for a new one, and `change` is its pending
+// change.
 import type { KeySpan } from '../../../core/base/bytes.ts'
 import { grouped } from '../../../core/base/grouped.ts'
 import { deleteKey, putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
@@ -13,10 +17,6 @@ import type { JobPlace } from './job-place.ts'
 
 const maxJobsPerRead = 500
 
-/**
- * An optimistic transaction over jobs of any queues and keys of the store. It reads its own writes. It commits as one
- * atomic step, unless a job that it changes or a key that it has read was changed meanwhile.
- */
 export class Edit {
   readonly link: QueueLink
   readonly nowMs: number
@@ -58,11 +58,11 @@ export class Edit {
 
   /** Reads many jobs in few calls. */
   async load(places: readonly JobPlace[]): Promise<void> {
-    const unknown = places.filter((place) => !this.#known.has(nameOf(place)))
-    for (const place of unknown) this.#known.set(nameOf(place), undefined)
-    for (const [queue, all] of byQueue(unknown))
-      for (let at = 0; at < all.length; at += maxJobsPerRead) {
-        const ids = all.slice(at, at + maxJobsPerRead).map(({ id }) => keySegment('jobId', id))
+    const unloaded = places.filter((place) => !this.#known.has(nameOf(place)))
+    for (const place of unloaded) this.#known.set(nameOf(place), undefined)
+    for (const [queue, queuePlaces] of byQueue(unloaded))
+      for (let at = 0; at < queuePlaces.length; at += maxJobsPerRead) {
+        const ids = queuePlaces.slice(at, at + maxJobsPerRead).map(({ id }) => keySegment('jobId', id))
         for (const stored of await this.link.jobs.get(keySegment('queue', queue), ids))
           if (stored !== undefined) this.include(Entry.of(queue, stored))
       }
@@ -109,13 +109,14 @@ export class Edit {
   }
 
   /** Stages a BullMQ event to publish with the commit. */
-  tell(queue: string, ...event: BullEvent): void {
+  emit(queue: string, ...event: BullEvent): void {
     this.command({ queue: keySegment('queue', queue), type: 'emit', event: eventText([event]) })
   }
 
   /** Commits the edit. Returns false, and changes nothing, after a conflicting write. */
   async commit(): Promise<boolean> {
     if (this.isEmpty) return true
+    // A job that was added and removed again needs no write.
     const changed = this.#entries.filter(
       ({ change, stored, state }) => change && (stored || state !== 'removed'),
     )
@@ -130,9 +131,10 @@ export class Edit {
     }
     if (changed.length > this.link.jobs.atomicJobsMax) throw tooLarge(`it has ${changed.length} jobs`)
     // One command per queue changes the stored jobs, and then one per queue adds the new jobs.
-    const groups = [true, false].flatMap((isStored) => [
-      ...byQueue(changed.filter(({ stored }) => (stored !== undefined) === isStored)),
-    ])
+    const groups = [
+      ...byQueue(changed.filter(({ stored }) => stored)),
+      ...byQueue(changed.filter(({ stored }) => !stored)),
+    ]
     const commands = [...groups.map(commandOf), ...this.#commands]
     const txn = changed.length + this.#writes.size === 0 ? undefined : this.#txn()
     if (commands.length === 0) return txn === undefined || (await this.link.store.txn(txn)).succeeded
@@ -145,6 +147,7 @@ export class Edit {
   /** Notifies the native jobs that wait for this one with `after`. */
   #notifyDependents({ queue, id, note, state, hasEnded, change }: Entry): void {
     if (note.dependents === undefined || !(hasEnded || state === 'removed')) return
+    // Only a completion sets `event`, so this also holds for a job that completes and is removed at once.
     const isCompleted = state !== 'dead' && change?.event !== undefined
     const writes = endNotice(new QueueKeys(queue), keySegment('jobId', id), note.dependents, isCompleted)
     for (const write of writes) this.apply(write)

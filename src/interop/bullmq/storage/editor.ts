@@ -63,7 +63,7 @@ export class Editor {
     } catch (error) {
       if (!isAlthingError(error, 'too-large') || items.length < 2) throw error
     }
-    const half = items.length >> 1
+    const half = Math.floor(items.length / 2)
     const first = await this.runAll(items.slice(0, half), work, options)
     return first.concat(await this.runAll(items.slice(half), work, options))
   }
@@ -71,6 +71,7 @@ export class Editor {
   async #drainLane(lane: string, waiting: Caller[]): Promise<void> {
     this.#lanes.set(lane, waiting)
     while (waiting.length > 0) {
+      // Take the callers up to the first that edits a job a second time.
       const ids = waiting.slice(0, this.#link.maxAtomicJobs).map(({ options }) => options.id)
       const repeated = ids.findIndex((id, i) => id !== undefined && ids.indexOf(id) < i)
       await this.#commitWithRetries(waiting.splice(0, repeated < 0 ? ids.length : repeated))
@@ -94,11 +95,12 @@ export class Editor {
     }
   }
 
-  async #attempt(callers: readonly Caller[], trustsClaims: boolean): Promise<boolean> {
+  /** Returns false after a conflict. A first try starts from the claims' cached jobs, and later ones read the jobs. */
+  async #attempt(callers: readonly Caller[], isFirstTry: boolean): Promise<boolean> {
     const edit = new Edit(this.#link)
     const claims: Claim[] = []
     for (const { options } of callers) if (options.claim?.isOver === false) claims.push(options.claim)
-    const mayBeStale = trustsClaims && claims.length > 0
+    const mayBeStale = isFirstTry && claims.length > 0
     // Only a commit proves that a cached job is up to date, so each is included even if nothing changes it.
     if (mayBeStale) for (const { job } of claims) edit.include(Entry.of(this.#link.keys.name, job)).set()
     const results: unknown[] = []

@@ -150,6 +150,11 @@ export class Entry implements JobPlace {
     return 0 - (this.change?.priority ?? this.stored?.priority ?? 0)
   }
 
+  /** Where a job goes that should start soon. As in BullMQ, a prioritized job never jumps ahead. */
+  get earliestPlace(): 'front' | 'back' {
+    return this.priority === 0 ? 'front' : 'back'
+  }
+
   get attempts(): number {
     return this.change?.attempts ?? this.stored?.attempts ?? 0
   }
@@ -185,21 +190,21 @@ export class Entry implements JobPlace {
   }
 
   /** Stages a BullMQ event to publish with the commit. */
-  tell(...event: BullEvent): this {
+  emit(...event: BullEvent): this {
     this.#events.push(event)
     return this.set()
   }
 
-  /** Moves the job to the waiting state, at the front of the queue if `isFirst` is true. */
-  toWaiting(isFirst = this.bull.opts.lifo === true && this.priority === 0): this {
-    this.tell('waiting', this.stored === undefined ? {} : { prev: this.bullState })
-    return this.set({ state: 'waiting', place: isFirst ? 'front' : 'back' })
+  /** Moves the job to the waiting state. By default, it goes to the back unless it has the option `lifo`. */
+  toWaiting(place: 'front' | 'back' = this.bull.opts.lifo === true ? this.earliestPlace : 'back'): this {
+    this.emit('waiting', this.stored === undefined ? {} : { prev: this.bullState })
+    return this.set({ state: 'waiting', place })
   }
 
   /** Delays the job by `delayMs`, or, if that is omitted, until `dueMs` on the engine's clock. */
   toDelayed(dueMs: number, delayMs?: number): this {
     if (this.stored !== undefined) this.note.delay = delayMs ?? 0
-    this.tell('delayed', { delay: dueMs })
+    this.emit('delayed', { delay: dueMs })
     this.set(delayMs === undefined ? { atMs: Math.ceil(dueMs) } : { delayMs: Math.ceil(delayMs) })
     return this.set({ state: 'delayed', place: 'back-when-due' })
   }
@@ -226,6 +231,7 @@ export class Entry implements JobPlace {
   }
 }
 
+/** The attempts that are assumed for a job that was added through the native API without that option. */
 const nativeAttempts = 3
 
 export const bullStates = {

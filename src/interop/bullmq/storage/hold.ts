@@ -30,6 +30,7 @@ export class Hold {
     this.claim = claim
   }
 
+  /** Call this just before the job's outcome is sent. It frees the job's slot. */
   readonly beforeEnd = (): void => {
     if (this.hasReturned) this.#owner.free(this.claim)
   }
@@ -61,12 +62,14 @@ export class Hold {
   }
 }
 
+export const anyToken = '0'
+
 export function tokenOf({ worker, delivery }: StoredJob): string {
   return `${worker}:${delivery}`
 }
 
 // Returns an error if the caller may not end this job. A job object from a worker is bound to its delivery. Any other
-// caller needs the delivery's token, or `0`.
+// caller needs the delivery's token, the one given to `getNextJob` (`note.lock`), or `anyToken`.
 export function lockError(
   { id, stored, state, note }: Entry,
   call: string,
@@ -74,11 +77,9 @@ export function lockError(
   ownHold?: Hold,
 ): Error | undefined {
   if (state !== 'active' || stored === undefined)
-    return token === '0' ? jobErrors.notIn('active', id, call) : jobErrors.notHeld(id, call)
-  const tokens = [tokenOf(stored), note.lock?.[0] === stored.delivery ? note.lock[1] : undefined]
-  const isHolder =
-    ownHold === undefined
-      ? token === '0' || tokens.includes(token)
-      : isSameDelivery(ownHold.claim.job, stored)
+    return token === anyToken ? jobErrors.notIn('active', id, call) : jobErrors.notHeld(id, call)
+  const manualToken = note.lock?.[0] === stored.delivery ? note.lock[1] : undefined
+  const hasToken = (): boolean => token === anyToken || token === tokenOf(stored) || token === manualToken
+  const isHolder = ownHold === undefined ? hasToken() : isSameDelivery(ownHold.claim.job, stored)
   return isHolder ? undefined : jobErrors.heldByAnother(id, call)
 }

@@ -16,6 +16,7 @@ export async function addJobs(
   const [first] = jobs
   if (first === undefined) return []
   const lane = sharedLane(first.opts)
+  // The fast path needs no read. If the id is taken, the edit below handles that.
   if (jobs.length === 1 && lane === undefined) {
     const id = await data.link.batcher.add(newEntry(first, nowMs).asAddition())
     if (id !== undefined) return [first.id || id]
@@ -35,6 +36,7 @@ export function sharedLane({ parent, deduplication }: NewJob['opts']): string | 
   return deduplication ? `duplicates ${deduplication.id}` : undefined
 }
 
+/** Adds one job, unless its id or deduplication id is taken. A finished job that is only a bare result is replaced. */
 async function add(edit: Edit, job: NewJob, nowMs: number): Promise<JobPlace> {
   const { parent: parentOption, deduplication } = job.opts
   const parent = parentOption
@@ -45,7 +47,7 @@ async function add(edit: Edit, job: NewJob, nowMs: number): Promise<JobPlace> {
   const existing = job.id === '' ? undefined : await edit.job(job)
   if (existing?.isBare === false) {
     if (parent !== undefined) await adoptExisting(edit, parent, existing)
-    edit.tell(job.queue, 'duplicated', { jobId: job.id })
+    edit.emit(job.queue, 'duplicated', { jobId: job.id })
     return existing
   }
   const owner = deduplication ? await deduplicate(edit, job, deduplication) : undefined
@@ -57,6 +59,7 @@ async function add(edit: Edit, job: NewJob, nowMs: number): Promise<JobPlace> {
   return entry
 }
 
+/** Makes an existing job a child of `parent`. `expected` counts the children that its flow is yet to add. */
 async function adoptExisting(edit: Edit, parent: Entry, child: Entry): Promise<void> {
   const currentParent = await parentOf(edit, child)
   if (currentParent === parent) return

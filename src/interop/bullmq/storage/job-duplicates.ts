@@ -1,4 +1,5 @@
-// BullMQ's `deduplication` option. A store key names the job that owns each deduplication id.
+// BullMQ's `deduplication` option. A store key names the job that owns each deduplication id. A duplicate is dropped,
+// replaces the owner's delayed job (`replace`), or is kept to follow the owner's active job (`keepLastIfActive`).
 import { fateOf, holdsId, type IdOwner } from '../../../blocks/queues/job-duplicates.ts'
 import type { DeduplicationOptions } from '../job-options.ts'
 import { BullKeys } from './bull-keys.ts'
@@ -39,13 +40,14 @@ export async function deduplicate(
     return undefined
   }
   const emitDeduplicated = (jobId: string, deduplicatedJobId: string): void =>
-    edit.tell(queue, 'deduplicated', { jobId, deduplicationId: id, deduplicatedJobId })
+    edit.emit(queue, 'deduplicated', { jobId, deduplicationId: id, deduplicatedJobId })
   if (earlier && fate === 'replace') {
-    erase(edit, earlier.tell('removed', { prev: 'delayed' }))
+    erase(edit, earlier.emit('removed', { prev: 'delayed' }))
     edit.write(key, { job: job.id, untilMs: extend || untilMs === undefined ? untilMs : owner.untilMs })
     emitDeduplicated(job.id, owner.job)
     return undefined
   }
+  // `set()` makes the commit fail if the active job ends meanwhile.
   if (earlier && fate === 'follow') edit.write(key, { job: earlier.set().id, next: job })
   else if (replace) return owner.job
   else if (extend && ttl > 0) edit.write(key, { ...owner, untilMs })

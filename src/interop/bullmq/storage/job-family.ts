@@ -1,5 +1,6 @@
-// The parents and children of BullMQ's flows. A parent's note counts its pending children. To settle a child is to
-// record its outcome with the parent, which happens in the commit that ends the child.
+// The parents and children of BullMQ's flows. A parent's note (its changing record) has a `Family`, which counts its
+// pending children. To settle a child is to record its outcome with the parent, in the commit that ends the child.
+// `entry.set()` makes a commit depend on that job. A reference without a `family` is of the older layout.
 import type { KeySpan } from '../../../core/base/bytes.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
@@ -75,7 +76,7 @@ export async function childFailed(edit: Edit, child: Entry): Promise<void> {
     const parent = await settle(edit, child, 'failed')
     if (parent === undefined || parent.hasEnded) return
     parent.note.deferredFailure = `child ${jobKey(child)} failed`
-    if (parent.state === 'blocked' || parent.state === 'delayed') parent.toWaiting(parent.priority === 0)
+    if (parent.state === 'blocked' || parent.state === 'delayed') parent.toWaiting(parent.earliestPlace)
   } else if (opts.continueParentOnFailure) {
     const parent = await settle(edit, child, 'ignored')
     if (parent?.state === 'blocked') release(edit, parent)
@@ -101,17 +102,18 @@ export async function awaitAgain(edit: Edit, parent: Entry, child: Entry): Promi
   const key = outcomeKey(parent, 'processed', child)
   if ((await edit.read(key)) === undefined) return
   edit.write(key, undefined)
-  parent.set({ state: 'blocked' }).tell('waiting-children')
+  parent.set({ state: 'blocked' }).emit('waiting-children')
 }
 
 export async function releaseIfReady(edit: Edit, parent: Entry): Promise<void> {
   if (parent.state === 'blocked' && (await pendingCount(edit, parent)) === 0) release(edit, parent)
 }
 
+/** Unblocks a parent. Its own delay starts now, unless it has run before. */
 function release({ nowMs }: Edit, parent: Entry): void {
   if (parent.delay > 0 && parent.note.processedOn === undefined)
     parent.toDelayed(nowMs + parent.delay, parent.delay)
-  else parent.toWaiting(parent.priority === 0)
+  else parent.toWaiting(parent.earliestPlace)
 }
 
 export async function pendingCount(edit: Edit, parent: Entry): Promise<number> {
@@ -136,13 +138,9 @@ export async function childrenOf(edit: Edit, parent: Entry): Promise<readonly En
 }
 
 /** Returns the children's results or failure messages, by job key. */
-export async function outcomesOf(
-  { link }: Edit,
-  parent: JobPlace,
-  outcome: KeptOutcome,
-): Promise<[string, unknown][]> {
+export async function outcomesOf({ link }: Edit, parent: JobPlace, outcome: KeptOutcome) {
   const { kvs } = await readWholeRange(link.store, outcomeRange(parent, outcome))
-  return kvs.map(({ key, value }) => [lastName(key), jsonIn(value)])
+  return kvs.map(({ key, value }): [string, unknown] => [lastName(key), jsonIn(value)])
 }
 
 export function outcomeRange({ queue, id }: JobPlace, outcome: KeptOutcome): KeySpan {

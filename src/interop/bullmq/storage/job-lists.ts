@@ -1,4 +1,4 @@
-// Counts, lists and edits a queue's jobs by BullMQ's states.
+// Counts, lists and edits a queue's jobs by BullMQ's states. The job store keeps BullMQ's priorities negated.
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { JobQuery, QueueStatus } from '../../../core/contracts/job-store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
@@ -53,6 +53,7 @@ export async function listJobs(
   const selection = selectionOf(type)
   wholeNumber('start', start, -Number.MAX_SAFE_INTEGER, Infinity)
   wholeNumber('end', end, -Number.MAX_SAFE_INTEGER, Infinity)
+  // Only positions that count from the back need the total.
   const count = start < 0 || end < -1 ? countOf(await link.status(), type) : Infinity
   const offset = start < 0 ? Math.max(0, count + start) : start
   const wanted = (end < 0 ? count + end : end) + 1 - offset

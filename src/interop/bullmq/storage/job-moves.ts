@@ -1,4 +1,5 @@
-// BullMQ's state changes: how a job leaves the state `active`, and how a finished job is retried.
+// BullMQ's state changes: how a job leaves the state `active`, and how a finished job is retried. Each stages its
+// writes in an `Edit`, a transaction in which an `Entry` is the decoded job. Its `note` has the changing details.
 import { resultInNote } from '../../../blocks/queues/job-end.ts'
 import { type JobFailure, valueIn } from '../../../blocks/queues/job-record.ts'
 import { jobErrors } from '../errors.ts'
@@ -43,6 +44,7 @@ export async function complete(edit: Edit, entry: Entry, result: string, isKept:
   if (!isKept) erase(edit, entry)
 }
 
+/** Fails an attempt. Without a retry, the job fails for good, and is removed unless `isKept`. */
 export async function fail(
   edit: Edit,
   entry: Entry,
@@ -54,9 +56,9 @@ export async function fail(
   if (delayMs > 0) return void entry.toDelayed(edit.nowMs + delayMs, delayMs)
   if (delayMs === 0) return void entry.toWaiting()
   note.deferredFailure = undefined
-  entry.set({ state: 'dead' }).tell('failed', { failedReason: failure.message, prev: 'active' })
+  entry.set({ state: 'dead' }).emit('failed', { failedReason: failure.message, prev: 'active' })
   if (attempts >= (bull.opts.attempts ?? 0))
-    entry.tell('retries-exhausted', { attemptsMade: String(attempts) })
+    entry.emit('retries-exhausted', { attemptsMade: String(attempts) })
   await childFailed(edit, entry)
   if (bull.opts.deduplication) await passOnId(edit, entry, bull.opts.deduplication.id)
   if (isKept) return
@@ -79,7 +81,7 @@ export async function awaitChildren(edit: Edit, entry: Entry, only?: JobPlace): 
     const child = await edit.job(only)
     if (child === undefined || child.note.outcome || (await parentOf(edit, child)) !== entry) return false
   }
-  refund(entry).set({ state: 'blocked', place: 'back' }).tell('waiting-children', { prev: 'active' })
+  refund(entry).set({ state: 'blocked', place: 'back' }).emit('waiting-children', { prev: 'active' })
   return true
 }
 
@@ -90,7 +92,7 @@ export async function stall(edit: Edit, entry: Entry, maxStalls: number): Promis
     bull.scheduler !== undefined && (await edit.read(entry.keys.of('schedulers', bull.scheduler)))
   note.stalls = (note.stalls ?? 0) + 1
   if (note.stalls > maxStalls && !isScheduled) note.deferredFailure = 'job stalled more than allowable limit'
-  refund(entry).toWaiting(true).tell('stalled')
+  refund(entry).toWaiting('front').emit('stalled')
 }
 
 export async function retry(edit: Edit, entry: Entry, options: RetryOpts = {}): Promise<void> {

@@ -15,20 +15,20 @@ import type { QueueData } from './queue-data.ts'
 /** Removes a job, and optionally its descendants. Returns false if any of them is active. */
 export async function removeJob(data: QueueData, id: string, withChildren: boolean): Promise<boolean> {
   refuseOwn('queue', data.name, 'remove a job of')
-  const view = new Edit(data.link)
-  const root = await view.job({ queue: data.name, id })
+  const snapshot = new Edit(data.link)
+  const root = await snapshot.job({ queue: data.name, id })
   if (root === undefined) return true
-  if (await isNextOfScheduler(view, root)) throw jobErrors.scheduled(id)
-  const tree = withChildren ? await treeOf(view, root, () => true) : [root]
+  if (await isNextOfScheduler(snapshot, root)) throw jobErrors.scheduled(id)
+  const tree = withChildren ? await treeOf(snapshot, root, () => true) : [root]
   if (tree.some(({ state }) => state === 'active')) return false
   return (await removeAll(data, tree))[0] === true
 }
 
 export async function removeUnprocessedChildren(data: QueueData, id: string): Promise<void> {
-  const view = new Edit(data.link)
-  const root = await view.job({ queue: data.name, id })
+  const snapshot = new Edit(data.link)
+  const root = await snapshot.job({ queue: data.name, id })
   const hasNotBegun = ({ state, hasEnded }: Entry): boolean => state !== 'active' && !hasEnded
-  if (root !== undefined) await removeAll(data, (await treeOf(view, root, hasNotBegun)).slice(1))
+  if (root !== undefined) await removeAll(data, (await treeOf(snapshot, root, hasNotBegun)).slice(1))
 }
 
 /** Removes a job without an event. A parent in the same queue is removed with its last child. */
@@ -53,13 +53,13 @@ export async function obliterate(data: QueueData): Promise<void> {
 
 /** Lists a job and its descendants. Parents come first, so that removing their children does not start them. */
 async function treeOf(
-  view: Edit,
+  snapshot: Edit,
   root: Entry,
   includes: (child: Entry) => boolean,
 ): Promise<readonly Entry[]> {
   const tree = new Set([root])
   for (const entry of tree)
-    for (const child of await childrenOf(view, entry)) if (includes(child)) tree.add(child)
+    for (const child of await childrenOf(snapshot, entry)) if (includes(child)) tree.add(child)
   return [...tree]
 }
 
@@ -73,13 +73,14 @@ function removeAll({ editor }: QueueData, places: readonly Entry[]): Promise<boo
       areGone.push(entry?.state !== 'active')
       if (entry === undefined || entry.state === 'active') continue
       const prev = entry.bullState === 'waiting' ? 'wait' : entry.bullState
-      const parent = await detach(edit, entry.tell('removed', { prev }))
+      const parent = await detach(edit, entry.emit('removed', { prev }))
       if (parent !== undefined) await releaseIfReady(edit, parent)
     }
     return areGone
   })
 }
 
+/** Removes a job, and frees its deduplication id. Returns its parent, if that was waiting for it. */
 async function detach(edit: Edit, entry: Entry): Promise<Entry | undefined> {
   const { deduplication } = entry.bull.opts
   if (deduplication) await freeId(edit, entry.queue, deduplication.id, entry.id)

@@ -1,4 +1,5 @@
-// BullMQ's job schedulers. A scheduler has one job in the queue, and the worker that starts it adds the next one.
+// BullMQ's job schedulers. A scheduler has one job in the queue, with the id `repeat:ID:TIME`, and the worker that
+// starts it adds the next one. The functions stage their writes in an `Edit`, a transaction on jobs and keys.
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
@@ -40,7 +41,7 @@ export interface Scheduler extends NewJob {
 }
 
 const keyOf = ({ queue, id }: JobPlace): string => new BullKeys(queue).of('schedulers', id)
-const placeAt = ({ queue, id }: JobPlace, ms: number): JobPlace => ({ queue, id: `repeat:${id}:${ms}` })
+const jobAt = ({ queue, id }: JobPlace, ms: number): JobPlace => ({ queue, id: `repeat:${id}:${ms}` })
 
 /** Replaces the scheduler and its job, unless that has started. Returns the next job. */
 export async function upsertScheduler(
@@ -52,16 +53,19 @@ export async function upsertScheduler(
   const before = await edit.read<Scheduler>(keyOf(template))
   const defaultTz = before?.defaultTz
   const repeat = defaultTz && given.pattern && !given.tz ? { ...given, tz: defaultTz } : given
-  const job = before && (await edit.job(placeAt(before, before.nextMs)))
+  const job = before && (await edit.job(jobAt(before, before.nextMs)))
   const unstarted = job?.state === 'waiting' || job?.state === 'delayed' ? job : undefined
-  const lastMs = repeat.every && before?.repeat.every === repeat.every ? before.nextMs : undefined
+  const keptIntervalMs = repeat.every && before?.repeat.every === repeat.every ? before.nextMs : undefined
   const draft = { ...template, repeat, defaultTz, iterations: before?.iterations ?? 1 }
   // An unchanged interval keeps its time, however often processes restart.
   const nextMs =
-    unstarted && lastMs !== undefined ? lastMs : await freeTime(edit, draft, strategy, lastMs, unstarted)
+    unstarted && keptIntervalMs !== undefined
+      ? keptIntervalMs
+      : await nextFreeTime(edit, draft, strategy, keptIntervalMs, unstarted)
   if (nextMs === undefined) return undefined
   const next = schedule(edit, { ...draft, nextMs })
   if (unstarted?.id === next.id) {
+    // The time is the same, so update the existing job in place.
     unstarted.header = headerOf(next, edit.nowMs)
     unstarted.set({ priority: unstarted.header.priority ?? 0 }).setBody({}, next.data)
     if (unstarted.state === 'waiting' && nextMs > edit.nowMs) unstarted.toDelayed(nextMs)
@@ -80,8 +84,8 @@ export async function advanceScheduler(
   strategy?: RepeatStrategy,
 ): Promise<void> {
   const scheduler = await edit.read<Scheduler>(keyOf(place))
-  if (scheduler === undefined || placeAt(place, scheduler.nextMs).id !== jobId) return
-  const nextMs = await freeTime(edit, scheduler, strategy, scheduler.nextMs)
+  if (scheduler === undefined || jobAt(place, scheduler.nextMs).id !== jobId) return
+  const nextMs = await nextFreeTime(edit, scheduler, strategy, scheduler.nextMs)
   if (nextMs === undefined) return
   const next = schedule(edit, { ...scheduler, nextMs, iterations: scheduler.iterations + 1 })
   edit.include(newEntry(next, edit.nowMs))
@@ -92,14 +96,14 @@ export function schedule(edit: Edit, scheduler: Scheduler): NewJob {
   const { name, data, nextMs } = scheduler
   const repeat = { ...scheduler.repeat, immediately: undefined, count: (scheduler.repeat.count ?? 0) + 1 }
   edit.write(keyOf(scheduler), { ...scheduler, repeat })
-  const place = placeAt(scheduler, nextMs)
+  const place = jobAt(scheduler, nextMs)
   const times = { timestamp: edit.nowMs, delay: Math.max(0, nextMs - edit.nowMs), prevMillis: nextMs }
   const opts = { ...scheduler.opts, ...times, jobId: place.id, repeat }
   return { ...place, name, data, opts, scheduler: scheduler.id }
 }
 
 /** Returns the scheduler's next time that has no job yet, not counting `ownJob`. */
-async function freeTime(
+async function nextFreeTime(
   edit: Edit,
   scheduler: Omit<Scheduler, 'nextMs'>,
   strategy: RepeatStrategy = getNextMillis,
@@ -114,7 +118,7 @@ async function freeTime(
     const ms = every ? nextInterval(every, repeat, edit.nowMs, afterMs) : await strategy(fromMs, repeat, name)
     if (typeof ms !== 'number' || !(ms <= endDate)) return undefined
     afterMs = Math.max(Math.ceil(ms), fromMs, (afterMs ?? -1) + 1)
-    const taken = await edit.job(placeAt(scheduler, afterMs))
+    const taken = await edit.job(jobAt(scheduler, afterMs))
     if (taken === undefined || taken === ownJob) return afterMs
   }
 }
@@ -122,8 +126,8 @@ async function freeTime(
 export async function removeScheduler(edit: Edit, place: JobPlace): Promise<boolean> {
   const scheduler = await edit.read<Scheduler>(keyOf(place))
   if (scheduler === undefined) return false
-  const job = await edit.job(placeAt(place, scheduler.nextMs))
-  if (job?.state === 'delayed') erase(edit, job.tell('removed', { prev: 'delayed' }))
+  const job = await edit.job(jobAt(place, scheduler.nextMs))
+  if (job?.state === 'delayed') erase(edit, job.emit('removed', { prev: 'delayed' }))
   edit.write(keyOf(place), undefined)
   return true
 }
@@ -131,7 +135,7 @@ export async function removeScheduler(edit: Edit, place: JobPlace): Promise<bool
 export async function isNextOfScheduler(edit: Edit, { queue, id, bull, hasEnded }: Entry): Promise<boolean> {
   if (bull.scheduler === undefined || hasEnded) return false
   const scheduler = await edit.read<Scheduler>(keyOf({ queue, id: bull.scheduler }))
-  return scheduler !== undefined && placeAt(scheduler, scheduler.nextMs).id === id
+  return scheduler !== undefined && jobAt(scheduler, scheduler.nextMs).id === id
 }
 
 /** Lists the schedulers, by their next time. */
@@ -144,7 +148,7 @@ export async function listSchedulers({ link, keys }: QueueData): Promise<readonl
 export async function sweepSchedulers(data: QueueData, strategy?: RepeatStrategy): Promise<void> {
   for (const scheduler of await listSchedulers(data)) {
     if (scheduler.nextMs > data.nowMs) return
-    const { id } = placeAt(scheduler, scheduler.nextMs)
+    const { id } = jobAt(scheduler, scheduler.nextMs)
     if ((await data.find(id))?.hasEnded !== false)
       await data.editor.run((edit) => advanceScheduler(edit, scheduler, id, strategy))
   }

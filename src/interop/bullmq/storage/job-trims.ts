@@ -1,3 +1,5 @@
+// Implements `removeOnComplete` and `removeOnFail`: it removes the finished jobs beyond a count or age, with their
+// logs, and updates their parents. Concurrent callers share one pass.
 import type { StoredJob } from '../../../core/contracts/job-store.ts'
 import type { KeepJobs } from '../job-options.ts'
 import type { Edit } from './edit.ts'
@@ -17,13 +19,11 @@ interface Round {
 
 const maxPage = 1_000
 
-// Implements `removeOnComplete` and `removeOnFail`: it removes the finished jobs beyond a count or age, with their
-// logs, and updates their parents. Concurrent callers share one pass.
 export class JobTrims {
   readonly #data: QueueData
   readonly #state: 'completed' | 'dead'
-  #next: Round | undefined
-  #last: Promise<void> = Promise.resolve()
+  #nextRound: Round | undefined
+  #lastRun: Promise<void> = Promise.resolve()
   readonly #pendingTrims = new Map<string, Promise<boolean>>()
 
   constructor(data: QueueData, state: 'completed' | 'dead') {
@@ -31,13 +31,12 @@ export class JobTrims {
     this.#state = state
   }
 
-  /**
-   * Removes old completed jobs in the same commit that completes the next job. Call it just before that
-   * commit is sent. Returns false if {@link keep} must still run to remove further jobs or their keys.
-   */
+  // Removes old completed jobs in the same request that completes the next job. Call it just before that is sent.
+  // Returns false if `keep` must still run: more jobs remain, or some job of the queue has keys, such as logs.
   keepWithEnd({ count: keep, age, limit = maxPage }: KeepJobs): Promise<boolean> {
     const { link, keys, world } = this.#data
-    // A custom `limit` applies to each finished job, so such a trim cannot be shared.
+    // A custom `limit` applies to each finished job, so such a trim cannot be shared. The job store needs whole
+    // numbers.
     const hasWholeBounds = [keep ?? 0, age ?? 0].every((bound) => Number.isSafeInteger(bound) && bound >= 0)
     if (limit !== maxPage || !hasWholeBounds) return Promise.resolve(false)
     const name = `${keep} ${age}`
@@ -58,30 +57,29 @@ export class JobTrims {
 
   /** Removes finished jobs that exceed the count or age limit. */
   keep({ count = Infinity, age = Infinity, limit = maxPage }: KeepJobs): Promise<void> {
-    const round = this.#next ?? { ends: 0, count, age, limit: 0 }
+    const round = this.#nextRound ?? { ends: 0, count, age, limit: 0 }
     round.ends += 1
     round.limit += limit
     round.count = Math.min(round.count, count)
     round.age = Math.min(round.age, age)
     const run = (): Promise<void> => this.#run(round)
-    if (this.#next === undefined) this.#last = this.#last.then(run, run)
-    this.#next = round
-    return this.#last
+    if (this.#nextRound === undefined) this.#lastRun = this.#lastRun.then(run, run)
+    this.#nextRound = round
+    return this.#lastRun
   }
 
   async #run({ ends, count, age, limit: maxAged }: Round): Promise<void> {
     const { link } = this.#data
     const state = this.#state
-    this.#next = undefined
+    this.#nextRound = undefined
     let removed = 0
     // The first page has one job more than expected, which usually shows that no second page is needed.
     for (let limit = Math.min(ends + 1, maxPage); ; limit = Math.min(limit * 4, maxPage)) {
       // The count is read after the list, so that a trim by another process makes this one keep more, not less.
       const { jobs, cursor } = await link.jobs.list(link.queue, { state, limit })
       const { counts, nowMs } = await link.status()
-      const excess = jobs.filter(
-        ({ atMs }, i) => i < counts[state] - count || (removed + i < maxAged && atMs <= nowMs - age * 1_000),
-      )
+      const isTooOld = (atMs: number, i: number) => removed + i < maxAged && atMs <= nowMs - age * 1_000
+      const excess = jobs.filter(({ atMs }, i) => i < counts[state] - count || isTooOld(atMs, i))
       await this.#remove(excess)
       removed += excess.length
       if (excess.length < jobs.length || cursor === undefined || limit === maxPage) return
@@ -93,6 +91,7 @@ export class JobTrims {
     let isFirstTry = true
     await editor.runAll(jobs, async (edit: Edit, part) => {
       const listed = part.map((job) => Entry.of(name, job))
+      // A first try uses the jobs as listed. A retry reads them again, and skips those that have changed.
       if (isFirstTry) for (const entry of listed) edit.include(entry)
       isFirstTry = false
       await edit.load(listed)

@@ -15,10 +15,10 @@ export interface NewJob extends JobPlace {
 }
 
 export function newEntry(job: NewJob, nowMs: number): Entry {
-  const entry = new Entry(job, headerOf(job, nowMs), job.data).tell('added', { name: job.name })
+  const entry = new Entry(job, headerOf(job, nowMs), job.data).emit('added', { name: job.name })
   const { priority, notBeforeMs } = entry.header
   if (priority !== undefined) entry.set({ priority })
-  if (job.children) return entry.set({ state: 'blocked' }).tell('waiting-children')
+  if (job.children) return entry.set({ state: 'blocked' }).emit('waiting-children')
   if (notBeforeMs === undefined) return entry.toWaiting()
   return entry.toDelayed(notBeforeMs, job.opts.timestamp ? undefined : entry.delay)
 }

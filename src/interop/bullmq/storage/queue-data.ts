@@ -1,5 +1,5 @@
+import { isLeftToWorker } from '../../../blocks/queues/left-to-worker.ts'
 import { detached } from '../../../core/base/async-context.ts'
-import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { keySegment } from '../../../core/block/names.ts'
 import type { QueueChange } from '../../../core/contracts/job-store.ts'
 import { limitsOf } from '../../../core/contracts/store.ts'
@@ -28,6 +28,7 @@ export class QueueData {
   readonly althing: Althing
   readonly name: string
   readonly world: World
+  /** The parts of the native queue service that a worker needs. */
   readonly works: QueueWorks
   readonly link: QueueLink
   readonly keys: BullKeys
@@ -63,7 +64,7 @@ export class QueueData {
     this.#ready ??= detached(() => convertOldLayout(this)).then(
       () => this,
       (error: unknown) => {
-        if (isAlthingError(error, 'no-space') || isAlthingError(error, 'permission-denied')) return this
+        if (isLeftToWorker(error)) return this
         this.#ready = undefined
         throw error
       },

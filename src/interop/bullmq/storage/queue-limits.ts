@@ -28,7 +28,7 @@ export async function readLimits({ editor, keys }: QueueData): Promise<Limits> {
   return (await editor.run((edit) => edit.read<Limits>(keys.of('limits')))) ?? {}
 }
 
-/** Pauses the queue for this time, which replaces the rest of the rate limit's window. */
+/** Pauses the queue for this time. The first hold, of 0, empties the rate limit's window. */
 export async function holdQueue({ link }: QueueData, expireTimeMs: number): Promise<void> {
   const holds = [0, checkMs('expireTimeMs', expireTimeMs)]
   await link.run({
@@ -38,11 +38,8 @@ export async function holdQueue({ link }: QueueData, expireTimeMs: number): Prom
 }
 
 /** Changes the limits. If `isRecorded` is false, it writes no store key, and so works in a full store. */
-export function changeLimits(
-  { editor, keys, link }: QueueData,
-  change: Limits,
-  isRecorded = true,
-): Promise<void> {
+export function changeLimits(data: QueueData, change: Limits, { isRecorded = true } = {}): Promise<void> {
+  const { editor, keys, link } = data
   return editor.run(async (edit) => {
     const before = (await edit.read<Limits>(keys.of('limits'))) ?? {}
     const after = { ...before, ...change }

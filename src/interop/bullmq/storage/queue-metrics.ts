@@ -27,12 +27,8 @@ export const MetricsTime = {
 
 const minuteOf = (ms: number): number => Math.floor(ms / 60_000)
 
-export function countEnd(
-  { editor, keys }: QueueData,
-  type: string,
-  atMs: number,
-  maxPoints: number,
-): Promise<void> {
+/** Counts a finished job. The first job of a new minute also adds a point for each minute that has passed. */
+export function countEnd({ editor, keys }: QueueData, type: string, atMs: number, maxPoints: number) {
   const metaKey = keys.of('metrics', type, 'meta')
   const pointsKey = keys.of('metrics', type, 'points')
   return editor.run(
@@ -51,13 +47,8 @@ export function countEnd(
   )
 }
 
-export function readMetrics(
-  { editor, keys }: QueueData,
-  type: string,
-  start: number,
-  end: number,
-): Promise<Metrics> {
-  return editor.run(async (edit) => {
+export function readMetrics({ editor, keys }: QueueData, type: string, start: number, end: number) {
+  return editor.run(async (edit): Promise<Metrics> => {
     const meta = await edit.read<Metrics['meta']>(keys.of('metrics', type, 'meta'))
     const points = (await edit.read<number[]>(keys.of('metrics', type, 'points'))) ?? []
     return {

@@ -1,3 +1,5 @@
+// A read-only session with the ZooKeeper that a migration copies. Paths are relative to the chroot. A missing node
+// reads as `undefined`.
 import { type AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { isWithin, parentOf } from '../../../blocks/tree/tree-path.ts'
@@ -14,8 +16,6 @@ const sessionErrors: readonly number[] = [
   errorNumbers.sessionMoved,
 ]
 
-// A read-only session with the ZooKeeper that a migration copies. Paths are relative to the chroot. A missing node
-// reads as `undefined`.
 export class SourceSession {
   readonly #client: ZooKeeperClient
   readonly #chroot: string

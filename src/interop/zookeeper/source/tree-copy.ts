@@ -19,7 +19,7 @@ export interface Wanted {
 const nodesAtOnce = 32
 const pageKeys = 1_000
 
-/** Writes ZooKeeper's nodes into the tree block of the new store, by the tree's own plans. It skips leased nodes. */
+/** Writes ZooKeeper's nodes into the tree block of the new store. It leaves that store's ephemeral nodes alone. */
 export class TreeCopy {
   readonly #target: MigrationTarget
   readonly #writer: TargetWriter
@@ -54,11 +54,12 @@ export class TreeCopy {
     )
     for (const { path, node } of differing) {
       if (node !== undefined) restore(plan, node)
+      // A node's children must go first. That outdates the reads, so start over.
       else if (reads.get(path)?.numChildren !== 0 && (await this.#deleteBelow(path)))
         return await this.#transact(wanted)
       else plan.apply({ op: 'delete', path })
     }
-    // The migration's marker replaces the plan's comparisons. Only this run writes here, and a later pass finds other
+    // Drop the plan's conditions. The writer checks that this run owns the migration, and a later pass finds other
     // writes.
     const changes = transactionOf(plan, { commutes: false }).then as Change[]
     if (wanted.length > 1 && [...split(changes)].length > 1) return undefined
@@ -76,8 +77,8 @@ export class TreeCopy {
 /** Lists the descendants of `top` in the new store, level by level, except those on leases. */
 export async function pathsBelow({ to, world }: MigrationTarget, top: string): Promise<string[]> {
   const paths: string[] = []
-  for (let level = 1, before = -1; paths.length > before; level++) {
-    before = paths.length
+  for (let level = 1; ; level++) {
+    const countBefore = paths.length
     const { key: first, end } = childrenRange(top, level)
     for (let key = first, hasMore = true; hasMore; ) {
       const page = { key, end, keysOnly: true, limit: pageKeys, skipCount: true }
@@ -86,8 +87,8 @@ export async function pathsBelow({ to, world }: MigrationTarget, top: string): P
       key = `${kvs.at(-1)?.key}\u0000`
       hasMore = more
     }
+    if (paths.length === countBefore) return paths
   }
-  return paths
 }
 
 /** Ignores a missing parent. It was deleted and created again in the source, so both will be read again. */

@@ -54,11 +54,11 @@ export class TreePass {
   /** Deletes those of the copy's `paths` that the walk has not seen. They must be ordered level by level. */
   async sweep(paths: readonly string[]): Promise<void> {
     const gone = paths.filter((path) => !this.stamps.has(path)).toReversed()
-    this.tally.differences += await this.#options.copy.makeEqual(
-      gone.map((path) => ({ path, node: undefined })),
-    )
+    const deletions = gone.map((path) => ({ path, node: undefined }))
+    this.tally.differences += await this.#options.copy.makeEqual(deletions)
   }
 
+  /** Copies these nodes, or deletes them in the copy if they are gone. Returns the stats of those that exist. */
   async #visit(paths: readonly string[], known?: Stamps): Promise<(WireStat | undefined)[]> {
     const { session, copy, signal } = this.#options
     signal?.throwIfAborted()
@@ -110,9 +110,8 @@ function assertFits(path: string): void {
   try {
     checkPath(path)
   } catch (error) {
-    throw refusal('too-large', `node ${path} does not fit the new store: ${(error as Error).message}`, {
-      path,
-    })
+    const message = `node ${path} does not fit the new store: ${(error as Error).message}`
+    throw refusal('too-large', message, { path })
   }
 }
 
@@ -120,7 +119,7 @@ function stampOf({ czxid, mzxid, pzxid, aversion }: WireStat): string {
   return [czxid, mzxid, pzxid, aversion].join(' ')
 }
 
-/** Containers and TTL nodes look like persistent ones to a client. */
+/** Converts a node for the tree block. Containers and TTL nodes look persistent to a client, and are copied as such. */
 function restoredOf(path: string, { data, acl, stat }: SourceNode): RestoredNode {
   const { ctime, mtime, version, aversion, cversion, numChildren } = stat
   const isOpen = acl.length === 1 && acl[0]?.scheme === 'world' && acl[0].perms === allPermissions

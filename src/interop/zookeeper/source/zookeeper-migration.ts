@@ -1,3 +1,7 @@
+// Copies a live ZooKeeper's tree into the tree block, and never writes to ZooKeeper. A marker key in the new store
+// records the progress, and which run owns the migration. A zxid is ZooKeeper's revision.
+// ZooKeeper has no reads at a revision, and replays no events. So each new connection or run compares the whole tree,
+// and writes what differs. A watch, set before that, reports which nodes to read again.
 import { randomId } from '../../../core/block/names.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -45,13 +49,6 @@ const rescanMs = 1_000
 /** The most connections that may be lost before one pass over the tree is complete. */
 const maxLosses = 10
 
-/**
- * Copies a live ZooKeeper's tree into the tree block. It uses the marker of `Migration`, and never writes to
- * ZooKeeper.
- *
- * ZooKeeper has no reads at a revision, and replays no events. So each new connection or run compares the whole tree,
- * and writes what differs. A watch, set before that, reports which nodes to read again.
- */
 export class ZooKeeperMigration {
   readonly #options: ZooKeeperMigrationOptions
   readonly #writer: TargetWriter
@@ -148,6 +145,7 @@ export class ZooKeeperMigration {
     if ((this.#changed?.size ?? 0) > maxChanged) this.#changed = undefined
   }
 
+  /** Follows by a watch, or else by repeated passes, which skip the nodes whose fingerprints (stamps) are unchanged. */
   async #followOn(session: SourceSession, signal: AbortSignal): Promise<void> {
     const { from, world } = this.#options
     const isWatched = this.#watchRefusals < 2
@@ -158,12 +156,8 @@ export class ZooKeeperMigration {
     for (let known: Stamps | undefined; !signal.aborted; ) {
       const startMs = world.clock.monotonicMs()
       this.#changed = new Set()
-      const { stamps } = await this.#compare(
-        session,
-        known === undefined ? 'copying' : 'following',
-        signal,
-        known,
-      )
+      const step = known === undefined ? 'copying' : 'following'
+      const { stamps } = await this.#compare(session, step, signal, known)
       this.#report('following')
       if (isWatched) await this.#followEvents(session, signal)
       else {
@@ -229,16 +223,13 @@ async function assertEmpty(options: ZooKeeperMigrationOptions): Promise<void> {
   const count = (await pathsBelow(options, top)).length + ((await existsInTarget(options, top)) ? 1 : 0)
   if (count === 0) return
   const advice = 'Move another part with --prefix, or let --replace delete them'
-  throw refusal(
-    'conflict',
-    `the tree of the new store already has ${count} nodes from ${top} down. ${advice}`,
-  )
+  const message = `the tree of the new store already has ${count} nodes from ${top} down. ${advice}`
+  throw refusal('conflict', message)
 }
 
 async function existsInTarget({ to, world }: MigrationTarget, path: string): Promise<boolean> {
-  return (
-    (await patiently(world, undefined, () => to.range({ key: nodeKey(path), countOnly: true }))).count > 0
-  )
+  const { count } = await patiently(world, undefined, () => to.range({ key: nodeKey(path), countOnly: true }))
+  return count > 0
 }
 
 /** An ensemble has no id, and nothing may be written to it, so its addresses identify it. */
