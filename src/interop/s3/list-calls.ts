@@ -1,7 +1,7 @@
 // The S3 operations that list a bucket's objects and uploads, each named as in S3's API.
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import { blobLimits } from '../../core/contracts/blobs.ts'
-import { commonPrefixOf, type Listing } from '../../blocks/files/adapters/blob-rules.ts'
+import { commonPrefixOf, type Listing } from '../../blocks/files/blob-rules.ts'
 import type { ObjectList } from '../../blocks/files/buckets/key-walk.ts'
 import type { StoredObject } from '../../blocks/files/buckets/object-rules.ts'
 import { type StoredUpload, Uploads } from '../../blocks/files/buckets/uploads.ts'

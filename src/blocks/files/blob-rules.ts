@@ -1,7 +1,7 @@
-// The rules that the blob adapters share: the order of keys, the pages of a listing, and the shape of results.
-import { bytesFromText, compareBytes } from '../../../core/base/bytes.ts'
-import type { BlobFence, BlobInfo, BlobList, BlobPart, BlobUpload } from '../../../core/contracts/blobs.ts'
-import { type AlthingError, refusal } from '../../../core/contracts/errors.ts'
+// The rules that all stores of blobs share: the order of keys, the pages of a listing, and the shape of results.
+import { bytesFromText, compareBytes } from '../../core/base/bytes.ts'
+import type { BlobFence, BlobInfo, BlobList, BlobPart, BlobUpload } from '../../core/contracts/blobs.ts'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 
 /** The options of a listing, with their defaults filled in. */
 export interface Listing {
