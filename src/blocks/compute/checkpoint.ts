@@ -2,7 +2,7 @@ import { textFromBytes } from '../../core/base/bytes.ts'
 import { parseWorkingJson, type ValueDialect } from '../../core/contracts/values.ts'
 import type { CallOptions, Operation, Store } from '../../core/contracts/store.ts'
 import { staleToken } from '../../core/block/fencing.ts'
-import { deleteKey, putJson, writtenAt } from '../../core/block/key-operations.ts'
+import { deleteKey, kvsOf, putJson, writtenAt } from '../../core/block/key-operations.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { boundedJson } from '../../core/messages/bounded-json.ts'
 import { keys } from './compute-keys.ts'
@@ -48,12 +48,13 @@ export async function openCheckpoint<State>(
 ): Promise<NamedCheckpoint<State>> {
   const key = keys.checkpoints + keySegment('name', name)
   const owner = `${key}/owner`
-  const { revision, replies } = await store.txn({ then: [{ op: 'range', key }, putJson(owner, 0)] }, options)
+  const reply = await store.txn({ then: [{ op: 'range', key }, putJson(owner, 0)] }, options)
+  const { revision } = reply
   const write = async (...then: Operation[]): Promise<void> => {
     const { succeeded } = await store.txn({ compare: [writtenAt(owner, revision)], then })
     if (!succeeded) throw staleToken({ key: owner, token: revision })
   }
-  const saved = replies[0]?.op === 'range' ? replies[0].kvs[0]?.value : undefined
+  const saved = kvsOf(reply)[0]?.value
   const checkpoint = checkpointOver<State>(saved, (value) => write({ op: 'put', key, value }), dialect)
   return Object.assign(checkpoint, { clear: () => write(deleteKey(key), deleteKey(owner)) })
 }

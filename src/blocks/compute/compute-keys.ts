@@ -11,7 +11,7 @@ const live = `${root}live/`
 export const keys = {
   live,
   tasks: `${live}tasks/`,
-  /** Followed by `WORKER/ID`. The create revision is the fencing token of the attempt. */
+  /** One key for each attempt, followed by `WORKER/ID`. Its create revision is the attempt's fencing token. */
   runs: `${live}runs/`,
   /** Each key is attached to its worker's lease. */
   workers: `${live}workers/`,
@@ -21,7 +21,10 @@ export const keys = {
   jobs: `${live}jobs/`,
   settings: `${live}settings`,
   scheduler: `${root}scheduler`,
-  /** Attached to the scheduler's lease. The scheduler sees this write too, so its next report has a recent revision. */
+  /**
+   * The summary of a large backlog, on the scheduler's lease. It is below `live`, so the scheduler sees its own
+   * write.
+   */
   backlog: `${live}backlog`,
   inputs: `${root}inputs/`,
   /** The checkpoints of tasks. */

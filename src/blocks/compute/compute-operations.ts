@@ -16,7 +16,7 @@ export const about = 'run tasks, services and map-reduce jobs on a pool of worke
 
 const id = text(256).describe('id of the task')
 const service = text(256).describe('name of the service')
-const size = (what: string) => text(32).optional().describe(what)
+const optionalText = (what: string) => text(32).optional().describe(what)
 const share = (what: string) => z.number().optional().describe(what)
 const input = z.string().optional().describe('input of the task, as JSON')
 
@@ -29,8 +29,8 @@ const taskFields = {
     .optional()
     .describe('run the task as an external program, with this JSON array of arguments'),
   cpu: z.number().optional().describe('CPU cores that the task needs (default 1)'),
-  memory: size('memory that the task needs (default 256MiB)'),
-  disk: size('disk space that the task needs'),
+  memory: optionalText('memory that the task needs (default 256MiB)'),
+  disk: optionalText('disk space that the task needs'),
   priority: whole.optional().describe('priority of the task; higher priorities start first'),
   tenant: text(256)
     .optional()
@@ -38,12 +38,8 @@ const taskFields = {
   labels: z.string().optional().describe('JSON object of labels that its worker must have'),
 }
 
-function taskIn<Fields extends Given<typeof taskFields>>({
-  task,
-  args,
-  labels,
-  ...rest
-}: Fields): [Runnable, TaskOptions] {
+/** Converts an operation's fields to the task and its options, as `submit` takes them. */
+function taskIn({ task, args, labels, ...rest }: Given<typeof taskFields>): [Runnable, TaskOptions] {
   const list = args === undefined ? [] : jsonFrom('args', args)
   if (!Array.isArray(list)) throw invalidArgument('args', args, 'a JSON list, such as ["-9", "a.log"]')
   return [
@@ -78,16 +74,18 @@ export const operations = {
   submit: change({
     http: 'POST /compute/tasks',
     summary: 'submit a task to the worker pool',
-    input: { ...taskFields, input, id: id.optional(), timeout: size('timeout for each attempt, such as 5m') },
+    input: {
+      ...taskFields,
+      input,
+      id: id.optional(),
+      timeout: optionalText('timeout for each attempt, such as 5m'),
+    },
     bytesMax: 1024 * 1024,
     isAudited: false,
     answer: z.object({ id: z.string(), isNew: z.boolean() }),
-    run: async (compute, { input: json, ...given }, call) => {
+    run: async (compute, { input: json, ...given }, { signal }) => {
       const [what, options] = taskIn(given)
-      const task = await compute.submit(what, optionalJson('input', json), {
-        ...options,
-        signal: call.signal,
-      })
+      const task = await compute.submit(what, optionalJson('input', json), { ...options, signal })
       return { id: task.id, isNew: task.isNew }
     },
     show: (task) => textLines([task.id]),
@@ -118,15 +116,14 @@ export const operations = {
     run: (compute, given) => compute.dryRun(...taskIn(given)),
     show: formatReport,
   }),
-  cancel: operationsOn((context) => context).change({
+  cancel: change({
     http: 'DELETE /compute/tasks/{id}',
     summary: 'cancel a task, and stop it if it runs',
     input: { id },
     answer: z.object({ isCancelled: z.boolean() }),
-    run: async (context, given, call) => {
-      const compute = computeOf(context)
+    run: async (compute, given, call) => {
       const isCancelled = await compute.cancel(given.id, call)
-      // This rejects with `not-found` unless the task has ended.
+      // Fail with `not-found` for an unknown id. `why` does that, and succeeds for a task that has already ended.
       if (!isCancelled) await compute.why(given.id, { ...call, quick: true })
       return { isCancelled }
     },
@@ -171,13 +168,9 @@ export const operations = {
     },
     isAudited: false,
     answer: z.object({ name: z.string() }),
-    run: async (compute, { name, input: json, ...given }, call) => {
+    run: async (compute, { name, input: json, ...given }, { signal }) => {
       const [what, options] = taskIn(given)
-      await compute.deploy(name, what, {
-        ...options,
-        input: optionalJson('input', json),
-        signal: call.signal,
-      })
+      await compute.deploy(name, what, { ...options, input: optionalJson('input', json), signal })
       return { name }
     },
     show: ({ name }) => textLines([`deployed ${name}`]),
@@ -203,10 +196,10 @@ export const operations = {
         .enum(['on', 'off'])
         .optional()
         .describe('preempt running tasks for more urgent ones: on or off'),
-      reserveAfter: size(
+      reserveAfter: optionalText(
         'once a large task has waited this long behind smaller ones, keep a worker free for it',
       ),
-      localityWait: size(
+      localityWait: optionalText(
         'how long a task waits for its preferred worker, such as the one with its data, before it runs elsewhere',
       ),
     },

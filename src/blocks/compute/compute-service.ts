@@ -7,11 +7,11 @@ import { untilAborted } from '../../core/contracts/waiting.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import {
   deleteKey,
+  isAsRead,
   isPresent,
   putJson,
   readKeys,
   recordIn,
-  writtenAt,
 } from '../../core/block/key-operations.ts'
 import { keySegment, randomId, nameOfSegment } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
@@ -142,13 +142,8 @@ export class ComputeService extends Service {
     try {
       this.assertOpen()
       const { store, world, keeper } = this
-      const created = detached(
-        () =>
-          new ComputeWorker(
-            { store, world, keeper, machine, program: this.#program, files: this.#files },
-            options,
-          ),
-      )
+      const parts = { store, world, keeper, machine, program: this.#program, files: this.#files }
+      const created = detached(() => new ComputeWorker(parts, options))
       worker = created
       this.held.set(created, () => created[interrupt]())
       void created.closed.then(() => this.held.delete(created))
@@ -218,16 +213,9 @@ export class ComputeService extends Service {
     const { id = randomId(this.world) } = options
     const keepsFailure = options.keepFor === undefined || undefined
     const gang = { id: keySegment('id', id), size: inputs.length }
-    const spec = {
-      ...taskSpec(what, { ...options, preemptible: false, speculate: false }),
-      gang,
-      keepsFailure,
-    }
-    const isNew = await this.#board.add(
-      spec,
-      new Map(inputs.map((input, i) => [keySegment('id', `${id}.${i}`), input])),
-      options,
-    )
+    const spec = taskSpec(what, { ...options, preemptible: false, speculate: false })
+    const inputsById = new Map(inputs.map((input, i) => [keySegment('id', `${id}.${i}`), input]))
+    const isNew = await this.#board.add({ ...spec, gang, keepsFailure }, inputsById, options)
     return inputs.map((_, i) => this.#handle(`${id}.${i}`, isNew))
   }
 
@@ -284,20 +272,15 @@ export class ComputeService extends Service {
   async deploy(name: string, what: Runnable, options: DeployOptions = {}): Promise<void> {
     this.assertOpen()
     const { serviceRecord } = await lateModule(() => import('./service-options.ts'))
-    const put = putJson(
-      keys.services + keySegment('name', name),
-      serviceRecord(what, options, valueDialects.internal),
-    )
-    await this.store.txn({ then: [put] }, { signal: options.signal })
+    const key = keys.services + keySegment('name', name)
+    const record = serviceRecord(what, options, valueDialects.internal)
+    await this.store.txn({ then: [putJson(key, record)] }, { signal: options.signal })
   }
 
   /** Stops all instances of a deployed service, and removes it. */
   async undeploy(name: string, options?: CallOptions): Promise<void> {
-    await this.#changeService(
-      name,
-      (id) => [deleteKey(keys.services + id), deleteKey(keys.metrics + id)],
-      options,
-    )
+    const deletes = (id: string) => [deleteKey(keys.services + id), deleteKey(keys.metrics + id)]
+    await this.#changeService(name, deletes, options)
   }
 
   /**
@@ -326,17 +309,9 @@ export class ComputeService extends Service {
   ): Promise<DataSet<K, Value>> {
     const { DataSet } = await lateModule(() => import('./map-reduce/data-set.ts'))
     const { store, world, keeper, held } = this
-    const parts = {
-      store,
-      world,
-      keeper,
-      held,
-      board: this.#board,
-      openMachine: this.#openMachine,
-      files: this.#files,
-    }
+    const own = { board: this.#board, openMachine: this.#openMachine, files: this.#files }
     return await this.whileOpen(options?.signal, (signal) =>
-      DataSet.compute<K, Value>(parts, name, { ...options, signal }),
+      DataSet.compute<K, Value>({ store, world, keeper, held, ...own }, name, { ...options, signal }),
     )
   }
 
@@ -353,10 +328,7 @@ export class ComputeService extends Service {
       this.assertOpen()
       const [kv] = await readKeys(this.store, [keys.settings], options)
       const settings = changedSettings(kv === undefined ? defaultSettings : recordIn(kv), changes)
-      const request = {
-        compare: [writtenAt(keys.settings, kv?.modRevision ?? 0)],
-        then: [putJson(keys.settings, settings)],
-      }
+      const request = { compare: [isAsRead(keys.settings, kv)], then: [putJson(keys.settings, settings)] }
       if ((await this.store.txn(request, options)).succeeded) return settings
     }
   }
@@ -382,14 +354,11 @@ export class ComputeService extends Service {
   async #submit<Result>(what: Runnable, input: unknown, options: SubmitOptions, isAwaited: boolean) {
     this.assertOpen()
     const { id = randomId(this.world), keepFor } = options
-    const spec = {
-      ...taskSpec(what, options),
-      keepsFailure: (!isAwaited && keepFor === undefined) || undefined,
-    }
-    return this.#handle<Result>(
-      id,
-      await this.#board.add(spec, new Map([[keySegment('id', id), input]]), options),
-    )
+    // A failure leaves a dead letter only if no caller waits to see it. The stored flag is `true` or absent.
+    const keepsFailure = (!isAwaited && keepFor === undefined) || undefined
+    const spec = { ...taskSpec(what, options), keepsFailure }
+    const isNew = await this.#board.add(spec, new Map([[keySegment('id', id), input]]), options)
+    return this.#handle<Result>(id, isNew)
   }
 
   async #view({ signal, timeoutMs, quick }: ViewOptions, id?: string): Promise<PoolView> {
@@ -406,15 +375,10 @@ export class ComputeService extends Service {
     options = callOptions(options)
     this.assertOpen()
     const id = keySegment('name', name)
-    const { succeeded } = await this.store.txn(
-      { compare: [isPresent(keys.services + id)], then: writes(id) },
-      options,
-    )
-    if (succeeded) return
-    const { kvs } = await this.store.range(
-      { ...prefixRange(keys.services), keysOnly: true, limit: 1_000, skipCount: true },
-      options,
-    )
+    const request = { compare: [isPresent(keys.services + id)], then: writes(id) }
+    if ((await this.store.txn(request, options)).succeeded) return
+    const services = { ...prefixRange(keys.services), keysOnly: true, limit: 1_000, skipCount: true }
+    const { kvs } = await this.store.range(services, options)
     const names = kvs.map(({ key }) => nameOfSegment(key.slice(keys.services.length)))
     throw refusal('not-found', `there is no service ${name}${didYouMean(name, names)}`)
   }

@@ -48,7 +48,7 @@ export async function listDeadTasks(store: Store, options: DeadTaskOptions): Pro
   })
 }
 
-/** Replays or drops a dead letter, with those of the rest of its gang, since the members can only start together. */
+/** Replays or drops a dead letter. A gang is a set of tasks that start together, so its letters are handled as one. */
 export async function resolveDeadTask(
   { store, world }: StoreParts,
   name: string,
@@ -58,11 +58,8 @@ export async function resolveDeadTask(
   const id = keySegment('id', name)
   const [letterKv] = await readKeys(store, [keys.dead + id], call)
   const members = letterKv === undefined ? [id] : membersOf(id, recordIn<DeadRecord>(letterKv).task)
-  const memberKvs = await readKeys(
-    store,
-    members.map((member) => keys.dead + member),
-    call,
-  )
+  const memberKeys = members.map((member) => keys.dead + member)
+  const memberKvs = await readKeys(store, memberKeys, call)
   const letters = memberKvs.flatMap((kv) => (kv ? { kv, id: kv.key.slice(keys.dead.length) } : []))
   if (letters.length === 0) throw refusal('not-found', `there is no dead letter of the task ${name}`)
   const ifUnchanged = letters.flatMap(({ kv, id }) => [
@@ -71,17 +68,13 @@ export async function resolveDeadTask(
     isPresent(keys.inputs + id),
   ])
   const fresh = { nonce: randomId(world), atMs: world.clock.wallMs() }
-  const then = letters.flatMap(({ kv, id }) => [
-    deleteKey(kv.key),
-    ...(action === 'drop'
-      ? [deleteKey(keys.inputs + id)]
-      : [
-          putJson(keys.tasks + id, { ...recordIn<DeadRecord>(kv).task, ...fresh }),
-          deleteKey(keys.ended + id),
-        ]),
-  ])
+  const then = letters.flatMap(({ kv, id }) => {
+    if (action === 'drop') return [deleteKey(kv.key), deleteKey(keys.inputs + id)]
+    const task = { ...recordIn<DeadRecord>(kv).task, ...fresh }
+    return [deleteKey(kv.key), putJson(keys.tasks + id, task), deleteKey(keys.ended + id)]
+  })
   if ((await store.txn({ compare: ifUnchanged, then }, call)).succeeded) return
-  // A process of the previous release leaves the dead letter behind when it submits the id again.
+  // The id was submitted again. The previous release leaves the letter behind then, so a drop deletes only that.
   const compare = letters.map(({ kv }) => writtenAt(kv.key, kv.modRevision))
   if (action === 'drop') await store.txn({ compare, then: letters.map(({ kv }) => deleteKey(kv.key)) }, call)
   else throw refusal('conflict', `the task ${name} has been submitted or replayed since it failed`)

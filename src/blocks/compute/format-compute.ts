@@ -28,24 +28,24 @@ export function formatStatus({ workers, tenants, tasks, services, jobs }: Comput
       ? ['there are no workers; start one with: althing compute work ./tasks.mjs\n']
       : []),
     ...table(['WORKER', 'ZONE', 'TASKS', 'CPU', 'MEMORY', 'ALARMS'], workers, workerRow),
-    ...table(['TENANT', 'SHARE', 'RUNNING', 'WAITING'], tenants, (each) => [
-      each.name,
-      percent(each.share),
-      each.running,
-      each.waiting,
+    ...table(['TENANT', 'SHARE', 'RUNNING', 'WAITING'], tenants, (row) => [
+      row.name,
+      percent(row.share),
+      row.running,
+      row.waiting,
     ]),
-    ...table(['TASK', 'NAME', 'STATE', 'SINCE', 'WHERE OR WHY'], tasks, (each) => [
-      each.id,
-      each.name,
-      each.state,
-      formatTime(each.sinceMs),
-      each.reason ?? each.workers.join(', '),
+    ...table(['TASK', 'NAME', 'STATE', 'SINCE', 'WHERE OR WHY'], tasks, (row) => [
+      row.id,
+      row.name,
+      row.state,
+      formatTime(row.sinceMs),
+      row.reason ?? row.workers.join(', '),
     ]),
-    ...table(['SERVICE', 'RUNNING', 'WANTED', 'RESTARTS'], services, (each) => [
-      each.name,
-      each.running,
-      each.wanted,
-      each.restarts,
+    ...table(['SERVICE', 'RUNNING', 'WANTED', 'RESTARTS'], services, (row) => [
+      row.name,
+      row.running,
+      row.wanted,
+      row.restarts,
     ]),
     ...table(['JOB', 'STAGES'], jobs, ({ name, stages }) => [name, progressBar(stages)]),
   ].join('\n')
@@ -60,6 +60,6 @@ export function formatReport({ summary, state, failure, obstacles }: TaskReport)
   const last = failure === undefined || state === 'failed' ? [] : [`Last failure: ${failure.message}`]
   return [
     textLines([summary, ...last]),
-    ...table(['WORKER', 'OBSTACLE'], obstacles, (each) => [each.worker, obstacleText(each)]),
+    ...table(['WORKER', 'OBSTACLE'], obstacles, (row) => [row.worker, obstacleText(row)]),
   ].join('\n')
 }

@@ -100,7 +100,7 @@ export class PoolView {
   #backlog: Backlog | undefined
   #planned: Plan | undefined
 
-  /** Reads the pool. With `quick` and a backlog report, reads only the reported and running tasks, and `name`. */
+  /** Reads the pool. With `quick`, and the scheduler's summary of a large backlog, it skips most waiting tasks. */
   static async read(
     store: Store,
     world: World,
@@ -163,14 +163,9 @@ export class PoolView {
   dryRun(spec: TaskSpec): Promise<TaskReport> {
     const key = keys.tasks + dryRunId
     const value = jsonBytes({ ...spec, nonce: '', atMs: this.#nowMs })
-    this.#pool.apply(key, {
-      key,
-      value,
-      createRevision: Number.MAX_SAFE_INTEGER,
-      modRevision: 0,
-      version: 1,
-      lease: 0,
-    })
+    // The greatest revision makes it the youngest task, as if it had just been submitted.
+    const createRevision = Number.MAX_SAFE_INTEGER
+    this.#pool.apply(key, { key, value, createRevision, modRevision: 0, version: 1, lease: 0 })
     return this.why(dryRunId)
   }
 
@@ -181,27 +176,16 @@ export class PoolView {
 
   #statusOf(task: Task): TaskStatus {
     const { id, name, tenant, needs, retry, service, sinceMs } = task
-    const facts = {
-      id: nameOfSegment(id),
-      name,
-      tenant,
-      needs,
-      failure: retry?.last,
-      service: service && nameOfSegment(service.name),
-    }
+    const serviceName = service && nameOfSegment(service.name)
+    const facts = { id: nameOfSegment(id), name, tenant, needs, failure: retry?.last, service: serviceName }
     const runs = this.#pool.runs.get(id)
     if (runs?.[0] !== undefined)
       return { ...facts, state: 'running', sinceMs: runs[0].atMs, workers: runs.map(({ worker }) => worker) }
     const start = this.#plan.starts.flat().find((each) => each.task === task)
     if (start === undefined)
       return { ...facts, state: 'waiting', sinceMs, workers: [], reason: reasonOf(this.#plan, task) }
-    return {
-      ...facts,
-      state: 'waiting',
-      sinceMs,
-      workers: [start.worker],
-      reason: this.#hasScheduler ? 'starting' : 'no-scheduler',
-    }
+    const reason = this.#hasScheduler ? 'starting' : 'no-scheduler'
+    return { ...facts, state: 'waiting', sinceMs, workers: [start.worker], reason }
   }
 
   #tenants(): ComputeStatus['tenants'] {
@@ -227,7 +211,7 @@ export class PoolView {
   }
 }
 
-/** The two stored ids that a name may mean: a submitted task, or an instance of a service. */
+/** The two stored ids that a name may mean: a submitted task (`web%3A0`), or an instance of a service (`web:0`). */
 function idsOf(name: string): [string, string] {
   const id = keySegment('id', name)
   return [id, id.replace(/%3A(\w+)$/, ':$1')]
@@ -278,14 +262,6 @@ function endReport(id: string, kv: KeyValue | undefined): TaskReport {
     cancelled: 'The task was cancelled.',
     failed: `The task failed: ${failure?.message}`,
   }[state]
-  return {
-    id: nameOfSegment(id),
-    name,
-    state,
-    sinceMs: atMs,
-    workers: worker === undefined ? [] : [worker],
-    failure,
-    summary,
-    obstacles: [],
-  }
+  const workers = worker === undefined ? [] : [worker]
+  return { id: nameOfSegment(id), name, state, sinceMs: atMs, workers, failure, summary, obstacles: [] }
 }

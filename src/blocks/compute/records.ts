@@ -100,6 +100,7 @@ export interface RunRecord {
   readonly stop?: string
   /** Set by the worker when the attempt fails. The scheduler then decides whether to retry. */
   readonly failure?: TaskFailure
+  /** The failed attempt's retry hint, under its stored name. */
   readonly wish?: RetryHint
 }
 
@@ -135,7 +136,7 @@ export interface WorkerRecord extends ProcessRecord {
   readonly name: string
   /** The host part of the worker's address. */
   readonly host?: string
-  /** The previous release writes map-reduce data in columns only if every worker has this mark. */
+  /** The worker reads map-reduce chunks in the column format. The previous release needs this mark to write them. */
   readonly readsColumns?: true
   readonly zone?: string
   readonly labels: Labels

@@ -35,6 +35,10 @@ export function plus(a: Resources, b: Resources, times = 1): Resources {
   }
 }
 
+export function total(amounts: readonly Resources[], start = noResources): Resources {
+  return amounts.reduce((sum, amount) => plus(sum, amount), start)
+}
+
 /** The first resource for which `needs` exceeds `free`, or `undefined` if everything fits. */
 export function shortOf(needs: Resources, free: Resources): ResourceName | undefined {
   if (needs.cpu > free.cpu) return 'cpu'
@@ -44,11 +48,11 @@ export function shortOf(needs: Resources, free: Resources): ResourceName | undef
 }
 
 /** The largest share of any one resource (Ghodsi et al., "Dominant Resource Fairness", NSDI 2011). */
-export function dominantShare(used: Resources, total: Resources): number {
-  return resourceNames.reduce(
-    (largest, name) => Math.max(largest, total[name] > 0 ? used[name] / total[name] : 0),
-    0,
-  )
+export function dominantShare(used: Resources, capacity: Resources): number {
+  let largest = 0
+  for (const name of resourceNames)
+    if (capacity[name] > 0) largest = Math.max(largest, used[name] / capacity[name])
+  return largest
 }
 
 /** Converts a user's options to amounts, or throws `invalid-argument`. */

@@ -40,14 +40,12 @@ export function serviceRecord(
   const isRange = typeof instances === 'object' && instances !== null
   // Scaling by CPU needs at least one instance to measure.
   const fewestAllowed = scale?.by === 'cpu' ? 1 : 0
-  const min = wholeNumber(
-    isRange ? 'instances.min' : 'instances',
-    isRange ? instances.min : instances,
-    fewestAllowed,
-    maxInstances,
-  )
+  const min = isRange
+    ? wholeNumber('instances.min', instances.min, fewestAllowed, maxInstances)
+    : wholeNumber('instances', instances, fewestAllowed, maxInstances)
   const max = isRange ? wholeNumber('instances.max', instances.max, min, maxInstances) : min
   if (min < max || scale !== undefined) checkScaling(scale)
+  // The version is a hash of the task and its input. It leaves out the flags that say which options were given.
   const hashDialect = keepsTypes(dialect) ? 'quiet+types' : 'quiet'
   const hash = createHash('sha256')
     .update(JSON.stringify({ ...spec, isMemoryUnset: undefined, isAttemptsUnset: undefined }))

@@ -27,7 +27,7 @@ export const maxTasks = 100_000
 /** The cached count of tasks is read again after this long, or when the limit is reached. */
 const countMs = 1_000
 
-/** Adds, cancels and awaits tasks. Takes ids in the escaped form used in store keys. */
+/** Adds, cancels and awaits compute tasks in the store. It takes ids in the escaped form that keys use. */
 export class TaskBoard {
   readonly #store: Store
   readonly #world: World
@@ -63,15 +63,12 @@ export class TaskBoard {
       atMs: world.clock.wallMs(),
       traceparent: currentTraceparent(),
     }
-    const then = [...inputs].flatMap(([id, input]): Operation[] => [
-      putJson(keys.tasks + id, record),
-      ...(hasGivenId ? [deleteKey(keys.dead + id)] : []),
-      {
-        op: 'put',
-        key: keys.inputs + id,
-        value: boundedJson('input', checkLoss('input', input), undefined, dialect),
-      },
-    ])
+    const then = [...inputs].flatMap(([id, input]): Operation[] => {
+      const value = boundedJson('input', checkLoss('input', input), undefined, dialect)
+      // Submitting an id again replaces its dead letter.
+      const dropLetter = hasGivenId ? [deleteKey(keys.dead + id)] : []
+      return [putJson(keys.tasks + id, record), ...dropLetter, { op: 'put', key: keys.inputs + id, value }]
+    })
     await this.#admit(inputs.size)
     const compare = [...inputs.keys()].flatMap((id) => [isAbsent(keys.tasks + id), isAbsent(keys.ended + id)])
     return (await this.#store.txn({ compare, then }, { signal: options.signal })).succeeded

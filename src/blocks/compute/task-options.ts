@@ -74,17 +74,9 @@ export function taskSpec(what: Runnable, options: TaskOptions, others = ['id']):
 }
 
 export function checkedLabels(labels: Labels = {}): Labels {
-  if (
-    typeof labels !== 'object' ||
-    labels === null ||
-    Array.isArray(labels) ||
-    Object.keys(labels).length > maxLabels
-  )
-    throw invalidArgument(
-      'labels',
-      labels,
-      `an object of at most ${maxLabels} strings, such as { gpu: 'a100' }`,
-    )
+  const isObject = typeof labels === 'object' && labels !== null && !Array.isArray(labels)
+  const allowed = `an object of at most ${maxLabels} strings, such as { gpu: 'a100' }`
+  if (!isObject || Object.keys(labels).length > maxLabels) throw invalidArgument('labels', labels, allowed)
   for (const [name, value] of Object.entries(labels))
     checkedName(`labels.${checkedName('labels', name)}`, value)
   return labels
@@ -113,11 +105,8 @@ function runnable(what: Runnable): Pick<TaskSpec, 'name' | 'args'> {
   if (typeof what !== 'object' || what === null) return { name: checkedName('task', what) }
   const { command } = what
   const isText = (each: unknown): boolean => typeof each === 'string' && !each.includes('\0')
+  const allowed = `a list such as ['gzip', 'a.log'], of at most ${maxCommandChars} characters`
   if (!Array.isArray(command) || !command.every(isText) || command.join('').length > maxCommandChars)
-    throw invalidArgument(
-      'command',
-      command,
-      `a list such as ['gzip', 'a.log'], of at most ${maxCommandChars} characters`,
-    )
+    throw invalidArgument('command', command, allowed)
   return { name: checkedName('command[0]', command[0]), args: command.slice(1) }
 }

@@ -15,6 +15,7 @@ import { inputFiles } from './input-files.ts'
 
 const { moduleUrl, folders } = JSON.parse(process.env[executorVariable] as string) as ExecutorStart
 const pendingReplies = new Map<number, Deferred<unknown>>()
+const isProcess = parentPort === null
 const startRss = process.memoryUsage.rss()
 /** The working directory that is restored after each task. The task module may change it while it loads. */
 let startFolder: string | undefined
@@ -26,13 +27,14 @@ function send(message: FromExecutor): void {
   else parentPort.postMessage(message, [])
 }
 
-/** Flushes a thread's output, then reports the outcome. The worker may kill the thread as soon as it has that. */
+/** Flushes a thread's output, then reports the outcome. `broken` means that this executor cannot be used again. */
 async function reportOutcome(althing: 'done' | 'broken', outcome: TaskOutcome): Promise<void> {
-  for (const stream of parentPort === null ? [] : [process.stdout, process.stderr])
+  for (const stream of isProcess ? [] : [process.stdout, process.stderr])
     if (stream.writableLength > 0) await new Promise((written) => stream.write('', written))
   send({ althing, outcome })
 }
 
+/** Runs one task. Its services are stubs, which send each call to the worker and wait for the reply. */
 async function run(performer: Performer, call: TaskCall): Promise<void> {
   const controller = new AbortController()
   runningTask = controller
@@ -43,7 +45,8 @@ async function run(performer: Performer, call: TaskCall): Promise<void> {
       if (runningTask !== controller)
         throw refusal('stale-token', 'this task attempt has ended, so its context can no longer be used')
       const reply = createDeferred<unknown>()
-      pendingReplies.set(++lastId, reply)
+      lastId++
+      pendingReplies.set(lastId, reply)
       send({ althing: 'ask', id: lastId, method, args })
       return await reply.promise
     }
@@ -57,10 +60,10 @@ async function run(performer: Performer, call: TaskCall): Promise<void> {
   startFolder ??= process.cwd()
   const outcome = await perform(performer, call, services, controller.signal)
   runningTask = undefined
-  if (parentPort === null && existsSync(startFolder)) process.chdir(startFolder)
+  if (isProcess && existsSync(startFolder)) process.chdir(startFolder)
   // Collecting garbage is cheaper than a new process. The second pass waits until the first has freed its buffers.
-  if (parentPort === null && process.memoryUsage.rss() - startRss > call.task.needs.memory / 4)
-    for (const _ of [1, 2]) globalThis.gc?.()
+  const hasGrown = isProcess && process.memoryUsage.rss() - startRss > call.task.needs.memory / 4
+  if (hasGrown) for (const _pass of [1, 2]) globalThis.gc?.()
   await reportOutcome('done', outcome)
 }
 
@@ -78,10 +81,8 @@ process.on('uncaughtException', giveUp)
 process.on('disconnect', () => process.exit(1))
 import(moduleUrl).then((loaded: Readonly<Record<string, unknown>>) => {
   // A CommonJS module keeps its exports on `default`, which may itself be a function.
-  const commonJsExports = ['object', 'function'].includes(typeof loaded['default'])
-    ? (loaded['default'] as object)
-    : {}
-  const exports = { ...commonJsExports, ...loaded }
+  const isCommonJs = ['object', 'function'].includes(typeof loaded['default'])
+  const exports = { ...(isCommonJs && (loaded['default'] as object)), ...loaded }
   const performer = { exports, files: inputFiles(folders) }
   const parent: { on(event: 'message', onMessage: (message: ToExecutor) => void): unknown } =
     parentPort ?? process

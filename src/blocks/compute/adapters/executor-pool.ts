@@ -1,3 +1,4 @@
+import { sum } from '../../../core/base/sum.ts'
 import type { TaskCall, TaskOutcome, TaskServices } from '../workers/machine.ts'
 import { withinGrace } from '../workers/perform.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
@@ -24,9 +25,10 @@ export class ExecutorPool {
   }
 
   get idleMemory(): number {
-    return [...this.#idle.values()].reduce((sum, { memory }) => sum + memory, 0)
+    return sum([...this.#idle.values()].map(({ memory }) => memory))
   }
 
+  /** Runs a task on an idle executor with the same memory limit, or on a new one. Retires idle ones to make room. */
   async run(call: TaskCall, services: TaskServices, signal: AbortSignal): Promise<TaskOutcome> {
     const { memoryMax, needs } = call.task
     const executor =
@@ -43,11 +45,10 @@ export class ExecutorPool {
     const memory = group?.use()?.memory ?? 0
     // Memory or state that a task leaves behind must not count against the next task.
     if (signal.aborted || 'failure' in outcome || memory > needs.memory / 2) await executor.kill()
-    else
-      this.#idle.set(executor, {
-        memory,
-        timer: this.#world.timers.after(idleMs, () => void this.#retire(executor)),
-      })
+    else {
+      const timer = this.#world.timers.after(idleMs, () => void this.#retire(executor))
+      this.#idle.set(executor, { memory, timer })
+    }
     return outcome
   }
 

@@ -36,17 +36,14 @@ export class Executor {
     const env = { ...process.env, [executorVariable]: JSON.stringify(start) }
     // The heap stays below the memory limit, so that garbage is collected before the task is killed for it.
     const oldMiB = Math.max(16, Math.floor((0.7 * memory) / mebibyte))
-    const youngMiB = Math.max(1, Math.min(16, Math.floor(memory / mebibyte / 32)))
-    const outOfMemory: TaskOutcome = {
-      failure: {
-        reason: 'out-of-memory',
-        message: `the task ran out of heap memory (limit: ${formatBytes(memory)})`,
-      },
-    }
+    const semiSpaceMiB = Math.max(1, Math.min(16, Math.floor(memory / mebibyte / 32)))
+    const message = `the task ran out of heap memory (limit: ${formatBytes(memory)})`
+    const outOfMemory: TaskOutcome = { failure: { reason: 'out-of-memory', message } }
     if (isolation === 'thread') {
-      const resourceLimits = { maxOldGenerationSizeMb: oldMiB, maxYoungGenerationSizeMb: 3 * youngMiB }
+      // V8's young generation is three times the size of a semi-space, which the flag for a process sets.
+      const resourceLimits = { maxOldGenerationSizeMb: oldMiB, maxYoungGenerationSizeMb: 3 * semiSpaceMiB }
       const thread = new Worker(main, { env, resourceLimits, execArgv: loaderFlags() })
-      thread.on('message', (message) => this.#onMessage(message))
+      thread.on('message', (sent) => this.#onMessage(sent))
       thread.on('error', (error: NodeJS.ErrnoException) =>
         this.#die(error.code === 'ERR_WORKER_OUT_OF_MEMORY' ? outOfMemory : failed(error)),
       )
@@ -60,7 +57,7 @@ export class Executor {
       ...loaderFlags(),
       '--expose-gc',
       `--max-old-space-size=${oldMiB}`,
-      `--max-semi-space-size=${youngMiB}`,
+      `--max-semi-space-size=${semiSpaceMiB}`,
       fileURLToPath(main),
     ]
     const group = new ProcessGroup(process.execPath, args, {
@@ -69,7 +66,7 @@ export class Executor {
       serialization: 'advanced',
     })
     let isHeapFull = false
-    group.child.on('message', (message) => this.#onMessage(message as FromExecutor))
+    group.child.on('message', (sent) => this.#onMessage(sent as FromExecutor))
     group.child.stderr?.on('data', (bytes: Buffer) => {
       isHeapFull ||= bytes.includes('JavaScript heap out of memory')
       process.stderr.write(bytes)
@@ -126,12 +123,8 @@ export class Executor {
     else if (message?.althing === 'broken') this.#die(message.outcome)
     else if (message?.althing === 'ask' && this.#current !== undefined) {
       const { id, method, args } = message
-      const { services } = this.#current
-      const answer: Promise<unknown> = Reflect.apply(
-        (services as Required<TaskServices>)[method],
-        services,
-        args,
-      )
+      const services = this.#current.services as Required<TaskServices>
+      const answer: Promise<unknown> = Reflect.apply(services[method], services, args)
       answer.then(
         (value) => this.#send({ althing: 'reply', id, value }),
         (error: unknown) => this.#send({ althing: 'reply', id, error: asAlthingError(error).toJSON() }),

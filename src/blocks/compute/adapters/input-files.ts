@@ -48,9 +48,8 @@ async function list(path: string, isLink = false): ReturnType<InputFiles['list']
   const visible = entries
     .filter(({ name }) => !name.startsWith('.'))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
-  return (
-    await Promise.all(visible.map((entry) => list(join(path, entry.name), entry.isSymbolicLink())))
-  ).flat()
+  const lists = visible.map((entry) => list(join(path, entry.name), entry.isSymbolicLink()))
+  return (await Promise.all(lists)).flat()
 }
 
 export function unreadable(path: string): (error: unknown) => never {

@@ -1,6 +1,7 @@
 import { readFileSync, statfsSync } from 'node:fs'
 import { availableParallelism, cpus, freemem, networkInterfaces, totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
+import { sum } from '../../../core/base/sum.ts'
 import type { Measured } from '../records.ts'
 import { milliPerCore, type ResourceOptions, type Resources, resourcesFrom } from '../resources.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
@@ -17,11 +18,11 @@ export class MachineMeter {
   readonly capacity: Resources
   readonly #clock: Clock
   readonly #folder: string
-  readonly #sharesCpu: boolean
-  readonly #sharesMemory: boolean
+  readonly #hasPartOfCpu: boolean
+  readonly #hasPartOfMemory: boolean
   #loop: NodeLoopDelayMeter | undefined
-  #tasksHere = 0
-  #ranHere = false
+  #inProcessTasks = 0
+  #hasRunInProcess = false
   /** The resident memory of this process before its running tasks began. */
   #idleRss = 0
   #last: ReturnType<typeof counters>
@@ -38,26 +39,27 @@ export class MachineMeter {
     })
     this.#clock = clock
     this.#folder = folder
-    this.#sharesCpu = this.capacity.cpu < milliPerCore * cpus().length
-    this.#sharesMemory = this.capacity.memory < totalmem()
-    this.#last = counters(clock, this.#sharesCpu)
+    this.#hasPartOfCpu = this.capacity.cpu < milliPerCore * cpus().length
+    this.#hasPartOfMemory = this.capacity.memory < totalmem()
+    this.#last = counters(clock, this.#hasPartOfCpu)
   }
 
   /** Runs a task in this process. The process's own use counts only while such tasks run. */
   async runHere<T>(task: () => Promise<T>): Promise<T> {
-    if (!this.#ranHere) this.#idleRss = process.memoryUsage.rss()
-    this.#ranHere = true
-    this.#tasksHere++
+    if (!this.#hasRunInProcess) this.#idleRss = process.memoryUsage.rss()
+    this.#hasRunInProcess = true
+    this.#inProcessTasks++
     try {
       return await task()
     } finally {
-      this.#tasksHere--
+      this.#inProcessTasks--
     }
   }
 
+  /** Measures the use since the last call. `warden` knows the tasks' processes; `idleMemory` is that of idle ones. */
   measure(warden: Warden, idleMemory: number): Measured {
     const before = this.#last
-    const now = counters(this.#clock, this.#sharesCpu)
+    const now = counters(this.#clock, this.#hasPartOfCpu)
     this.#last = now
     const passedMs = Math.max(1_000, now.atMs - before.atMs)
     const perSecond = (name: keyof typeof now): number =>
@@ -65,9 +67,9 @@ export class MachineMeter {
     const { tasks, cpu, memory } = warden.report(passedMs)
     const rss = process.memoryUsage.rss()
     const ownMemory = memory + idleMemory + rss
-    const cpuHere = this.#ranHere ? perSecond('ownMs') : 0
-    const memoryHere = this.#tasksHere > 0 ? Math.max(0, rss - this.#idleRss) : 0
-    this.#ranHere = this.#tasksHere > 0
+    const cpuHere = this.#hasRunInProcess ? perSecond('ownMs') : 0
+    const memoryHere = this.#inProcessTasks > 0 ? Math.max(0, rss - this.#idleRss) : 0
+    this.#hasRunInProcess = this.#inProcessTasks > 0
     // Only Linux reports droppable caches as free memory.
     const freeMemory = process.platform === 'linux' ? freemem() : totalmem() - ownMemory
     const disk = this.#freeDiskBytes()
@@ -78,8 +80,8 @@ export class MachineMeter {
     this.#loop?.reset()
     return {
       use: {
-        cpu: this.#sharesCpu ? cpu + cpuHere : perSecond('busyMs'),
-        memory: this.#sharesMemory ? memory + memoryHere : totalmem() - freeMemory,
+        cpu: this.#hasPartOfCpu ? cpu + cpuHere : perSecond('busyMs'),
+        memory: this.#hasPartOfMemory ? memory + memoryHere : totalmem() - freeMemory,
         disk: Math.max(0, this.capacity.disk - disk),
         network: Math.max(perSecond('received'), perSecond('sent')),
       },
@@ -105,24 +107,24 @@ export class MachineMeter {
   }
 }
 
-function counters(clock: Clock, sharesCpu: boolean) {
+/** The totals since boot or process start, from which rates are computed. */
+function counters(clock: Clock, hasPartOfCpu: boolean) {
   const names = interfaceNames()
-  const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
   const { user, system } = process.cpuUsage()
   return {
     atMs: clock.monotonicMs(),
     ownMs: (user + system) / 1_000,
-    busyMs: sharesCpu ? 0 : sum(cpus().map(({ times }) => times.user + times.nice + times.sys + times.irq)),
+    busyMs: hasPartOfCpu
+      ? 0
+      : sum(cpus().map(({ times }) => times.user + times.nice + times.sys + times.irq)),
     received: sum(nicStats(names, 'statistics/rx_bytes')),
     sent: sum(nicStats(names, 'statistics/tx_bytes')),
   }
 }
 
 function interfaceNames(): string[] {
-  const external = Object.entries(networkInterfaces()).filter(
-    ([, addresses]) => addresses?.[0]?.internal === false,
-  )
-  return external.map(([name]) => name)
+  const interfaces = networkInterfaces()
+  return Object.keys(interfaces).filter((name) => interfaces[name]?.[0]?.internal === false)
 }
 
 function nicStats(names: readonly string[], file: string): number[] {

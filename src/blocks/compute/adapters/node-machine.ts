@@ -18,7 +18,7 @@ import { executorVariable } from './executor-messages.ts'
 import { ExecutorPool } from './executor-pool.ts'
 import { inputFiles, realFolders, unreadable } from './input-files.ts'
 import { MachineMeter } from './machine-meter.ts'
-import { atMyEnd } from './process-group.ts'
+import { runAtExit } from './process-group.ts'
 import { runCommand } from './run-command.ts'
 import { Warden } from './warden.ts'
 
@@ -33,7 +33,7 @@ class ScratchDisk extends NodeDisk {
   }
 
   override makeDirectory(name: string): Promise<void> {
-    this.#dismissGuard ??= atMyEnd('rm -rf -- "$1"', this.#folder)
+    this.#dismissGuard ??= runAtExit('rm -rf -- "$1"', this.#folder)
     return super.makeDirectory(name)
   }
 
@@ -42,7 +42,8 @@ class ScratchDisk extends NodeDisk {
   }
 }
 
-/** Opens the real machine on which a worker runs its tasks. It holds no process or socket until it is used. */
+// Opens the real machine on which a worker runs its tasks. It holds no process or socket until it is used. A module's
+// tasks run in a pool of processes or threads, which the `Warden` limits. An object's tasks run in this process.
 export async function openNodeMachine(world: World, options: MachineOptions): Promise<Machine> {
   const { tasks = {}, isolation = 'process', scratch = tmpdir() } = options
   if (isolation !== 'process' && isolation !== 'thread')

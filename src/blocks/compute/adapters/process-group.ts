@@ -3,9 +3,9 @@ import { hasGroups, ownGroup, signalGroup } from '../../../world/child-group.ts'
 import { spawnReason } from '../../../world/spawn-reason.ts'
 import { ProcessTree, type ProcessUse } from './process-tree.ts'
 
-// Runs a shell script when the returned function is called, or when this process dies, even by SIGKILL. Both events
-// close the script's input, for which it waits.
-export function atMyEnd(script: string, argument: string): () => void {
+// Runs a shell script when the returned function is called, or when this process dies, even by SIGKILL. The script
+// waits until its input is closed, which both events do.
+export function runAtExit(script: string, argument: string): () => void {
   if (!hasGroups) return () => {}
   const guard = spawn('/bin/sh', ['-c', `read _; ${script}`, 'althing-guard', argument], {
     stdio: ['pipe', 'ignore', 'ignore'],
@@ -29,12 +29,11 @@ export class ProcessGroup {
     this.child = child
     this.#tree = new ProcessTree(String(child.pid))
     const dismissGuard =
-      child.pid === undefined ? undefined : atMyEnd('kill -s KILL -- "-$1"', String(child.pid))
+      child.pid === undefined ? undefined : runAtExit('kill -s KILL -- "-$1"', String(child.pid))
     this.ended = new Promise((resolve) => {
-      child.on(
-        'error',
-        (error) => child.pid === undefined && resolve(`could not be started: ${spawnReason(program, error)}`),
-      )
+      child.on('error', (error) => {
+        if (child.pid === undefined) resolve(`could not be started: ${spawnReason(program, error)}`)
+      })
       child.once('exit', (code, signal) => {
         this.signal('SIGKILL')
         this.#hasExited = true

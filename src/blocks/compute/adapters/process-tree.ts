@@ -28,6 +28,7 @@ export class ProcessTree {
   use(): ProcessUse | undefined {
     const stat = this.#read('stat')
     if (stat === '') return undefined
+    // The fields after the program's name, which is in brackets. See proc(5): `fields[0]` is its field 3.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     // Page faults and resident pages. While they are unchanged, the process has gained no memory and no children.
     const pages = `${fields[7]} ${fields[8]} ${fields[21]}`

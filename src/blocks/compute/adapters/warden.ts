@@ -35,28 +35,21 @@ export class Warden {
     this.#enforcedAtMs = world.clock.monotonicMs()
   }
 
+  /** Enforces a task's limits until `work` ends. Resolves to its outcome, or to `out-of-memory` if it was killed. */
   async watch(
     group: ProcessGroup,
     { id, task }: TaskCall,
     signal: AbortSignal,
     work: Promise<TaskOutcome>,
   ): Promise<TaskOutcome> {
-    const watched: Watched = {
-      id,
-      task,
-      group,
-      signal,
-      memory: 0,
-      usedMs: 0,
-      creditMs: 0,
-      recentMs: 0,
-      isPaused: false,
-    }
+    const unused = { memory: 0, usedMs: 0, creditMs: 0, recentMs: 0 }
+    const watched: Watched = { id, task, group, signal, isPaused: false, ...unused }
     this.#watched.add(watched)
     this.#enforceLimits()
     if (this.#timer === undefined) this.#timer = this.#world.timers.after(sampleMs, () => this.#sample())
     const outcome = await work
     const { killedFor } = watched
+    // Charge the task's last CPU time to the worker. Its memory is free by now.
     this.#measure(watched)
     watched.memory = 0
     this.#enforceLimits()

@@ -1,7 +1,9 @@
 import type { Command } from 'commander'
+import { withDefaults } from '../../../core/base/with-defaults.ts'
 import { resultJson, valueDialects } from '../../../core/contracts/values.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { visibleJson } from '../../../core/base/visible-text.ts'
+import type { Althing } from '../../althing.ts'
 import { checkedFormat, type FileFormat, formatOptions } from '../map-reduce/file-format.ts'
 import { progressBar } from '../map-reduce/progress-bar.ts'
 import { formatBytes } from '../../../core/contracts/byte-size.ts'
@@ -10,7 +12,7 @@ import { abortedError } from '../../../core/contracts/waiting.ts'
 import { jsonFrom } from '../../../core/block/operation-fields.ts'
 import { parseInnerPath } from '../../files/file-path.ts'
 import { wholeNumber } from '../../../cli/arguments.ts'
-import { addCommand } from '../../../cli/command-form.ts'
+import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print, write } from '../../../cli/output.ts'
 import { countingProgress } from '../../../cli/progress.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
@@ -36,77 +38,69 @@ const takes = {
   '--compress': 'compress the data sent between workers',
 } as const
 
-type FormatFlags = Partial<
-  Record<'format' | 'encoding' | 'delimiter' | 'skipLines' | 'input', string | undefined>
->
+type Options = Typed<typeof takes>
 
 /** Registers the command that runs a job: `althing compute map-reduce wordCount ./books > counts.jsonl`. */
 export function registerMapReduceCommand(compute: Command): void {
   addCommand(compute, 'map-reduce', {
     about: 'run a map-reduce job over text files, and print each result as a line of JSON',
     takes,
-    run: ({
-      job,
-      rest: files,
-      params,
-      partitions,
-      cpu,
-      memory = '512MiB',
-      compress,
-      stored,
-      save,
-      ...target
-    }) =>
-      withStore(target, async (althing) => {
-        if (save !== undefined) parseInnerPath('--save', save)
-        const fileFormat = formatOf(target)
-        const needs = { cpu: coresIn(cpu), memory }
-        const { reason, summary } = await althing.compute.dryRun(job, needs)
-        if (reason !== 'starting' && target.json !== true)
-          process.stderr.write(textLines([`${job} has to wait. ${summary}`]))
-        const stopping = new AbortController()
-        void untilStopped().then(() => stopping.abort())
-        const progress = countingProgress(job, target.json !== true, progressBar)
-        try {
-          const results = await althing.compute.mapReduce(job, {
-            ...needs,
-            input: { ...fileFormat, ...(stored === true ? { stored: files } : { files }) },
-            params: params === undefined ? undefined : jsonFrom('--params', params),
-            partitions: wholeNumber('--partitions', partitions),
-            compress,
-            onProgress: (stages) => progress.show(stages),
-            signal: stopping.signal,
-          })
-          progress.end()
-          if (save !== undefined) {
-            const saved = await results.save(save, { signal: stopping.signal })
-            return await print(target.json, saved, textLines([`${saved.path}: ${formatBytes(saved.size)}`]))
-          }
-          for await (const batch of results.batches()) {
-            if (stopping.signal.aborted) throw abortedError(stopping.signal)
-            await write(
-              batch.map((pair) => `${visibleJson(resultJson('pair', pair, valueDialects.store))}\n`).join(''),
-            )
-          }
-        } finally {
-          progress.end()
-        }
-      }),
+    run: (options) => withStore(options, (althing) => runJob(althing, options)),
   })
 }
 
-function formatOf({
-  format,
-  encoding,
-  delimiter,
-  skipLines,
-  input = '{}',
-}: FormatFlags): FileFormat | undefined {
+async function runJob({ compute }: Althing, options: Options): Promise<void> {
+  const {
+    job,
+    rest: files,
+    params,
+    partitions,
+    cpu,
+    memory = '512MiB',
+    compress,
+    stored,
+    save,
+    json,
+  } = options
+  if (save !== undefined) parseInnerPath('--save', save)
+  const fileFormat = formatOf(options)
+  const needs = { cpu: coresIn(cpu), memory }
+  const { reason, summary } = await compute.dryRun(job, needs)
+  if (reason !== 'starting' && json !== true)
+    process.stderr.write(textLines([`${job} has to wait. ${summary}`]))
+  const stopping = new AbortController()
+  const { signal } = stopping
+  void untilStopped().then(() => stopping.abort())
+  const progress = countingProgress(job, json !== true, progressBar)
+  try {
+    const results = await compute.mapReduce(job, {
+      ...needs,
+      input: { ...fileFormat, ...(stored === true ? { stored: files } : { files }) },
+      params: params === undefined ? undefined : jsonFrom('--params', params),
+      partitions: wholeNumber('--partitions', partitions),
+      compress,
+      onProgress: (stages) => progress.show(stages),
+      signal,
+    })
+    progress.end()
+    if (save !== undefined) {
+      const saved = await results.save(save, { signal })
+      return await print(json, saved, textLines([`${saved.path}: ${formatBytes(saved.size)}`]))
+    }
+    for await (const batch of results.batches()) {
+      if (signal.aborted) throw abortedError(signal)
+      const lines = batch.map((pair) => `${visibleJson(resultJson('pair', pair, valueDialects.store))}\n`)
+      await write(lines.join(''))
+    }
+  } finally {
+    progress.end()
+  }
+}
+
+/** Combines the options in `--input` with the separate flags, which take precedence. */
+function formatOf({ format, encoding, delimiter, skipLines, input = '{}' }: Options): FileFormat | undefined {
   const others = jsonFrom('--input', input) as FileFormat
   assertKnownOptions(others, formatOptions)
   const flags = { format, encoding, delimiter, skipLines: wholeNumber('--skip-lines', skipLines) }
-  return checkedFormat({
-    ...others,
-    ...Object.fromEntries(Object.entries(flags).filter(([, value]) => value !== undefined)),
-  })
+  return checkedFormat(withDefaults(others, flags) as FileFormat)
 }

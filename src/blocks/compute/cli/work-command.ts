@@ -29,29 +29,19 @@ export function registerWorkCommand(compute: Command): void {
         const stopping = new AbortController()
         const stopped = untilStopped().then(() => stopping.abort())
         const { tasks, commands, memory, name, zone, isolation, folders, scratch, address, ttl } = given
-        const labels = entriesIn('--label', label)
+        const machine = { tasks, cpu: coresIn(cpu), memory, isolation, folders, scratch }
+        const placement = { name, zone, labels: entriesIn('--label', label), commands }
         const worker = await althing.compute.work({
-          tasks,
-          commands,
-          memory,
-          name,
-          zone,
-          isolation,
-          folders,
-          scratch,
+          ...machine,
+          ...placement,
           address,
           ttl,
-          cpu: coresIn(cpu),
-          labels,
           signal: stopping.signal,
         })
         await print(given.json, { event: 'joined' }, 'joined the pool; stop with Ctrl-C\n')
         await stopped
-        await print(
-          given.json,
-          { event: 'draining' },
-          'finishing the running tasks; Ctrl-C again kills them\n',
-        )
+        const draining = 'finishing the running tasks; Ctrl-C again kills them\n'
+        await print(given.json, { event: 'draining' }, draining)
         await worker.drain()
       }),
   })

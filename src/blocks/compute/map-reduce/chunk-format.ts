@@ -1,10 +1,11 @@
-// The bytes of a chunk. The first says what follows:
+// The encoding of a chunk: a batch of key-value pairs that map-reduce tasks exchange. Its first byte says what follows:
 //
 //     [   JSON: key, value, key, value. Every release reads it.
-//     c   two columns, the keys and the values. Each is a kind (1 byte), its bytes (4), and JSON or texts.
+//     c   two columns, the keys and the values. Each has its kind (`j` or `t`), its size (4 bytes), and JSON or texts.
 //     z   one of these, deflated
 //
-// Texts are their count (4 bytes), the length of each (7 bits to a byte), and all of them in UTF-8. Cutting one string is several times as fast as parsing JSON.
+// Texts are stored as their count (4 bytes), the length of each as a varint, and then all of them as one UTF-8
+// string. Slicing that string is several times as fast as parsing JSON.
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { asBuffer } from '../../../core/base/bytes.ts'
 import { isDate } from '../../../core/base/any-realm.ts'
@@ -35,12 +36,15 @@ export interface ChunkStyle {
 
 type Written = Pick<Texts, 'text'> & Partial<Texts>
 
-const [columns, deflated, json, texts] = Buffer.from('czjt') as unknown as [number, number, number, number]
+const marks = { columns: 0x63, deflated: 0x7a, json: 0x6a, texts: 0x74 }
+/** The bytes of a column's kind and size. */
+const columnHead = 5
+const maxVarintBytes = 5
 
 /** Prepares a chunk. `chars` estimates its size as JSON, so the caller can check that before encoding it. */
 export function draftChunk(pairs: Pairs, style: ChunkStyle): { chars: number; bytes(): Uint8Array } {
   const finish = (bytes: Uint8Array) =>
-    style.compress ? Buffer.concat([Buffer.of(deflated), deflateRawSync(bytes, { level: 1 })]) : bytes
+    style.compress ? Buffer.concat([Buffer.of(marks.deflated), deflateRawSync(bytes, { level: 1 })]) : bytes
   if (style.hasColumns !== true) {
     const flat: unknown[] = []
     for (const [at, key] of pairs.keys.entries()) flat.push(key, pairs.values[at])
@@ -50,17 +54,17 @@ export function draftChunk(pairs: Pairs, style: ChunkStyle): { chars: number; by
   const encoded = [columnOf(pairs.keys), columnOf(pairs.values)]
   return {
     chars: encoded.reduce((sum, { text, ends }) => sum + text.length + 3 * (ends?.length ?? 0), 0),
-    bytes: () => finish(Buffer.concat([Buffer.of(columns), ...encoded.flatMap(bytesOfColumn)])),
+    bytes: () => finish(Buffer.concat([Buffer.of(marks.columns), ...encoded.flatMap(bytesOfColumn)])),
   }
 }
 
 export function readChunk(given: Uint8Array): Chunk {
-  const chunk = given[0] === deflated ? inflateRawSync(given.subarray(1)) : asBuffer(given)
-  if (chunk[0] !== columns) {
+  const chunk = given[0] === marks.deflated ? inflateRawSync(given.subarray(1)) : asBuffer(given)
+  if (chunk[0] !== marks.columns) {
     const flat = parseWorkingJson(chunk.toString()) as unknown[]
     return { keys: flat.filter((_, i) => i % 2 === 0) as Key[], values: flat.filter((_, i) => i % 2 === 1) }
   }
-  const valuesOffset = 6 + chunk.readUInt32LE(2)
+  const valuesOffset = 1 + columnHead + chunk.readUInt32LE(2)
   return {
     keys: readColumn(chunk.subarray(1, valuesOffset)) as Column<Key>,
     values: readColumn(chunk.subarray(valuesOffset)),
@@ -70,7 +74,8 @@ export function readChunk(given: Uint8Array): Chunk {
 function columnOf(items: readonly unknown[]): Written {
   const joined = textsOf(items)
   // UTF-8 cannot hold half of a surrogate pair.
-  return joined === undefined || hasHalfPair(joined.text) ? { text: taskJson('a value', items) } : joined
+  const isWellFormed = (joined?.text as (string & { isWellFormed(): boolean }) | undefined)?.isWellFormed()
+  return joined !== undefined && isWellFormed ? joined : { text: taskJson('a value', items) }
 }
 
 /**
@@ -85,14 +90,12 @@ export function taskJson(field: string, value: unknown): string {
   })
 }
 
-function hasHalfPair(text: string): boolean {
-  return !(text as string & { isWellFormed(): boolean }).isWellFormed()
-}
-
 function bytesOfColumn({ text, ends }: Written): Uint8Array[] {
   const body = Buffer.from(text)
-  const head = Buffer.allocUnsafe(ends === undefined ? 5 : 9 + 5 * ends.length)
-  let end = 5
+  const head = Buffer.allocUnsafe(
+    ends === undefined ? columnHead : columnHead + 4 + maxVarintBytes * ends.length,
+  )
+  let end = columnHead
   if (ends !== undefined) {
     end = head.writeUInt32LE(ends.length, end)
     for (let at = 0, start = 0; at < ends.length; start = ends[at++] as number) {
@@ -101,15 +104,15 @@ function bytesOfColumn({ text, ends }: Written): Uint8Array[] {
       head[end++] = length
     }
   }
-  head[0] = ends === undefined ? json : texts
-  head.writeUInt32LE(end - 5 + body.length, 1)
+  head[0] = ends === undefined ? marks.json : marks.texts
+  head.writeUInt32LE(end - columnHead + body.length, 1)
   return [head.subarray(0, end), body]
 }
 
 function readColumn(bytes: Buffer): Column {
-  if (bytes[0] === json) return parseWorkingJson(bytes.toString('utf8', 5)) as unknown[]
-  const ends = new Uint32Array(bytes.readUInt32LE(5))
-  let offset = 9
+  if (bytes[0] === marks.json) return parseWorkingJson(bytes.toString('utf8', columnHead)) as unknown[]
+  const ends = new Uint32Array(bytes.readUInt32LE(columnHead))
+  let offset = columnHead + 4
   for (let at = 0, end = 0; at < ends.length; at++) {
     for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) {
       byte = bytes[offset++] as number

@@ -8,7 +8,7 @@ import type { Connection, Network, PeerKey, Timer, Timers } from '../../../core/
 export const addressOption = '`address` in work() or mapReduce()'
 
 const checkMs = 1_000
-/** After this many checks without a received byte, a request is hedged on a new connection, or fails. */
+/** After this many checks without a received byte, a request is also sent on a new connection (`hedge`), or fails. */
 const silentChecks = { hedge: 2, max: 15 }
 const maxIdle = 64
 const maxRequestBytes = 64
@@ -34,6 +34,7 @@ export function serveChunks(
   })
 }
 
+/** A pooled connection. `waiting` is set while a request is in flight, and receives its reply. */
 interface Link {
   readonly address: string
   readonly connection: Connection

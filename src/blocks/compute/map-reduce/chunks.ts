@@ -24,9 +24,9 @@ export class LostData extends Error {
 /** The largest chunk, in characters. As UTF-8 it still fits in one network frame. */
 const maxChunkChars = 4 * 1024 * 1024
 
-/** Writes segments to one file, one after the other. */
+/** Writes segments to one file, one after the other. `shelve` appends a chunk to that file, on the task's worker. */
 export class ChunkWriter {
-  readonly #shelve: TaskServices['shelve']
+  readonly #appendChunk: TaskServices['shelve']
   readonly #style: ChunkStyle
   readonly #chunkChars: number
   #file: ShelfFile | undefined
@@ -36,8 +36,8 @@ export class ChunkWriter {
   #values: unknown[] = []
   /** Adapts to the size of the values seen so far. */
   #pairsPerChunk = 64
-  #from = 0
-  #to = 0
+  #segmentStart = 0
+  #chunkCount = 0
   #bytes = 0
   /** Whether further chunks stay in the worker's memory. */
   isKept = false
@@ -47,7 +47,7 @@ export class ChunkWriter {
 
   constructor(shelve: TaskServices['shelve'], style: ChunkStyle, chunkChars = 256 * 1024) {
     this.#chunkChars = chunkChars
-    this.#shelve = shelve
+    this.#appendChunk = shelve
     this.#style = style
   }
 
@@ -62,6 +62,7 @@ export class ChunkWriter {
     this.records += 1
   }
 
+  /** Writes the added pairs as chunks of about the target size. A chunk that is too large is cut again, smaller. */
   async flush(): Promise<void> {
     const keys = this.#keys
     const values = this.#values
@@ -81,11 +82,11 @@ export class ChunkWriter {
       }
       const chunk = draft.bytes()
       await this.stored()
-      this.#storing = this.#shelve(chunk, this.isKept)
+      this.#storing = this.#appendChunk(chunk, this.isKept)
       // The write is awaited before the next chunk, unless the task fails first.
       this.#storing.catch(() => {})
       this.#file ??= await this.#storing
-      this.#to += 1
+      this.#chunkCount += 1
       this.chars += draft.chars
       this.#bytes += chunk.length
       at = end
@@ -100,8 +101,8 @@ export class ChunkWriter {
   async cut(): Promise<Segment[]> {
     await this.flush()
     if (this.#file === undefined || this.chars === 0) return []
-    const segment = { ...this.#file, from: this.#from, to: this.#to, bytes: this.#bytes }
-    this.#from = this.#to
+    const segment = { ...this.#file, from: this.#segmentStart, to: this.#chunkCount, bytes: this.#bytes }
+    this.#segmentStart = this.#chunkCount
     this.#bytes = 0
     this.chars = 0
     return [segment]

@@ -27,9 +27,8 @@ export function lengthOf(column: Column): number {
 }
 
 export function itemAt<T>(column: Column<T>, at: number): T {
-  return (
-    'ends' in column ? column.text.slice(at === 0 ? 0 : column.ends[at - 1], column.ends[at]) : column[at]
-  ) as T
+  if (!('ends' in column)) return column[at] as T
+  return column.text.slice(at === 0 ? 0 : column.ends[at - 1], column.ends[at]) as T
 }
 
 /** Appends the items `from <= index < to`. */

@@ -13,7 +13,8 @@ export interface Items {
   placeOf(index: number): Promise<string> | string
 }
 
-/** Adjacent ranges yield each record exactly once. Throws `invalid-argument`, naming the file and the line. */
+// Yields batches of the range's records. Adjacent ranges yield each record exactly once. Throws `invalid-argument`,
+// naming the file and the line.
 export async function* readRecords(
   files: Reader,
   range: FileRange,
@@ -26,6 +27,7 @@ export async function* readRecords(
   const { from } = range
   const table = isTable(format) ? await tableOf(file, format) : undefined
   const headerLines = table?.top ?? format.skipLines ?? 0
+  // Skip the header lines that fall within this range.
   const skipped = headerLines === 0 ? 0 : headerLines - (await linesBefore(file, from, headerLines))
   const placeOf = async (line: number) => placeIn(file, (await linesBefore(file, from)) + line)
   let linesRead = 0

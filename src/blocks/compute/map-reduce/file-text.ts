@@ -55,14 +55,15 @@ export class FileText {
     const isTar = head.toString('latin1', 257, 263) === 'ustar\0' || head.includes('ustar  \0')
     const kind = isTar ? 'a tar archive: unpack it' : badFormats.find(([magic]) => magic.test(start))?.[1]
     if (kind !== undefined) throw refusal('invalid-argument', `${path} is ${kind}`)
-    const [mark = '', marked] = byteOrderMarks.find(([bytes]) => start.startsWith(bytes)) ?? []
-    const isWide = decodeText(head.subarray(0, 64)).encoding === 'UTF-16'
+    const [mark = '', markedEncoding] = byteOrderMarks.find(([bytes]) => start.startsWith(bytes)) ?? []
+    const looksLikeUtf16 = decodeText(head.subarray(0, 64)).encoding === 'UTF-16'
     this.path = path
     this.#files = files
     this.#isGzip = isGzip
     this.#isStrict = format.invalidBytes !== 'replace'
     this.#markBytes = mark.length / 2
-    this.#encoding = marked ?? format.encoding ?? (isWide ? `utf-16${head[0] === 0 ? 'be' : 'le'}` : 'utf-8')
+    this.#encoding =
+      markedEncoding ?? format.encoding ?? (looksLikeUtf16 ? `utf-16${head[0] === 0 ? 'be' : 'le'}` : 'utf-8')
     this.#lineEnd = head.includes(cr) && !head.includes(lf) ? cr : lf
     // In all other encodings, the byte of a line end is never part of a character.
     this.isDivisible = !isGzip && !/^(utf-16|iso-2022)/.test(this.#encoding)
@@ -106,6 +107,8 @@ export class FileText {
     )
   }
 
+  // Yields the bytes of the lines that begin in the range. It starts one byte early, to see whether a line begins
+  // exactly at `from`, and skips to the first line end. It stops after the line that contains byte `to - 1`.
   async *#bytesOfRange(from: number, to: number): AsyncGenerator<Uint8Array> {
     const source = (offset: number) => this.#files.read(this.path, offset)
     let offset = Math.max(0, from - 1)
@@ -183,6 +186,7 @@ function wholeCharacters(bytes: Uint8Array): number {
   for (let back = 1; back <= 3; back++) {
     const byte = bytes[bytes.length - back] ?? 0
     if (byte < 0x80) break
+    // A character's first byte has as many leading 1 bits as the character has bytes.
     if (byte >= 0xc0) return Math.clz32(~byte << 24) > back ? bytes.length - back : bytes.length
   }
   return bytes.length

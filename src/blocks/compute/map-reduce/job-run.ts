@@ -82,7 +82,7 @@ const lossPauseMs = 200
  * wrote them, for as long as the job's `JobPresence` lasts.
  */
 export class JobRun {
-  readonly #parts: JobRunParts
+  readonly #dependencies: JobRunParts
   readonly #options: MapReduceOptions
   readonly #params: StepParams
   readonly #spec: TaskSpec
@@ -98,15 +98,16 @@ export class JobRun {
   #style: ChunkStyle = { compress: false }
   #presence: JobPresence | undefined
   #isClosed = false
-  /** A reference count: this job while it is open, plus each data set that may have to be recomputed from it. */
+  /** A reference count: this job while it is open, plus each derived data set, which may need it recomputed. */
   #references = 1
 
   constructor(parts: JobRunParts, name: string, options: MapReduceOptions, machine: Machine) {
     const { memory = '512MiB', speculate = true, partitions = 1, params, address } = options
     wholeNumber('partitions', partitions, 1, maxPartitions)
-    this.#parts = parts
+    this.#dependencies = parts
     // Copy the parameters: a lost part must be recomputed with the same ones, even if the caller has changed them.
     const text = textFromBytes(bounded('params', taskJson('params', params), maxParamsBytes))
+    // A tab marks a value, such as a `Map`, that plain JSON would lose.
     this.#params = { params: jsonIn(jsonBytes(params)), markedParams: text.includes('\t') ? text : undefined }
     this.#options = { ...options, input: undefined, inputs: undefined, params: undefined }
     this.#spec = {
@@ -143,15 +144,16 @@ export class JobRun {
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#parts.held.delete(this)
+    this.#dependencies.held.delete(this)
     await this.#release()
   }
 
+  /** Runs all map tasks, plans the reduce tasks from the sizes of their outputs, and runs those. */
   async compute(inputs: readonly (JobInput | JobRun)[], signal: AbortSignal): Promise<void> {
     const { partitions, cache: isKept = false, splitSize, compress = false } = this.#options
     this.#style = { compress, hasColumns: true }
     for (const [input, source] of inputs.entries())
-      for (const part of await this.#mapsOf(source, [input, inputs.length], signal))
+      for (const part of await this.#mapsOf(source, input, inputs.length, signal))
         this.#maps.push({ part, input })
     const { length } = this.#maps
     checkSplitCount(length, splitSize)
@@ -162,27 +164,26 @@ export class JobRun {
     })
     this.#reduces = reducePieces(await Promise.all(outputs), this.#partitions).map(({ partition, maps }) => {
       const sources = maps.flatMap((map) => this.#maps[map]?.part ?? [])
-      return new Part(sources, (mapped) =>
-        this.#run({
-          stage: 'reduce',
-          isKept,
-          segments: mapped.flatMap((source) => source.partitions[partition] ?? []),
-        }),
-      )
+      return new Part(sources, (mapOutputs) => {
+        const segments = mapOutputs.flatMap((output) => output.partitions[partition] ?? [])
+        return this.#run({ stage: 'reduce', isKept, segments })
+      })
     })
     await Promise.all(this.#reduces.map((part) => this.#awaitPart(part)))
     // The job is complete for its caller, so parts that are recomputed later report no progress.
-    for (const part of [...this.#reduces, ...this.#maps.map((map) => map.part)]) part.onMade = undefined
+    for (const part of [...this.#reduces, ...this.#maps.map((map) => map.part)]) part.onComputed = undefined
   }
 
   async #awaitPart(part: Part): ReturnType<Part['get']> {
-    part.onMade = () => this.#options.onProgress?.(this.stages)
+    part.onComputed = () => this.#options.onProgress?.(this.stages)
     return await part.get()
   }
 
+  /** Creates the map tasks for input number `input` of `inputs`: an earlier job, stored or local files, or values. */
   async #mapsOf(
     given: JobInput | JobRun,
-    [input, inputs]: readonly [number, number],
+    input: number,
+    inputs: number,
     signal: AbortSignal,
   ): Promise<Part[]> {
     const { splitSize } = this.#options
@@ -202,7 +203,7 @@ export class JobRun {
     }
     const bytes = splitSize === undefined ? undefined : byteCount('splitSize', splitSize)
     if ('stored' in given) {
-      const stored = await storedSplits(this.#parts.files(), [given.stored].flat(), bytes, signal)
+      const stored = await storedSplits(this.#dependencies.files(), [given.stored].flat(), bytes, signal)
       const format = checkedFormat(given)
       return stored.map(({ ranges, near }) => {
         const part = new Part([], () => map(withFormat({ kind: 'stored', ranges }, format), near))
@@ -210,34 +211,27 @@ export class JobRun {
         return part
       })
     }
-    const splits =
-      'files' in given
-        ? await fileSplits(this.#machine.files, [given.files].flat(), bytes, {
-            format: checkedFormat(given),
-            inputs,
-          })
-        : await valueSplits(
-            given,
-            new ChunkWriter(this.#shuffle.writer(undefined), this.#style, inputChunkChars),
-            bytes,
-            signal,
-          )
-    return splits.map((split) => new Part([], () => map(split)))
+    const toParts = (splits: Split[]) => splits.map((split) => new Part([], () => map(split)))
+    if ('files' in given) {
+      const format = checkedFormat(given)
+      return toParts(await fileSplits(this.#machine.files, [given.files].flat(), bytes, { format, inputs }))
+    }
+    const writer = new ChunkWriter(this.#shuffle.writer(undefined), this.#style, inputChunkChars)
+    return toParts(await valueSplits(given, writer, bytes, signal))
   }
 
+  /** Runs one task. If the job's lease was lost, it registers the job again and resubmits the task. */
   async #run(work: StepWork, near?: TaskSpec['near']): Promise<StepResult> {
     for (;;) {
       if (this.#references === 0) this.#assertOpen()
       const record = () => ({ name: this.#spec.name, atMs: this.#atMs, stages: this.stages })
       const presence =
-        this.#presence?.isLost === false ? this.#presence : new JobPresence(this.#parts, record)
+        this.#presence?.isLost === false ? this.#presence : new JobPresence(this.#dependencies, record)
       this.#presence = presence
       try {
-        const result = await presence.run(
-          { ...this.#spec, near },
-          { ...work, ...this.#style, ...this.#params },
-        )
-        if ('lost' in result) await pause(this.#parts.world, lossPauseMs, undefined, true)
+        const input = { ...work, ...this.#style, ...this.#params }
+        const result = await presence.run({ ...this.#spec, near }, input)
+        if ('lost' in result) await pause(this.#dependencies.world, lossPauseMs, undefined, true)
         return result
       } catch (error) {
         // Submit the task again if it was cancelled with the job's lease, or if its result expired unread.
@@ -274,6 +268,7 @@ export class JobRun {
     }
   }
 
+  /** Drops one reference. Once closed, the job frees its outputs. After the last reference, it frees all the rest. */
   async #release(): Promise<void> {
     const isUnused = --this.#references === 0
     if (!this.#isClosed) return

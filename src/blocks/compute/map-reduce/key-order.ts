@@ -20,9 +20,10 @@ export function keyOrder(keys: readonly Key[], depth = 0): Uint32Array {
     const indexes = keys.map((_, i) => i)
     return Uint32Array.from(indexes.sort((a, b) => compareKeys(keys[a] as Key, keys[b] as Key)))
   }
-  const { leads, isWhole } = packed
+  const { leads, isExact } = packed
   const order = radixOrder(leads)
-  for (let at = 0; at < order.length && !isWhole; ) {
+  // Find each run of equal leads, and sort it by the rest of its keys unless those are equal too.
+  for (let at = 0; at < order.length && !isExact; ) {
     const from = at
     const first = order[from] as number
     let isEqual = true
@@ -30,10 +31,8 @@ export function keyOrder(keys: readonly Key[], depth = 0): Uint32Array {
       isEqual &&= keys[order[at] as number] === keys[first]
     if (isEqual) continue
     const tied = Array.from(order.subarray(from, at))
-    const inner = keyOrder(
-      tied.map((index) => keys[index] as Key),
-      depth + 1,
-    )
+    const tiedKeys = tied.map((index) => keys[index] as Key)
+    const inner = keyOrder(tiedKeys, depth + 1)
     for (let i = 0; i < inner.length; i++) order[from + i] = tied[inner[i] as number] as number
   }
   return order
@@ -43,7 +42,7 @@ interface Packed {
   /** A smaller key never has a larger lead. */
   readonly leads: Uint32Array
   /** True if equal leads imply equal keys. */
-  readonly isWhole: boolean
+  readonly isExact: boolean
 }
 
 function pack(keys: readonly Key[]): Packed | undefined {
@@ -55,12 +54,12 @@ function packNumbers(keys: readonly number[]): Packed | undefined {
   let low = Infinity
   let high = -Infinity
   for (const key of keys) [low, high] = [Math.min(low, key), Math.max(high, key)]
-  const isWhole = high - low < maxLead && keys.every((key) => Number.isSafeInteger(key))
-  const scale = isWhole ? 1 : (maxLead - 2) / (high - low)
+  const isExact = high - low < maxLead && keys.every((key) => Number.isSafeInteger(key))
+  const scale = isExact ? 1 : (maxLead - 2) / (high - low)
   if (!(scale > 0 && scale < Infinity)) return undefined
   const leads = new Uint32Array(keys.length)
   for (let at = 0; at < keys.length; at++) leads[at] = ((keys[at] as number) - low) * scale
-  return { leads, isWhole }
+  return { leads, isExact }
 }
 
 /** Packs characters as digits, in the smallest base that covers those in use. Digit 0 marks the end of a key. */
@@ -87,7 +86,7 @@ function packTexts(keys: readonly string[]): Packed {
       lead = (Math.imul(lead, base) + (at < key.length ? key.charCodeAt(at) - low + 1 : 0)) | 0
     leads[index] = lead
   }
-  return { leads, isWhole: to === longest }
+  return { leads, isExact: to === longest }
 }
 
 function commonLength(keys: readonly string[]): number {
@@ -101,7 +100,7 @@ function commonLength(keys: readonly string[]): number {
   return length
 }
 
-/** A stable radix sort, least significant digit first. */
+/** A stable radix sort, least significant digit first. Each round counts the digits, and then places the indexes. */
 function radixOrder(leads: Uint32Array): Uint32Array {
   const { length } = leads
   const mask = 2 ** digitBits - 1

@@ -17,7 +17,7 @@ export class Part {
   readonly #compute: Compute
   #computing: Promise<StepOutput> | undefined
   /** Called each time the output has been computed, including after a loss. */
-  onMade: (() => void) | undefined
+  onComputed: (() => void) | undefined
 
   constructor(sources: readonly Part[], compute: Compute) {
     this.#sources = sources
@@ -46,7 +46,7 @@ export class Part {
       const result = await this.#compute(inputs)
       if (!('lost' in result)) {
         this.output = result
-        this.onMade?.()
+        this.onComputed?.()
         return result
       }
       if (losses === maxLosses) throw unreachable(result.lost)

@@ -1,3 +1,4 @@
+import { firstWhere } from '../../../core/base/first-where.ts'
 import type { Chunk, Pairs } from './chunk-format.ts'
 import { copyItems, type Column, itemAt, lengthOf } from './column.ts'
 import { compareKeys, type Key } from './job-definition.ts'
@@ -34,6 +35,7 @@ async function refill(cursor: Cursor): Promise<void> {
   cursor.at = 0
 }
 
+/** Takes all pairs up to the smallest last key of any batch, and sorts them. */
 function nextRound(cursors: readonly Cursor[]): Pairs {
   const lastKeys = cursors.map(({ chunk, length }) => itemAt((chunk as Chunk).keys, length - 1))
   const bound = lastKeys.reduce((a, b) => (compareKeys(b, a) < 0 ? b : a))
@@ -63,11 +65,9 @@ function picked<T>(items: readonly T[], order: Uint32Array): T[] {
 
 /** The index of the first key beyond the bound. */
 function endOf(keys: Column<Key>, from: number, bound: Key, includesBound: boolean): number {
-  let low = from
-  for (let high = lengthOf(keys); low < high; ) {
-    const middle = (low + high) >> 1
-    if (compareKeys(itemAt(keys, middle), bound) < (includesBound ? 1 : 0)) low = middle + 1
-    else high = middle
+  const isBeyond = (index: number): boolean => {
+    const order = compareKeys(itemAt(keys, from + index), bound)
+    return includesBound ? order > 0 : order >= 0
   }
-  return low
+  return from + firstWhere(lengthOf(keys) - from, isBeyond)
 }

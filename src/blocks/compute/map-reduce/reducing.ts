@@ -21,6 +21,7 @@ export async function reduceAll(
   const reduce = isLast ? job.reduce?.bind(job) : undefined
   const combine = job.combine?.bind(job)
   const isGrouped = reduce !== undefined || combine !== undefined
+  // A `reduce` that declares only (key, values) and returns a value has misunderstood the API.
   const lacksEmit = reduce?.length === 2
   let key: Key = ''
   let values: unknown[] | undefined
@@ -60,6 +61,7 @@ export async function reduceAll(
   withKeyInErrors(endKey)
 }
 
+/** Calls `reduceStream` for each key, with an iterable that fetches the key's values on demand. */
 export async function streamAll(batches: AsyncIterator<Pairs>, parts: ReducingParts): Promise<void> {
   const { job, params, writer } = parts
   const cursor = new PairCursor(batches, parts)
@@ -94,6 +96,7 @@ export async function streamAll(batches: AsyncIterator<Pairs>, parts: ReducingPa
   }
 }
 
+/** Steps through batches of pairs. It is "unsettled" when it must flush the writer or fetch a batch to go on. */
 class PairCursor {
   readonly #batches: AsyncIterator<Pairs>
   readonly #parts: ReducingParts

@@ -26,6 +26,7 @@ export class RowSplitter {
       if (space === 'data' && (quote === false || !line.includes(quote))) return line.split(delimiter)
       this.#cells = []
     }
+    // Each round reads one cell. A quoted cell that is still open continues from the start of the line.
     for (let at = 0; ; ) {
       const textAt = this.#quoted === undefined ? this.#afterOpeningQuote(line, at) : 0
       const end = textAt < 0 ? this.#takePlain(line, at) : this.#takeQuoted(line, textAt)

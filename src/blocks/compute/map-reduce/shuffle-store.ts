@@ -68,7 +68,8 @@ export class ShuffleStore {
     return address ?? (await defaultPeerAddress(world, store.serverHosts, addressOption))
   }
 
-  /** Returns a function that appends chunks to one new file. The file is removed when its job has ended. */
+  // Returns a function that appends chunks to one new file. A chunk that `isKept` stays in memory while there is room.
+  // The file is removed when its job has ended.
   writer(job: string | undefined): TaskServices['shelve'] {
     const stored: StoredFile = { job, chunks: [], diskBytes: 0 }
     let location: ShelfFile | undefined
@@ -80,12 +81,8 @@ export class ShuffleStore {
       this.#files.set(location.file, stored)
       stored.peerKey ??= this.#peerKeyOf(location)
       if (stored.peerKey !== undefined) this.#peerKeys.set(stored.peerKey.id, stored.peerKey)
-      const sealed = cipher.seal(
-        Buffer.from(location.secret, 'base64'),
-        nonceOf(stored.chunks.length),
-        chunk,
-        nothing,
-      )
+      const key = Buffer.from(location.secret, 'base64')
+      const sealed = cipher.seal(key, nonceOf(stored.chunks.length), chunk, nothing)
       if (isKept && this.#keptBytes + sealed.length <= this.#options.maxKeptBytes) {
         this.#keptBytes += sealed.length
         stored.chunks.push(sealed)
@@ -132,11 +129,8 @@ export class ShuffleStore {
     // Create the folder every time, since operating systems remove old temporary folders.
     await machine.disk.makeDirectory('shelf')
     const mark = machine.network.supportsPeerKeys === true && !isLoopback(address) ? tlsMark : ''
-    return {
-      address,
-      file: mark + randomId(world),
-      secret: Buffer.from(world.random.bytes(32)).toString('base64'),
-    }
+    const secret = Buffer.from(world.random.bytes(32)).toString('base64')
+    return { address, file: mark + randomId(world), secret }
   }
 
   async #listen(): Promise<Listener> {
@@ -166,11 +160,8 @@ export class ShuffleStore {
       // List the files before reading the jobs, so that a job which starts in between does not look ended.
       const files = [...this.#files].filter(([, { job }]) => job !== undefined)
       if (files.length === 0) continue
-      const jobs = await readWholeRange(
-        store,
-        { ...prefixRange(keys.jobs), keysOnly: true },
-        { signal },
-      ).catch(() => undefined)
+      const range = { ...prefixRange(keys.jobs), keysOnly: true }
+      const jobs = await readWholeRange(store, range, { signal }).catch(() => undefined)
       const liveJobs = jobs && new Set(jobs.kvs.map(({ key }) => key))
       for (const [file, stored] of files)
         if (liveJobs?.has(keys.jobs + stored.job) === false) await this.#remove(file, stored)
@@ -184,11 +175,8 @@ export class ShuffleStore {
     for (const chunk of chunks) if (chunk instanceof Uint8Array) this.#keptBytes -= chunk.length
     await this.#open.close(`shelf/${file}`)
     await machine.disk.remove(`shelf/${file}`).catch((error: unknown) => {
-      world.logger.log(
-        'warn',
-        'could not delete a temporary map-reduce file; it stays in the scratch folder',
-        { error: String(error) },
-      )
+      const message = 'could not delete a temporary map-reduce file; it stays in the scratch folder'
+      world.logger.log('warn', message, { error: String(error) })
     })
   }
 }

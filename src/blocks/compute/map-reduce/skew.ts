@@ -21,8 +21,8 @@ export function bytesOf(segments: readonly Pick<Segment, 'bytes'>[] = []): numbe
   return segments.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
-// Returns one piece for each partition that has data, and several for a skewed one. Those divide the divisible
-// outputs among them, and each reads all the other outputs.
+// Returns one reduce task for each partition that has data, and several for a skewed one. Those divide the divisible
+// outputs among them, and each reads all the other outputs. A share is one map task's output for one partition.
 export function reducePieces(outputs: readonly MapOutput[], count: number): Piece[] {
   const shares = Array.from({ length: count }, (_, partition) =>
     outputs
@@ -33,14 +33,16 @@ export function reducePieces(outputs: readonly MapOutput[], count: number): Piec
       }))
       .filter(({ bytes }) => bytes > 0),
   )
-  const median = shares.map((each) => bytesOf(each)).sort((a, b) => a - b)[(count - 1) >> 1] ?? 0
-  return shares.flatMap((all, partition) => {
-    const indivisible = all.filter(({ isDivisible }) => !isDivisible)
+  const median = shares.map((each) => bytesOf(each)).sort((a, b) => a - b)[Math.floor((count - 1) / 2)] ?? 0
+  return shares.flatMap((partitionShares, partition) => {
+    const indivisible = partitionShares.filter(({ isDivisible }) => !isDivisible)
     // A piece's own share should be no smaller than the data that every piece reads.
     const targetBytes =
-      bytesOf(all) > skewFactor * median ? Math.max(median, minBytes, bytesOf(indivisible)) : Infinity
-    const groups: (typeof all)[] = all.length === 0 ? [] : [[]]
-    for (const share of all.filter(({ isDivisible }) => isDivisible)) {
+      bytesOf(partitionShares) > skewFactor * median
+        ? Math.max(median, minBytes, bytesOf(indivisible))
+        : Infinity
+    const groups: (typeof partitionShares)[] = partitionShares.length === 0 ? [] : [[]]
+    for (const share of partitionShares.filter(({ isDivisible }) => isDivisible)) {
       if (bytesOf(groups.at(-1)) >= targetBytes) groups.push([])
       groups.at(-1)?.push(share)
     }

@@ -52,7 +52,7 @@ export class SortBuffer {
   }
 
   /** Compacts the buffer and estimates its size by sampling. Measuring each pair would cost as much as the job. */
-  settledBytes(): number {
+  compactAndMeasure(): number {
     const { keys, values } = this.#fresh
     this.#pairsAtLastEstimate = keys.length
     const freshBytes = bytesOf(keys) + bytesOf(values)
@@ -79,6 +79,7 @@ export class SortBuffer {
     this.#pairsAtLastEstimate = 0
   }
 
+  /** Moves the fresh pairs into their partitions. If they stay in memory (`isKept`), their strings are joined. */
   #partition(isKept: boolean): void {
     const { keys, values } = this.#fresh
     const shares = this.#partitioned.map((): Pairs => ({ keys: [], values: [] }))

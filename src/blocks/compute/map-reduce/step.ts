@@ -1,4 +1,5 @@
-// Runs one step of a map-reduce job on a worker: either a map task or a reduce task.
+// Runs one step of a map-reduce job on a worker. A map task turns its split of the input into sorted segments (runs
+// of chunks in a file), for each partition. A reduce task merges one partition's segments, and calls `reduce`.
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { parseWorkingJson } from '../../../core/contracts/values.ts'
 import type { InputFiles, TaskServices } from '../workers/machine.ts'
@@ -136,7 +137,7 @@ class Step {
         } catch (error) {
           throw thrownAt(await batch.placeOf(cursor.at), error)
         }
-        if (buffer.settledBytes() > memory * bufferShare) await buffer.spill(this.#writer, partitions)
+        if (buffer.compactAndMeasure() > memory * bufferShare) await buffer.spill(this.#writer, partitions)
       }
     }
     await buffer.spill(this.#writer, partitions)
@@ -201,6 +202,7 @@ function mapSome(
   buffer: SortBuffer,
   context: MapContext,
 ): void {
+  // A `map` that declares only (item) and returns a value has misunderstood the API.
   const lacksEmit = job.map.length === 1
   do {
     if (job.map(items[cursor.at], buffer.emit, context) !== undefined && lacksEmit) throw notEmitted('map')

@@ -1,8 +1,7 @@
 // Job input from `althing.files`. The caller splits it at block boundaries, and each task reads through its worker.
-import { grouped } from '../../../core/base/grouped.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { FileService } from '../../files/file-service.ts'
-import type { FileInfo } from '../../files/file-types.ts'
+import type { EntryInfo, FileInfo } from '../../files/file-types.ts'
 import { eachAtOnce } from '../../files/tree-walk.ts'
 import type { TaskSpec } from '../records.ts'
 import { maxPlaces } from '../task-options.ts'
@@ -35,11 +34,15 @@ export async function storedBlocks(
   signal: AbortSignal,
 ): Promise<StoredBlock[]> {
   const found: FileInfo[] = []
+  const add = async (entry: EntryInfo): Promise<void> => {
+    if (entry.kind === 'file') return void found.push(entry)
+    for await (const child of files.list(entry.path, { signal }))
+      if (!child.name.startsWith('.')) await add(child)
+  }
   for (const path of paths) {
     const entry = await files.stat(path, { signal })
     if (entry === undefined) throw refusal('not-found', `there is no stored file or directory ${path}`)
-    if (entry.kind === 'file') found.push(entry)
-    else await addBelow(files, path, found, signal)
+    await add(entry)
   }
   const blocks: StoredBlock[][] = []
   await eachAtOnce(found.entries(), async ([i, { path, etag }]) => {
@@ -48,19 +51,6 @@ export async function storedBlocks(
     )
   })
   return blocks.flat()
-}
-
-async function addBelow(
-  files: FileService,
-  path: string,
-  found: FileInfo[],
-  signal: AbortSignal,
-): Promise<void> {
-  for await (const entry of files.list(path, { signal })) {
-    if (entry.name.startsWith('.')) continue
-    if (entry.kind === 'file') found.push(entry)
-    else await addBelow(files, entry.path, found, signal)
-  }
 }
 
 /** Groups blocks into splits. A large block is cut into equal parts; small neighbours share a split, uncut. */
@@ -88,16 +78,12 @@ export function splitBlocks(blocks: readonly StoredBlock[], splitBytes: number):
 
 /** The hosts or zones that hold the most bytes. Sorted, so that like tasks share a wait queue in the scheduler. */
 function holdingMost(parts: readonly StoredBlock[], kind: 'hosts' | 'zones'): string[] {
-  const shares = parts.flatMap((part) => part[kind].map((name) => ({ name, bytes: part.to - part.from })))
-  const held = [...grouped(shares, ({ name }) => name)].map(([name, own]) => ({
-    name,
-    bytes: own.reduce((sum, { bytes }) => sum + bytes, 0),
-  }))
-  const maxBytes = Math.max(0, ...held.map(({ bytes }) => bytes))
-  return held
-    .flatMap(({ name, bytes }) => (bytes === maxBytes ? [name] : []))
-    .sort()
-    .slice(0, maxPlaces)
+  const bytesHeld = new Map<string, number>()
+  for (const part of parts)
+    for (const name of part[kind]) bytesHeld.set(name, (bytesHeld.get(name) ?? 0) + part.to - part.from)
+  const maxBytes = Math.max(0, ...bytesHeld.values())
+  const names = [...bytesHeld.keys()].filter((name) => bytesHeld.get(name) === maxBytes)
+  return names.sort().slice(0, maxPlaces)
 }
 
 function joined(parts: readonly StoredBlock[]): StoredRange[] {
@@ -110,7 +96,8 @@ function joined(parts: readonly StoredBlock[]): StoredRange[] {
   return ranges
 }
 
-/** Reads the range in large requests, and the file's head and the last line's end in small ones: those are remote. */
+// Reads a file for one task, through its worker. Its own range is read in large requests, one ahead. The file's head
+// and the end of the last line are read in small ones, since they are probably on other machines.
 export function storedReader(
   services: Pick<TaskServices, 'read'>,
   { etag, from, to }: StoredRange,

@@ -44,21 +44,20 @@ export class Table {
       delimiter === undefined ? dialectOf(quote, lines, this.top) : { delimiter, quote, space: 'data' }
     this.#splitter = new RowSplitter(this.#dialect)
     const { rows: data, isMalformed } = splitRows(this.#dialect, lines)
-    const at = data.findIndex((cells) => !isBlank(cells))
-    this.#width = data[at]?.length ?? 0
+    const headerAt = data.findIndex((cells) => !isBlank(cells))
+    this.#width = data[headerAt]?.length ?? 0
     this.#emptyRow = {}
     if (format.header === false) return
-    if (at < 0 && isMalformed) throw badQuote(this.top)
-    if (at < 0 && lines.length >= sampleLines)
+    if (headerAt < 0 && isMalformed) throw badQuote(this.top)
+    if (headerAt < 0 && lines.length >= sampleLines)
       throw new BadLine(this.top, `the header row does not end within the first ${sampleLines} lines`)
-    const names = (data[at] ?? []).map((name) => name.trim())
+    const names = (data[headerAt] ?? []).map((name) => name.trim())
     const duplicate = names.find((name, i) => name !== '' && names.indexOf(name) < i)
-    if (duplicate !== undefined)
-      throw new BadLine(
-        this.top + at,
-        `the header row has the column ${JSON.stringify(duplicate)} twice. Set header to false`,
-      )
-    for (const cells of data.slice(0, at + 1)) this.top += heightOf(cells)
+    if (duplicate !== undefined) {
+      const message = `the header row has the column ${JSON.stringify(duplicate)} twice. Set header to false`
+      throw new BadLine(this.top + headerAt, message)
+    }
+    for (const cells of data.slice(0, headerAt + 1)) this.top += cells.join('').split('\n').length
     this.#names = names
     this.#emptyRow = Object.fromEntries(names.flatMap((name, i) => (isNamed(names, i) ? [[name, '']] : [])))
   }
@@ -97,6 +96,7 @@ export class Table {
     return splitRows({ ...this.#dialect, space: 'optional' }, [...this.#open, lastLine]).rows[0] ?? cells
   }
 
+  /** Converts a row to an object keyed by the header, or leaves it an array if there is no header. */
   #itemOf(cells: string[], line: number): unknown {
     const names = this.#names
     if (names === undefined) return cells
@@ -121,12 +121,7 @@ export class Table {
 
 /** Detects the delimiter: the only one that splits the first row, or else all rows alike. Throws rather than guess. */
 function dialectOf(quote: Dialect['quote'], lines: readonly string[], top: number): Dialect {
-  const readingOf = (delimiter: string, space: Dialect['space']) => {
-    const rows = splitRows({ delimiter, quote, space }, lines).rows.filter((cells) => !isBlank(cells))
-    const [first = 0, ...others] = rows.map(({ length }) => length)
-    return { delimiter, first, others }
-  }
-  const readings = delimiters.map((delimiter) => readingOf(delimiter, 'data'))
+  const readings = delimiters.map((delimiter) => rowWidths({ delimiter, quote, space: 'data' }, lines))
   const dividing = readings.filter(({ first }) => first > 1)
   const even = dividing.filter(({ first, others }) => others.every((width) => width === first))
   const [found, rival] = even.length > 0 ? even : dividing
@@ -134,6 +129,7 @@ function dialectOf(quote: Dialect['quote'], lines: readonly string[], top: numbe
     const both = [found, rival].map(({ delimiter }) => JSON.stringify(delimiter)).join(' or ')
     throw new BadLine(top, `cannot detect the delimiter, which could be ${both}. Set delimiter`)
   }
+  // A delimiter that splits most rows but not the first suggests that the first line is a title.
   const below = readings.find(({ others }) => 2 * others.filter((width) => width > 1).length > others.length)
   if (found === undefined && below !== undefined)
     throw new BadLine(
@@ -141,18 +137,24 @@ function dialectOf(quote: Dialect['quote'], lines: readonly string[], top: numbe
       `the header row has one cell, but the rows below have ${JSON.stringify(below.delimiter)} in them. ${titleAdvice}; otherwise set delimiter`,
     )
   if (found === undefined) return { delimiter: ',', quote, space: 'data' }
-  const { delimiter } = found
+  return { delimiter: found.delimiter, quote, space: spaceOf(found, quote, lines) }
+}
+
+/** The number of cells in the first row, and in each of the others, if the lines are split by this dialect. */
+function rowWidths(dialect: Dialect, lines: readonly string[]) {
+  const rows = splitRows(dialect, lines).rows.filter((cells) => !isBlank(cells))
+  const [first = 0, ...others] = rows.map(({ length }) => length)
+  return { delimiter: dialect.delimiter, first, others }
+}
+
+/** Detects whether the file has a space after each delimiter, as in `a, b`. The header row decides. */
+function spaceOf(plain: ReturnType<typeof rowWidths>, quote: Dialect['quote'], lines: readonly string[]) {
+  const { delimiter } = plain
   const head = lines.find((line) => !isBlank(line.split(delimiter))) ?? ''
-  const unquoted =
-    quote === false
-      ? head
-      : head
-          .split(quote)
-          .filter((_, at) => at % 2 === 0)
-          .join(quote)
-  const { first, others } = readingOf(delimiter, 'expected')
-  if (first !== found.first || !unquoted.includes(`${delimiter} `)) return { delimiter, quote, space: 'data' }
-  return { delimiter, quote, space: others.every((width) => width === first) ? 'expected' : 'optional' }
+  const outsideQuotes = quote === false ? [head] : head.split(quote).filter((_, at) => at % 2 === 0)
+  const { first, others } = rowWidths({ delimiter, quote, space: 'expected' }, lines)
+  if (first !== plain.first || !outsideQuotes.join(quote || '').includes(`${delimiter} `)) return 'data'
+  return others.every((width) => width === first) ? 'expected' : 'optional'
 }
 
 /** The first column always counts as named, since data frames save their index there without a name. */
@@ -162,10 +164,6 @@ function isNamed(names: readonly string[], at: number): boolean {
 
 function isBlank(cells: readonly string[]): boolean {
   return cells.every((cell) => cell.trim() === '')
-}
-
-function heightOf(cells: readonly string[]): number {
-  return cells.join('').split('\n').length
 }
 
 function badQuote(line: number): BadLine {

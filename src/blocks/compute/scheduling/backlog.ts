@@ -24,8 +24,8 @@ export function backlogOf(
   if (tasks.size <= minTasks) return undefined
   const totals = new Map<string, number>()
   const instances: string[] = []
-  const all = [...queues.values()].map((queue) => queue.tasks)
-  for (const queue of all) {
+  const tasksByQueue = [...queues.values()].map((queue) => queue.tasks)
+  for (const queue of tasksByQueue) {
     const { tenant = '', service } = queue[0] ?? {}
     totals.set(tenant, (totals.get(tenant) ?? 0) + queue.length)
     if (service !== undefined) for (const { id } of queue) instances.push(id)
@@ -34,7 +34,7 @@ export function backlogOf(
     totals.set(tenant, (totals.get(tenant) ?? 0) + 1)
   if (instances.length > maxInstances || totals.size > minTasks) return undefined
   const oldest = (perQueue: number): string[] =>
-    all
+    tasksByQueue
       .flatMap((queue) => queue.slice(0, perQueue))
       .sort((a, b) => a.order - b.order)
       .slice(0, maxOfEachKind)

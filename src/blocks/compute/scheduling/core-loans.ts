@@ -8,10 +8,9 @@ interface Use {
   readonly isWaiting: boolean
 }
 
-/**
- * Lends the cores of tasks that wait for other tasks, within one round of planning. Only more deeply nested tasks may
- * borrow them. Otherwise new parents would start until memory is full, and no child could start.
- */
+// Lends the cores of tasks that wait for other tasks, within one round of planning. Only more deeply nested tasks may
+// borrow them. Otherwise new parents would start until memory is full, and no child could start. A `Room` is one
+// worker's capacity.
 export class CoreLoans {
   readonly #shares: Shares
   readonly #uses = new Map<Room, Use[]>()
@@ -22,10 +21,8 @@ export class CoreLoans {
       if (room.worker.waiting === undefined) continue
       const waiting = new Set(room.worker.waiting)
       const tasks = room.runs.flatMap((run) => pool.taskOf(run) ?? [])
-      this.#uses.set(
-        room,
-        tasks.map((task) => ({ task, isWaiting: waiting.has(task.id) })),
-      )
+      const uses = tasks.map((task) => ({ task, isWaiting: waiting.has(task.id) }))
+      this.#uses.set(room, uses)
     }
   }
 
@@ -36,6 +33,7 @@ export class CoreLoans {
     for (const [room, uses] of this.#uses) {
       const lenders = uses.filter((use) => use.isWaiting && isLessNested(use))
       const cpu = coresOf(lenders)
+      // Tasks that are nested as deeply as this one have already borrowed all these cores.
       if (cpu <= coresOf(uses.filter((use) => !isLessNested(use)))) continue
       if (!room.fits(task, plus(room.free, { ...noResources, cpu }))) continue
       const tenantWaits = [...this.#uses.values()]

@@ -1,4 +1,4 @@
-// Explains why a task is waiting, from the scheduler's plan.
+// Explains why a task is waiting, from the scheduler's plan. A `Room` is one worker's capacity in that plan.
 import { grouped } from '../../../core/base/grouped.ts'
 import { nameOfSegment } from '../../../core/block/names.ts'
 import { formatResource, plus, type ResourceName, resourceNames } from '../resources.ts'
@@ -68,15 +68,15 @@ export function sentenceOf(
       ? short.map(({ resource }) => `too little ${resource}`)
       : [mismatchTexts[mismatch]],
   )
-  const counted = [...grouped(causes, (cause) => cause)]
+  const causeCounts = [...grouped(causes, (cause) => cause)]
     .map(([cause, { length }]) => `${cause} on ${length} ${length === 1 ? 'worker' : 'workers'}`)
     .join(', ')
   const sentences: Readonly<Record<Reason, string>> = {
     starting: `It can start now on ${workers.join()}.`,
     'no-scheduler': 'A worker has capacity for it, but no scheduler is running right now.',
-    'no-worker': counted === '' ? 'There are no workers.' : `No worker can run it: ${counted}.`,
-    'too-large': `It needs more than any worker has: ${counted}.`,
-    'no-room': `It waits for room: ${counted}.`,
+    'no-worker': causeCounts === '' ? 'There are no workers.' : `No worker can run it: ${causeCounts}.`,
+    'too-large': `It needs more than any worker has: ${causeCounts}.`,
+    'no-room': `It waits for room: ${causeCounts}.`,
     'retry-pause': 'It is waiting to be retried after a failed attempt.',
     'tenant-limit': `Tenant ${task.tenant} would exceed its maximum share.`,
     locality: 'It waits a little for a worker that it prefers.',

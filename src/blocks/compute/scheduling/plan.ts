@@ -1,6 +1,6 @@
 import { grouped } from '../../../core/base/grouped.ts'
 import { membersOf } from '../compute-keys.ts'
-import { dominantShare, noResources, plus, type Resources } from '../resources.ts'
+import { dominantShare, noResources, plus, type Resources, total } from '../resources.ts'
 import { Heap } from '../../../core/base/heap.ts'
 import { CoreLoans } from './core-loans.ts'
 import { type FitScore, pack, spread } from './fit-score.ts'
@@ -19,6 +19,9 @@ export const waitReasons = [
 ] as const
 
 export type WaitReason = (typeof waitReasons)[number]
+
+/** Greater than any rank that `#distances` gives. */
+const beyondAnyDistance = 4
 
 export interface Start {
   readonly task: Task
@@ -43,7 +46,7 @@ export class Plan {
   /** The tasks to start. Each entry, such as a gang, is written in one transaction. */
   readonly starts: (readonly Start[])[] = []
   readonly stops: { readonly run: Run; readonly forTask: string }[] = []
-  /** Why tasks keep waiting, by task shape. */
+  /** Why tasks keep waiting, by shape. Tasks of one shape have the same requirements, and share a wait queue. */
   readonly waits = new Map<string, WaitReason>()
   readonly rooms: readonly Room[]
   readonly shares: Shares
@@ -60,10 +63,7 @@ export class Plan {
     this.#score = score ?? { spread, pack }[pool.settings.placement]
     const rooms = new Map([...pool.workers].map(([id, worker]) => [id, new Room(id, worker)]))
     this.rooms = [...rooms.values()]
-    this.shares = new Shares(
-      pool.settings,
-      this.rooms.reduce((sum, { free }) => plus(sum, free), noResources),
-    )
+    this.shares = new Shares(pool.settings, total(this.rooms.map(({ free }) => free)))
     for (const run of pool.allRuns()) {
       const room = rooms.get(run.worker)
       room?.runs.push(run)
@@ -75,13 +75,11 @@ export class Plan {
   }
 
   /** Starts a speculative duplicate of a slow task on another worker, if capacity is left. */
-  copy(task: Task, { worker }: Run): void {
+  duplicate(task: Task, { worker }: Run): void {
     if (!this.shares.allows(task.tenant, task.needs)) return
-    const room = this.#best(
-      task,
-      this.rooms.filter(({ id }) => id !== worker),
-    )
-    if (room !== undefined) this.starts.push([this.#book(task, room)])
+    const otherRooms = this.rooms.filter(({ id }) => id !== worker)
+    const room = this.#best(task, otherRooms)
+    if (room !== undefined) this.starts.push([this.#allocate(task, room)])
   }
 
   /** Starts nested tasks on the cores of waiting ones, deepest first. Returns how many started from each queue. */
@@ -94,7 +92,7 @@ export class Plan {
       for (const [place, task] of queue.tasks.entries()) {
         const room = task.gang === undefined && !this.#isPaused(task) ? loans.borrow(task) : undefined
         if (room === undefined) break
-        this.starts.push([this.#book(task, room)])
+        this.starts.push([this.#allocate(task, room)])
         started.set(queue, place + 1)
       }
     return started
@@ -104,6 +102,7 @@ export class Plan {
     return retry !== undefined && this.#nowMs < sinceMs + retry.pauseMs
   }
 
+  /** Decides on the tasks in order. Each tenant has a heap of its queues' next tasks, and tenants form a heap too. */
   #takeTurns(started: ReadonlyMap<WaitQueue, number>): void {
     const firsts = [...this.#pool.queues.values()].flatMap((queue) => {
       const place = started.get(queue) ?? 0
@@ -126,10 +125,9 @@ export class Plan {
     }
     for (let next = tenants.pop(); next !== undefined; next = tenants.pop()) {
       const { queue, place, task } = next.first
-      const reason = this.#decide(
-        task.gang === undefined ? [task] : queue.tasks,
-        place === 0 ? queue.sinceMs : this.#nowMs,
-      )
+      // A gang has a wait queue of its own.
+      const tasks = task.gang === undefined ? [task] : queue.tasks
+      const reason = this.#decide(tasks, place === 0 ? queue.sinceMs : this.#nowMs)
       if (reason !== undefined) this.waits.set(task.shape, reason)
       const triesNext = task.gang === undefined && (reason === undefined || reason === 'preempting')
       const following = triesNext ? queue.tasks[place + 1] : undefined
@@ -138,7 +136,7 @@ export class Plan {
     }
   }
 
-  /** Starts all of these tasks, or returns the reason why none starts. */
+  /** Starts a task or a whole gang, or returns why it waits. A task that finds no room may preempt or reserve. */
   #decide(tasks: readonly Task[], firstSinceMs: number): WaitReason | undefined {
     const { settings, runs } = this.#pool
     const first = tasks[0] as Task
@@ -146,7 +144,9 @@ export class Plan {
     if (membersOf(first.id, first).some((id) => runs.has(id))) return 'gang'
     if (!this.shares.allows(first.tenant, plus(noResources, first.needs, tasks.length))) return 'tenant-limit'
     const rooms = this.#allowedByLocality(first)
-    const starts = this.#bookAll(tasks, (task) => this.#best(task, this.#withoutSiblingHosts(task, rooms)))
+    const starts = this.#allocateAll(tasks, (task) =>
+      this.#best(task, this.#withoutSiblingHosts(task, rooms)),
+    )
     if (starts !== undefined) {
       this.starts.push(starts)
       return undefined
@@ -161,13 +161,14 @@ export class Plan {
   // as the task waits. It never waits for a worker that could not take it.
   #allowedByLocality(task: Task): readonly Room[] {
     if (task.near === undefined && task.retry === undefined) return this.rooms
-    const steps =
+    const waitsElapsed =
       (this.#nowMs - task.sinceMs - (task.retry?.pauseMs ?? 0)) / this.#pool.settings.localityWaitMs
-    if (!(steps < 2)) return this.rooms
+    // The task waits once for its preferred worker, and once for its zone. A wait of 0 gives NaN or Infinity.
+    if (!(waitsElapsed < 2)) return this.rooms
     const distanceOf = this.#distances(task)
-    const capable = this.rooms.filter((room) => room.fits(task, room.freeAtLast))
+    const capable = this.rooms.filter((room) => room.fits(task, room.freeWhenIdle))
     const reach =
-      capable.reduce((least, room) => Math.min(least, distanceOf(room)), Infinity) + Math.max(0, steps)
+      capable.reduce((least, room) => Math.min(least, distanceOf(room)), Infinity) + Math.max(0, waitsElapsed)
     const near = capable.filter((room) => distanceOf(room) <= reach)
     return near.length === capable.length ? this.rooms : near
   }
@@ -194,6 +195,7 @@ export class Plan {
     }
   }
 
+  /** The nearest worker that has room for the task, and among equally near ones that with the best score. */
   #best(task: Task, rooms: readonly Room[]): Room | undefined {
     const distanceOf = this.#distances(task)
     let best: { readonly room: Room; readonly distance: number; readonly score: number } | undefined
@@ -201,7 +203,7 @@ export class Plan {
       if (!room.fits(task)) continue
       // Spread the instances of a service over workers, so that one failure takes down few of them.
       const siblings = task.service && room.services.filter((name) => name === task.service?.name).length
-      const distance = distanceOf(room) + 4 * (siblings ?? 0)
+      const distance = distanceOf(room) + beyondAnyDistance * (siblings ?? 0)
       const score = this.#score(task.needs, room)
       if (best === undefined || (best.distance - distance || score - best.score) > 0)
         best = { room, distance, score }
@@ -209,35 +211,33 @@ export class Plan {
     return best?.room
   }
 
-  #book(task: Task, room: Room): Start {
+  #allocate(task: Task, room: Room): Start {
     room.take(task.needs, task.service?.name)
     this.shares.add(task.tenant, task.needs)
     return { task, worker: room.id }
   }
 
   /** Reserves capacity for all of these tasks, or for none. */
-  #bookAll(tasks: readonly Task[], find: (task: Task) => Room | undefined): readonly Start[] | undefined {
+  #allocateAll(tasks: readonly Task[], find: (task: Task) => Room | undefined): readonly Start[] | undefined {
     const booked: [Start, Room][] = []
     for (const task of tasks) {
       const room = find(task)
       if (room === undefined) break
-      booked.push([this.#book(task, room), room])
+      booked.push([this.#allocate(task, room), room])
     }
     if (booked.length === tasks.length) return booked.map(([start]) => start)
-    for (const [{ task }, room] of booked) this.#release(task, room)
+    for (const [{ task }, room] of booked) {
+      room.free = plus(room.free, task.needs)
+      this.shares.add(task.tenant, task.needs, -1)
+    }
     return undefined
-  }
-
-  #release({ needs, tenant }: Pick<Task, 'needs' | 'tenant'>, room: Room): void {
-    room.free = plus(room.free, needs)
-    this.shares.add(tenant, needs, -1)
   }
 
   /** Chooses runs to preempt for all of these tasks, or for none. The tasks start in a later round, once those end. */
   #preempt(tasks: readonly Task[]): boolean {
     const parts = { pool: this.#pool, shares: this.shares, taken: this.#victims }
     const chosen: Run[] = []
-    const starts = this.#bookAll(tasks, (task) => {
+    const starts = this.#allocateAll(tasks, (task) => {
       const offers = this.rooms.flatMap((room) => {
         const runs = room.mismatch(task) === undefined ? victimsFor(task, room, parts) : undefined
         return runs === undefined ? [] : [{ room, runs }]
@@ -251,13 +251,15 @@ export class Plan {
       }
       return offer.room
     })
-    for (const run of chosen) {
-      if (starts === undefined) this.#victims.delete(run)
-      if (!isActive(run)) continue
-      if (starts === undefined) this.shares.add(run.tenant, run.needs)
-      else this.stops.push({ run, forTask: (tasks[0] as Task).id })
+    const active = chosen.filter(isActive)
+    if (starts !== undefined) {
+      for (const run of active) this.stops.push({ run, forTask: (tasks[0] as Task).id })
+      return true
     }
-    return starts !== undefined
+    // Not all of the tasks would fit, so undo the choices.
+    for (const run of chosen) this.#victims.delete(run)
+    for (const run of active) this.shares.add(run.tenant, run.needs)
+    return false
   }
 
   /** Reserves capacity for these tasks on the workers closest to fitting them, so later tasks cannot use it. */
@@ -267,7 +269,7 @@ export class Plan {
     const remaining = (room: Room, free: Resources): Resources =>
       plus(free, task.needs, -(counts.get(room) ?? 0))
     for (const _ of tasks) {
-      const capable = this.rooms.filter((room) => room.fits(task, remaining(room, room.freeAtLast)))
+      const capable = this.rooms.filter((room) => room.fits(task, remaining(room, room.freeWhenIdle)))
       const room = least(capable, (each) =>
         dominantShare(plus(task.needs, remaining(each, each.free), -1), each.worker.capacity),
       )
@@ -275,7 +277,7 @@ export class Plan {
       counts.set(room, (counts.get(room) ?? 0) + 1)
     }
     for (const room of counts.keys()) {
-      // A worker without tasks that is short of measured memory would gain nothing from a reservation.
+      // With only services on it, the worker lacks measured memory. No task will end there, so reserving is useless.
       if (room.runs.length === room.services.length && task.gang === undefined) continue
       room.free = remaining(room, room.free)
       room.savedFor ??= task.id

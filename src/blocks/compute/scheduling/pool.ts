@@ -52,6 +52,7 @@ export class Pool {
 
   /** Applies one change of the store. `kv` is undefined if the key was deleted. */
   apply(key: string, kv: KeyValue | undefined): void {
+    // Keys have the form `KIND/ID`, except for `runs/WORKER/TASK`.
     const [kind, id = '', taskId = ''] = key.slice(keys.live.length).split('/')
     if (kind === 'tasks') this.#change(id, () => assign(this.tasks, id, kv && this.#taskIn(id, kv)))
     else if (kind === 'runs') this.#change(taskId, () => this.#setRun(id, taskId, kv))
@@ -75,19 +76,9 @@ export class Pool {
   #taskIn(id: string, kv: KeyValue): Task {
     const record = recordIn<TaskRecord>(kv)
     const { name, args, needs, priority, tenant, labels, near, gang, service, retry } = record
-    const traits = [
-      name,
-      args && 1,
-      needs,
-      priority,
-      tenant,
-      labels,
-      near,
-      service?.name,
-      retry?.workers,
-      retry?.pauseMs,
-      record.depth,
-    ]
+    const isProgram = args && 1
+    const placement = [labels, near, service?.name, retry?.workers]
+    const traits = [name, isProgram, needs, priority, tenant, ...placement, retry?.pauseMs, record.depth]
     const shape = gang?.id ?? JSON.stringify(traits)
     const sinceMs = this.#timeOf(retry?.atMs ?? record.atMs)
     return { ...record, id, order: kv.createRevision, revision: kv.modRevision, sinceMs, shape }

@@ -1,13 +1,11 @@
-import { noResources, plus, type Resources, shortOf } from '../resources.ts'
+import { noResources, plus, type Resources, shortOf, total } from '../resources.ts'
 import { isActive, type Pool, type Run, type Task } from './pool.ts'
 import type { Room } from './room.ts'
 import type { Shares } from './shares.ts'
 
-/**
- * Chooses the runs to preempt so that a task fits on one worker, or returns `undefined` if too few may be preempted.
- * Prefers runs that are ending anyway, then the lowest priority, then the youngest, which loses the least work. The
- * runs in `taken` are already being preempted for other tasks.
- */
+// Chooses the runs (attempts) to preempt so that a task fits on the worker `room`, or returns `undefined` if too few
+// may be preempted. Prefers runs that are ending anyway, then the lowest priority, then the youngest, which loses the
+// least work. The runs in `taken` are already being preempted for other tasks.
 export function victimsFor(
   task: Task,
   room: Room,
@@ -20,19 +18,21 @@ export function victimsFor(
     .sort((a, b) => priorityOf(a) - priorityOf(b) || b.revision - a.revision)
   const lossByTenant = new Map<string, Resources>()
   const victims: Run[] = []
-  const promised = room.runs.filter((run) => taken.has(run))
-  const isEnough = (ended: readonly Run[]): boolean =>
-    shortOf(
-      task.needs,
-      [...promised, ...ended].reduce((free, { needs }) => plus(free, needs), room.free),
-    ) === undefined
+  const alreadyPreempted = room.runs.filter((run) => taken.has(run))
+  const isEnough = (ended: readonly Run[]): boolean => {
+    const freed = [...alreadyPreempted, ...ended].map(({ needs }) => needs)
+    return shortOf(task.needs, total(freed, room.free)) === undefined
+  }
   for (const run of runs) {
     if (isEnough(victims)) break
-    const other = isActive(run) ? pool.taskOf(run) : undefined
-    if (other !== undefined) {
+    const runningTask = isActive(run) ? pool.taskOf(run) : undefined
+    if (runningTask !== undefined) {
       const loss = plus(lossByTenant.get(run.tenant) ?? noResources, run.needs)
-      if (!other.isPreemptible || other.priority > task.priority) continue
-      if (other.priority === task.priority && !shares.mayTake(task.tenant, task.needs, run.tenant, loss))
+      if (!runningTask.isPreemptible || runningTask.priority > task.priority) continue
+      if (
+        runningTask.priority === task.priority &&
+        !shares.mayTake(task.tenant, task.needs, run.tenant, loss)
+      )
         continue
       lossByTenant.set(run.tenant, loss)
     }

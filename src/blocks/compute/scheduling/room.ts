@@ -36,7 +36,8 @@ export class Room implements Candidate {
   /** The unreserved resources. Negative if capacity is being reserved for a large task. */
   free: Resources
   /** The resources that are free once all tasks have ended. Services keep theirs. */
-  freeAtLast: Resources
+  freeWhenIdle: Resources
+  /** The id of the large task for which capacity is being reserved. */
   savedFor: string | undefined
 
   constructor(id: string, worker: WorkerRecord) {
@@ -44,14 +45,14 @@ export class Room implements Candidate {
     this.worker = worker
     this.load = Math.min(1, worker.measured.use.cpu / worker.capacity.cpu)
     this.free = worker.capacity
-    this.freeAtLast = worker.capacity
+    this.freeWhenIdle = worker.capacity
   }
 
   take(needs: Resources, service?: string): void {
     this.free = plus(this.free, needs, -1)
     if (service === undefined) return
     this.services.push(service)
-    this.freeAtLast = plus(this.freeAtLast, needs, -1)
+    this.freeWhenIdle = plus(this.freeWhenIdle, needs, -1)
   }
 
   /** Lowers `free` to the measured memory and disk, since other programs may use the machine too. */

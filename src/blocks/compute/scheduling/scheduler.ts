@@ -55,7 +55,7 @@ export function schedule(parts: SchedulerParts, signal: AbortSignal): Promise<vo
 class SchedulerTerm {
   readonly #parts: SchedulerParts
   readonly #hold: ExclusiveHold
-  readonly #end = new AbortController()
+  readonly #ending = new AbortController()
   readonly #ended: AbortSignal
   readonly #writes: SharedWrites
   readonly #pool: Pool
@@ -66,15 +66,16 @@ class SchedulerTerm {
   #hasScoreFailed = false
   #revision = -1
   /** No result expires before this wall time, unless tasks have changed since it was read. */
-  #sweepAtMs = 0
+  #nextExpiryMs = 0
   #haveTasksChanged = false
+  /** The backlog summary that was last written, as text. */
   #reported: string | undefined
   #changed = createDeferred<void>()
 
   constructor(parts: SchedulerParts, hold: ExclusiveHold, signal: AbortSignal) {
     this.#parts = parts
     this.#hold = hold
-    this.#ended = anySignal([signal, hold.lost, this.#end.signal])
+    this.#ended = anySignal([signal, hold.lost, this.#ending.signal])
     this.#writes = new SharedWrites(parts.store, addsJob)
     // Wall clocks differ and can jump, so waits count from when this scheduler first sees a record.
     this.#pool = new Pool(() => parts.world.clock.monotonicMs())
@@ -84,24 +85,19 @@ class SchedulerTerm {
   async run(lease: LeaseId): Promise<void> {
     const { store, world } = this.#parts
     const onState = (state: RangeState): void => this.#onState(state)
-    const following = followRange({
-      store,
-      world,
-      range: prefixRange(keys.live),
-      signal: this.#ended,
-      onState,
-    })
+    const range = prefixRange(keys.live)
+    const following = followRange({ store, world, range, signal: this.#ended, onState })
     try {
       await Promise.race([following, this.#decide(), this.#doChores(lease)])
     } finally {
-      this.#end.abort()
+      this.#ending.abort()
       this.#changed.resolve()
     }
   }
 
   #onState({ revision, kvs, changed }: RangeState): void {
     // The watch missed changes. End the term, so that the next one reads everything again.
-    if (changed === undefined && this.#revision >= 0) return this.#end.abort()
+    if (changed === undefined && this.#revision >= 0) return this.#ending.abort()
     for (const key of changed ?? kvs.keys()) {
       this.#pool.apply(key, kvs.get(key))
       this.#haveTasksChanged ||= key.startsWith(keys.tasks)
@@ -111,6 +107,7 @@ class SchedulerTerm {
     this.#changed = createDeferred()
   }
 
+  /** The main loop: handles failed runs (attempts), starts and preempts tasks, and then waits for a change. */
   async #decide(): Promise<void> {
     const { world } = this.#parts
     const pool = this.#pool
@@ -122,6 +119,7 @@ class SchedulerTerm {
       const restMs = (pool.workers.size + pool.runs.size) / sizePerRestMs
       if (restMs >= 1) await pause(world, restMs, this.#ended)
       const isEmpty = pool.tasks.size + pool.runs.size + pool.services.size === 0
+      // Under a test's fake clock, wake only for a retry that is due.
       const polling = forUpkeep(world, world.clock.isFake ? this.#untilRetryMs() : Infinity)
       await settledWithin(polling, changed, isEmpty ? idleReplanMs : replanMs, false)
     }
@@ -148,10 +146,10 @@ class SchedulerTerm {
 
   #plan(): readonly QueueWrite[] {
     const { wallMs: atMs, monotonicMs } = this.#now()
-    const slow = this.#stragglers.look(this.#pool, monotonicMs)
+    const slow = this.#stragglers.findSlow(this.#pool, monotonicMs)
     if (this.#pool.queues.size === 0 && slow.length === 0) return []
     const plan = new Plan(this.#pool, monotonicMs, this.#score())
-    for (const [run, task] of slow) plan.copy(task, run)
+    for (const [run, task] of slow) plan.duplicate(task, run)
     const starting = ({ task: { id, nonce, needs, tenant }, worker }: Start) =>
       putJson(runKey(worker, id), { nonce, needs, tenant, atMs, asOf: this.#revision } satisfies RunRecord)
     return [
@@ -170,14 +168,9 @@ class SchedulerTerm {
       try {
         return score(needs, candidate)
       } catch (error) {
-        if (!this.#hasScoreFailed)
-          logUserError(
-            world,
-            'error',
-            'the custom score function threw while ranking workers for a task; spreading tasks over the workers instead',
-            error,
-            { needs },
-          )
+        const message =
+          'the custom score function threw while ranking workers for a task; spreading tasks over the workers instead'
+        if (!this.#hasScoreFailed) logUserError(world, 'error', message, error, { needs })
         this.#hasScoreFailed = true
         return spread(needs, candidate)
       }
@@ -208,12 +201,9 @@ class SchedulerTerm {
         await this.#measureQueues()
         await this.#sweepResults()
       } catch (error) {
-        await loopFailed(
-          world,
-          signal,
-          'the compute scheduler could not read queue lengths for autoscaling, or delete expired task results; retrying',
-          error,
-        )
+        const message =
+          'the compute scheduler could not read queue lengths for autoscaling, or delete expired task results; retrying'
+        await loopFailed(world, signal, message, error)
       }
       await pause(forUpkeep(world), untilTickMs(world.clock, choresMs), signal)
     }
@@ -225,23 +215,16 @@ class SchedulerTerm {
     const backlog = backlogOf(this.#pool, fence.token)
     const text = backlog && JSON.stringify([backlog, Math.floor(world.clock.monotonicMs() / reportMs)])
     if (text === this.#reported) return
-    const then = [
-      backlog
-        ? putJson(keys.backlog, { ...backlog, revision: this.#revision }, lease)
-        : deleteKey(keys.backlog),
-    ]
+    const summary = backlog && { ...backlog, revision: this.#revision }
+    const then = [summary ? putJson(keys.backlog, summary, lease) : deleteKey(keys.backlog)]
     try {
       await store.txn({ compare: [fenceCompare(fence)], then }, { signal: this.#ended })
       this.#reported = text
     } catch (error) {
       // The write may have been applied, so the next round writes in any case.
       this.#reported = ''
-      await loopFailed(
-        world,
-        this.#ended,
-        'the compute scheduler could not report its waiting tasks; retrying',
-        error,
-      )
+      const message = 'the compute scheduler could not report its waiting tasks; retrying'
+      await loopFailed(world, this.#ended, message, error)
     }
   }
 
@@ -249,12 +232,12 @@ class SchedulerTerm {
     const { store, world } = this.#parts
     const nowMs = world.clock.wallMs()
     // A task may end before the first state is read.
-    if (this.#revision < 0 || (!this.#haveTasksChanged && nowMs < this.#sweepAtMs)) return
+    if (this.#revision < 0 || (!this.#haveTasksChanged && nowMs < this.#nextExpiryMs)) return
     this.#haveTasksChanged = false
     // Reset first, so that the next round tries again if this read fails.
-    this.#sweepAtMs = 0
-    this.#sweepAtMs = await endedTasks.firstDueMs(store, this.#ended)
-    if (this.#sweepAtMs <= nowMs) await endedTasks.sweep(store, nowMs, this.#ended)
+    this.#nextExpiryMs = 0
+    this.#nextExpiryMs = await endedTasks.firstDueMs(store, this.#ended)
+    if (this.#nextExpiryMs <= nowMs) await endedTasks.sweep(store, nowMs, this.#ended)
   }
 
   async #measureQueues(): Promise<void> {
@@ -262,10 +245,9 @@ class SchedulerTerm {
     for (const { scale } of this.#pool.services.values()) {
       if (scale?.by !== 'queue') continue
       const { store, world } = this.#parts
-      lengths.set(
-        scale.queue,
-        await withLinks(store, world, (links) => queueLength(links.to(scale.queue), { signal: this.#ended })),
-      )
+      const call = { signal: this.#ended }
+      const length = await withLinks(store, world, (links) => queueLength(links.to(scale.queue), call))
+      lengths.set(scale.queue, length)
     }
     this.#queueLengths = lengths
   }

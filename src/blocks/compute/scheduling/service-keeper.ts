@@ -38,7 +38,7 @@ export class ServiceKeeper {
     for (const [name, service] of services) {
       const tasks = instances.get(name) ?? []
       const demand = this.#demand(name, service, tasks, now, queueLengths) ?? tasks.length
-      const size = this.#size(name, service, tasks.length, demand, now)
+      const size = this.#targetSize(name, service, tasks.length, demand, now)
       writes.push(...this.#resize(name, service, tasks, size, now))
     }
     return writes
@@ -65,7 +65,7 @@ export class ServiceKeeper {
   }
 
   /** The number of instances to run. Grows at once, and shrinks only after the cooldown. */
-  #size(
+  #targetSize(
     name: string,
     { min, max, cooldownMs }: ServiceRecord,
     size: number,
@@ -89,6 +89,7 @@ export class ServiceKeeper {
     size: number,
     now: Now,
   ): QueueWrite[] {
+    // Remove the surplus instances, add the missing ones, and replace at most one outdated one that is running.
     const byIndex = new Map(tasks.map((task) => [task.service?.index as number, task]))
     const writes = [...byIndex].flatMap(([index, task]) => (index < size ? [] : [removing(task)]))
     const isCurrent = (task: Task): boolean => task.service?.version === service.version
@@ -105,12 +106,8 @@ export class ServiceKeeper {
       // This cannot clash with a user's task id, since `keySegment` escapes colons.
       const id = `${name}:${index}`
       const { spec, version, input = null } = service
-      const record: TaskRecord = {
-        ...spec,
-        nonce: this.#nonce(),
-        atMs: now.wallMs,
-        service: { name, version, index },
-      }
+      const instance = { name, version, index }
+      const record: TaskRecord = { ...spec, nonce: this.#nonce(), atMs: now.wallMs, service: instance }
       writes.push({
         compare: task === undefined ? [isAbsent(keys.tasks + id)] : removing(task).compare,
         then: [putJson(keys.tasks + id, record), putJson(keys.inputs + id, input)],

@@ -1,3 +1,4 @@
+import { mapValues } from '../../../core/base/map-values.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import type { Duration } from '../../../core/base/duration.ts'
@@ -67,14 +68,10 @@ export function changedSettings(before: SchedulerSettings, options: SchedulerOpt
   if (!policies.includes(policy)) throw invalidArgument('policy', policy, "'fair', 'capacity' or 'fifo'")
   if (!placements.includes(placement)) throw invalidArgument('placement', placement, "'spread' or 'pack'")
   if (typeof preempt !== 'boolean') throw invalidArgument('preempt', preempt, 'true or false')
-  const changed = Object.entries(options.tenants ?? {}).map(
-    ([name, rules]) =>
-      [
-        name,
-        checkedRules(`tenants.${checkedName('tenant', name)}`, before.tenants[name] ?? {}, rules),
-      ] as const,
+  const changed = mapValues(options.tenants ?? {}, (rules, name) =>
+    checkedRules(`tenants.${checkedName('tenant', name)}`, before.tenants[name] ?? {}, rules),
   )
-  const tenants = { ...before.tenants, ...Object.fromEntries(changed) }
+  const tenants = { ...before.tenants, ...changed }
   const total = Object.values(tenants).reduce((sum, { guaranteed = 0 }) => sum + guaranteed, 0)
   if (total > 1 + 1e-9) throw invalidArgument('the sum of the guaranteed shares', total, 'at most 1')
   return {
@@ -87,6 +84,7 @@ export function changedSettings(before: SchedulerSettings, options: SchedulerOpt
   }
 }
 
+/** Merges a tenant's new rules over its stored ones, and validates the result. `max` is stored as `most`. */
 function checkedRules(field: string, before: TenantSettings, rules: TenantRules): TenantSettings {
   if (typeof rules !== 'object' || rules === null)
     throw invalidArgument(field, rules, 'an object such as { weight: 2 }')

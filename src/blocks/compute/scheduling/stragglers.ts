@@ -11,7 +11,7 @@ export class Stragglers {
   #running = new Map<Run, Task>()
 
   /** Records the durations of tasks that ended since the last call, and returns the runs that are too slow. */
-  look(pool: Pool, nowMs: number): readonly (readonly [Run, Task])[] {
+  findSlow(pool: Pool, nowMs: number): readonly (readonly [Run, Task])[] {
     for (const [run, task] of this.#running)
       if (!pool.tasks.has(task.id)) this.#recordDuration(task, nowMs - run.sinceMs)
     this.#running = new Map()

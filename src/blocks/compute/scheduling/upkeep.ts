@@ -1,5 +1,6 @@
-// Decides what follows failed, lost and obsolete attempts: a retry, a stop or a final failure. These pure functions
-// read the pool and return writes, so a new scheduler needs no state from the previous one.
+// Decides what follows failed, lost and obsolete runs (attempts): a retry, a stop or a final failure. These pure
+// functions read the pool and return writes, so a new scheduler needs no state from the previous one.
+import type { BackoffRange } from '../../../core/base/backoff.ts'
 import { decideRetry } from '../../../core/retries/retry-policy.ts'
 import { crashReason, maxCrashes } from '../../../core/block/interrupted-work.ts'
 import type { RetryHint } from '../../../core/retries/retry-errors.ts'
@@ -53,10 +54,13 @@ export function removing({ id, revision }: Task): QueueWrite {
   return { compare: [writtenAt(keys.tasks + id, revision)], then: removal(id) }
 }
 
+/** Deletes a failed run. It counts against its task, unless it was being stopped or a duplicate is still running. */
 function afterFailure(pool: Pool, run: Run, failure: TaskFailure, now: Now): QueueWrite {
   const task = pool.taskOf(run)
-  const hasTwin = pool.runs.get(run.id)?.some((other) => isActive(other) && pool.workers.has(other.worker))
-  const countsAsFailure = task !== undefined && run.stop === undefined && hasTwin !== true
+  const hasLiveDuplicate = pool.runs
+    .get(run.id)
+    ?.some((other) => isActive(other) && pool.workers.has(other.worker))
+  const countsAsFailure = task !== undefined && run.stop === undefined && hasLiveDuplicate !== true
   const writes = countsAsFailure ? retryOrEnd(pool, task, run, failure, now) : []
   return {
     compare: [writtenAt(run.key, run.revision), ...writes.flatMap(({ compare }) => compare)],
@@ -64,28 +68,23 @@ function afterFailure(pool: Pool, run: Run, failure: TaskFailure, now: Now): Que
   }
 }
 
+/** Counts a failure against its task, and either queues the task for a retry or ends it. */
 function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now: Now): QueueWrite[] {
-  const { failures = 0, workers = [], pauseMs = 0, uncounted = 0 } = task.retry ?? {}
+  const { failures = 0, workers = [], uncounted = 0 } = task.retry ?? {}
   const atMs = now.wallMs
-  const { minMs, maxMs } = task.backoff ?? taskBackoff
-  // If the user set `backoff`, it also applies to a task that fails after a long run.
-  const backsOff =
-    failure.reason !== 'worker-lost' &&
-    (task.backoff !== undefined || now.monotonicMs - run.sinceMs < stableMs)
-  const isService = task.service !== undefined
   const losses = failure === workerLost ? (task.retry?.losses ?? 0) + 1 : undefined
   const grown = withMoreMemory(pool, task, run, failure)
   // An attempt that is retried with more memory does not count against the task's attempts.
-  const taskHint = grown ? { isUncounted: true } : (afterLosses(task, losses) ?? run.wish ?? {})
-  const { attempts, delayMs } = decideRetry(
-    {
-      attempts: isService ? Infinity : task.attempts,
-      backoff: { minMs: backsOff ? Math.max(minMs, 2 * pauseMs) : 0, maxMs },
-    },
-    failures - uncounted,
-    isService ? {} : taskHint,
-    { doublings: 0 },
-  )
+  const hint = grown ? { isUncounted: true } : (afterLosses(task, losses) ?? run.wish ?? {})
+  // An instance of a service is always restarted.
+  const isService = task.service !== undefined
+  const policy = {
+    attempts: isService ? Infinity : task.attempts,
+    backoff: nextBackoff(task, run, failure, now),
+  }
+  const { attempts, delayMs } = decideRetry(policy, failures - uncounted, isService ? {} : hint, {
+    doublings: 0,
+  })
   if (delayMs !== undefined) {
     const retry: Retry = {
       failures: failures + 1,
@@ -97,9 +96,8 @@ function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now:
       refusedSinceMs: run.wish?.refusedSinceMs ?? task.retry?.refusedSinceMs,
       workers: [...workers, run.worker].slice(-workersRemembered),
     }
-    return [
-      { ...removing(task), then: [putJson(keys.tasks + task.id, { ...recordOf(task), ...grown, retry })] },
-    ]
+    const record = { ...recordOf(task), ...grown, retry }
+    return [{ compare: removing(task).compare, then: [putJson(keys.tasks + task.id, record)] }]
   }
   if (losses === undefined) return failing(pool, task, run, failure, atMs)
   const last = task.isAttemptsUnset ? { ...failure, message: crashReason('this task', losses) } : failure
@@ -107,11 +105,20 @@ function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now:
   return failing(pool, task, run, last, atMs)
 }
 
+/** Doubles the last pause. There is none after a lost worker, nor after a long run unless the user set `backoff`. */
+function nextBackoff(task: Task, run: Run, { reason }: TaskFailure, now: Now): BackoffRange {
+  const { minMs, maxMs } = task.backoff ?? taskBackoff
+  const isCrashLoop = now.monotonicMs - run.sinceMs < stableMs
+  const backsOff = reason !== 'worker-lost' && (task.backoff !== undefined || isCrashLoop)
+  return { minMs: backsOff ? Math.max(minMs, 2 * (task.retry?.pauseMs ?? 0)) : 0, maxMs }
+}
+
 function recordOf(task: Task): TaskRecord {
   const { id: _id, order: _order, revision: _revision, sinceMs: _sinceMs, shape: _shape, ...record } = task
   return record
 }
 
+/** Without an `attempts` option, a lost worker uses up no attempt. Too many losses in a row fail the task. */
 function afterLosses({ isAttemptsUnset }: Task, losses: number | undefined): RetryHint | undefined {
   if (losses === undefined || isAttemptsUnset !== true) return undefined
   return losses < maxCrashes ? { isUncounted: true } : { reason: 'rejected' }
@@ -125,17 +132,14 @@ function withMoreMemory(pool: Pool, task: Task, run: Run, { reason }: TaskFailur
   return memory > task.needs.memory ? { needs: { ...task.needs, memory }, memoryMax: memory } : undefined
 }
 
+/** Ends a task as failed, together with the other members of its gang. */
 function failing(pool: Pool, task: Task, run: Run, failure: TaskFailure, atMs: number): QueueWrite[] {
-  const withGang = {
-    failure: { reason: 'gang', message: `a member of its gang failed: ${failure.message}` },
-  } as const
+  const gangFailure = { reason: 'gang', message: `a member of its gang failed: ${failure.message}` } as const
   return membersOf(task.id, task)
     .flatMap((member) => pool.tasks.get(member) ?? [])
     .map((member) => {
-      const how = member === task ? { failure, worker: run.worker } : withGang
-      return {
-        ...removing(member),
-        then: ending(member.id, recordOf(member), { status: 'failed', atMs, ...how }),
-      }
+      const how = member === task ? { failure, worker: run.worker } : { failure: gangFailure }
+      const then = ending(member.id, recordOf(member), { status: 'failed', atMs, ...how })
+      return { compare: removing(member).compare, then }
     })
 }

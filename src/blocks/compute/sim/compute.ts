@@ -47,11 +47,8 @@ class ComputeWorkload extends PoolWorkload {
     let busy = 0
     const work = async (cpu: number, context: TaskContext): Promise<void> => {
       busy += cpu
-      if (busy > cores)
-        user.observations.violated(
-          'scheduler-rules',
-          `${user.name} runs tasks for ${busy} of its ${cores} cores`,
-        )
+      const overload = `${user.name} runs tasks for ${busy} of its ${cores} cores`
+      if (busy > cores) user.observations.violated('scheduler-rules', overload)
       // Abandon the task at the signal, as a real worker would kill it.
       await untilAborted(this.#runTask(user, context), context.signal).finally(() => (busy -= cpu))
     }

@@ -1,11 +1,11 @@
 import { keys } from '../compute-keys.ts'
 import type { RunRecord, TaskRecord, WorkerRecord } from '../records.ts'
-import { dominantShare, noResources, plus, resourceNames, type Resources } from '../resources.ts'
+import { dominantShare, noResources, resourceNames, type Resources, total } from '../resources.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 
-/** One value of a key, which it had at the revisions `from <= r < to`. */
+/** One value of a key, which it had at the revisions `from <= r < to`. The first value of a run is the task's start. */
 interface Version<Value> {
   readonly id: string
   /** The worker's id, if the key is a run. */
@@ -63,18 +63,15 @@ export function checkSchedulerRules(
 
 function overbooking({ runs, workers }: History, start: Version<RunRecord>): string | undefined {
   const capacity = workers.find(({ id }) => id === start.worker)?.value.capacity ?? noResources
-  const promised = sum(
-    at(runs, start.from)
-      .filter(({ worker }) => worker === start.worker)
-      .map(({ value }) => value.needs),
-  )
+  const onWorker = valuesAt(runs, start.from).filter(({ worker }) => worker === start.worker)
+  const promised = total(onWorker.map(({ value }) => value.needs))
   return isWithin(promised, capacity)
     ? undefined
     : `with task ${start.id}, worker ${start.worker} has more than it can hold`
 }
 
 function brokenGang({ runs, tasks }: History, start: Version<RunRecord>): string | undefined {
-  const known = at(tasks, start.from)
+  const known = valuesAt(tasks, start.from)
   const gang = known.find(({ id }) => id === start.id)?.value.gang?.id
   const leftBehind = known.find(
     ({ id, value }) =>
@@ -88,22 +85,22 @@ function brokenGang({ runs, tasks }: History, start: Version<RunRecord>): string
 /** Reports a start that overtook a higher priority, or a tenant with a smaller share, as far as the scheduler knew. */
 function unfairness({ runs, tasks, workers }: History, start: Version<RunRecord>): string | undefined {
   const { asOf, tenant, needs } = start.value
-  const task = at(tasks, asOf).find(({ id }) => id === start.id)?.value
+  const task = valuesAt(tasks, asOf).find(({ id }) => id === start.id)?.value
   if (task === undefined || task.gang !== undefined) return undefined
-  const decided = runs.filter(
+  const startedThisRound = runs.filter(
     ({ isFirst, value, from }) => isFirst && value.asOf === asOf && from <= start.from,
   )
-  const held = [...at(runs, asOf), ...decided]
-  const total = sum(at(workers, asOf).map(({ value }) => value.capacity))
+  const held = [...valuesAt(runs, asOf), ...startedThisRound]
+  const capacity = total(valuesAt(workers, asOf).map(({ value }) => value.capacity))
   const shareOf = (whose: string, among: typeof held): number => {
     const own = among.filter(
       ({ value }) => value.tenant === whose && (value.stop ?? value.failure) === undefined,
     )
-    return dominantShare(sum(own.map(({ value }) => value.needs)), total)
+    return dominantShare(total(own.map(({ value }) => value.needs)), capacity)
   }
   // The log does not record the order of starts within a round, so use the share from before the round.
-  const before = shareOf(tenant, at(runs, asOf))
-  const overtaken = at(tasks, asOf).find(({ id, value }) => {
+  const before = shareOf(tenant, valuesAt(runs, asOf))
+  const overtaken = valuesAt(tasks, asOf).find(({ id, value }) => {
     const couldStart =
       (value.retry ?? value.near ?? value.gang) === undefined &&
       isWithin(value.needs, needs) &&
@@ -126,26 +123,16 @@ function versions<Value>(log: CommittedLog, prefix: string): Version<Value>[] {
       if (before !== undefined) before.to = Math.min(before.to, revision)
       if (event.type !== 'put' || !key.startsWith(prefix)) continue
       const [worker = '', id = ''] = key.split('/').slice(-2)
-      const version = {
-        id,
-        worker,
-        value: recordIn<Value>(event.kv),
-        isFirst: event.kv.version === 1,
-        from: revision,
-        to: Infinity,
-      }
+      const isFirst = event.kv.version === 1
+      const version = { id, worker, value: recordIn<Value>(event.kv), isFirst, from: revision, to: Infinity }
       all.push(version)
       current.set(key, version)
     }
   return all
 }
 
-function at<Value>(all: readonly Version<Value>[], revision: number): Version<Value>[] {
+function valuesAt<Value>(all: readonly Version<Value>[], revision: number): Version<Value>[] {
   return all.filter(({ from, to }) => from <= revision && revision < to)
-}
-
-function sum(all: readonly Resources[]): Resources {
-  return all.reduce((a, b) => plus(a, b), noResources)
 }
 
 function isWithin(some: Resources, limit: Resources): boolean {

@@ -1,4 +1,5 @@
 import type { StoreParts } from '../../../core/block/store-parts.ts'
+import type { RetryHint } from '../../../core/retries/retry-errors.ts'
 import { failureLevel } from '../../../core/retries/retry-policy.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { errorText } from '../../../core/base/error-text.ts'
@@ -35,11 +36,12 @@ export interface AttemptParts extends StoreParts {
   readonly gone: AbortSignal
 }
 
-/** One attempt of a compute task on its worker: reads the task, runs it, and stores the outcome. */
+// One attempt of a compute task on its worker. The scheduler has assigned it by creating a "run" key, whose create
+// revision is the fencing token. The attempt reads the task, runs it, and stores the outcome.
 export class Attempt {
+  readonly id: string
   readonly fence: Fence
   readonly #parts: AttemptParts
-  readonly #id: string
   readonly #run: RunRecord
   readonly #stop = new AbortController()
   /** True while the task waits for other tasks. */
@@ -52,12 +54,8 @@ export class Attempt {
   constructor(parts: AttemptParts, kv: KeyValue) {
     this.#parts = parts
     this.fence = { key: kv.key, token: kv.createRevision }
-    this.#id = kv.key.slice(kv.key.lastIndexOf('/') + 1)
+    this.id = kv.key.slice(kv.key.lastIndexOf('/') + 1)
     this.#run = recordIn(kv)
-  }
-
-  get id(): string {
-    return this.#id
   }
 
   /** Stops the attempt without a result. This does not count as a failure of the task. */
@@ -71,10 +69,10 @@ export class Attempt {
     if (this.#isService) this.stop("the task's worker is draining")
   }
 
-  /** Rejects if the outcome cannot be stored. */
+  /** Runs the task, unless it was cancelled or replaced meanwhile. Rejects if the outcome cannot be stored. */
   async run(): Promise<void> {
     const { store, world, worker, host, gone } = this.#parts
-    const id = this.#id
+    const id = this.id
     const wanted = [keys.tasks + id, keys.inputs + id, keys.saved + id]
     const [stored, input, saved] = await insist(world, gone, () => readKeys(store, wanted, { signal: gone }))
     const task = stored && recordIn<TaskRecord>(stored)
@@ -103,7 +101,7 @@ export class Attempt {
     await this.#write([fenceCompare(this.fence)], [deleteKey(this.fence.key)])
   }
 
-  /** Lifts the default memory limit. A map-reduce step keeps it: it limits garbage, and the step is safe to repeat. */
+  /** Lifts a memory limit that the user did not set. A map-reduce task keeps it, to bound its garbage. */
   #withLimit(task: TaskRecord): TaskRecord {
     const mayGrow = task.isMemoryUnset === true && task.job === undefined
     return mayGrow ? { ...task, memoryMax: this.#parts.machine.capacity.memory } : task
@@ -113,9 +111,9 @@ export class Attempt {
   #restartStuckTimer({ name, timeoutMs, service, job }: TaskRecord): void {
     this.#cancelStuckReport?.()
     if (this.#hasEnded || this.isWaiting || (timeoutMs ?? service ?? job) !== undefined) return
-    const id = nameOfSegment(this.#id)
+    const id = nameOfSegment(this.id)
     this.#cancelStuckReport = nameWhenSlow(this.#parts, () => ({
-      subject: `task ${this.#id} (silent)`,
+      subject: `task ${this.id} (silent)`,
       message: `the task '${id}' (${name}) has shown no sign of life for over ${formatDurationMs(stuckAfterMs)}`,
       advice:
         'if it hangs, cancel it. If it is only slow, give it a timeout, or save a checkpoint now and then',
@@ -130,13 +128,9 @@ export class Attempt {
     if (args !== undefined && !commands.includes(name))
       return { failure: { reason: 'failed', message: `this worker may not start ${name}` } }
     const { signal } = this.#stop
-    const expire = (afterMs: number) =>
-      world.timers.after(afterMs, () =>
-        this.#stop.abort(
-          new AlthingError('timeout', `the task took longer than ${formatDurationMs(afterMs)}`),
-        ),
-      )
-    const timer = timeoutMs === undefined ? undefined : expire(timeoutMs)
+    const expire = (afterMs: number): void =>
+      this.#stop.abort(new AlthingError('timeout', `the task took longer than ${formatDurationMs(afterMs)}`))
+    const timer = timeoutMs === undefined ? undefined : world.timers.after(timeoutMs, () => expire(timeoutMs))
     this.#restartStuckTimer(call.task)
     const services: TaskServices = {
       setWaiting: async (isWaiting) => {
@@ -169,46 +163,36 @@ export class Attempt {
   /** Stores the outcome. Returns false if the run's key may still exist, in which case the caller deletes it. */
   async #report(task: TaskRecord, outcome: TaskOutcome, isUnchanged: Compare): Promise<boolean> {
     if ('failure' in outcome) return await this.#fail(outcome.failure, this.#logFailure(task, outcome))
+    const fail = (message: string) => this.#fail({ reason: 'failed', message })
     if (this.#isService)
-      return await this.#fail({
-        reason: 'failed',
-        message:
-          'the service ended by itself: its task returned, but a service must keep running until it is stopped',
-      })
+      return await fail(
+        'the service ended by itself: its task returned, but a service must keep running until it is stopped',
+      )
     const { world, worker } = this.#parts
     const { key, token } = this.fence
-    const end = {
-      status: 'completed',
-      atMs: world.clock.wallMs(),
-      worker,
-      result: jsonIn(outcome.result),
-    } as const
+    const result = jsonIn(outcome.result)
+    const end = { status: 'completed', atMs: world.clock.wallMs(), worker, result } as const
     try {
       const { compare = [] } = outcome
       const isWritten = await this.#write(
         [writtenAt(key, token), isUnchanged, ...compare],
-        [deleteKey(key), ...ending(this.#id, task, end), ...outcome.writes],
+        [deleteKey(key), ...ending(this.id, task, end), ...outcome.writes],
       )
       if (isWritten || compare.length === 0) return isWritten
-      return await this.#fail({
-        reason: 'failed',
-        message:
-          'a condition of atEnd did not hold, so the writes that the task passed to atEnd() were not applied',
-      })
+      return await fail(
+        'a condition of atEnd did not hold, so the writes that the task passed to atEnd() were not applied',
+      )
     } catch (error) {
-      return await this.#fail({
-        reason: 'failed',
-        message: `the store refused its result: ${errorText(error)}`,
-      })
+      return await fail(`the store refused its result: ${errorText(error)}`)
     }
   }
 
   /** Logs a failure, and returns the retry hint for the scheduler. */
-  #logFailure(task: TaskRecord, outcome: Extract<TaskOutcome, { failure: unknown }>): RunRecord['wish'] {
+  #logFailure(task: TaskRecord, outcome: Extract<TaskOutcome, { failure: unknown }>): RetryHint | undefined {
     const { world, refusals } = this.#parts
     const { failures = 0, uncounted = 0, refusedSinceMs } = task.retry ?? {}
     const maxAttempts = this.#isService ? Infinity : task.attempts
-    const subject = { task: task.name, id: this.#id }
+    const subject = { task: task.name, id: this.id }
     const wait = task.waitsWhenRefused && refusalWait(world, outcome.refusal, { maxAttempts, refusedSinceMs })
     if (wait !== undefined) {
       refusals.waits('a task', { ...subject, error: outcome.failure.message })
@@ -216,24 +200,17 @@ export class Attempt {
     }
     const retryHint = applicableHint(task, outcome.wish)
     const level = failureLevel(maxAttempts, failures - uncounted, retryHint)
-    logUserError(
-      world,
-      level,
-      'a compute task failed; it is retried if it has attempts left',
-      outcome.failure,
-      subject,
-    )
+    const message = 'a compute task failed; it is retried if it has attempts left'
+    logUserError(world, level, message, outcome.failure, subject)
     return retryHint
   }
 
   /** Marks the run as failed, for the scheduler to handle. A run that it has stopped meanwhile stays unmarked. */
-  async #fail(failure: TaskFailure, retryHint?: RunRecord['wish']): Promise<boolean> {
+  async #fail(failure: TaskFailure, retryHint?: RetryHint): Promise<boolean> {
     const { store, world, gone } = this.#parts
     const { key, token } = this.fence
-    if (
-      await this.#write([writtenAt(key, token)], [putJson(key, { ...this.#run, failure, wish: retryHint })])
-    )
-      return true
+    const failedRun = { ...this.#run, failure, wish: retryHint }
+    if (await this.#write([writtenAt(key, token)], [putJson(key, failedRun)])) return true
     // An earlier try of the write may have been applied although its reply was lost.
     const [now] = await insist(world, gone, () => readKeys(store, [key], { signal: gone }))
     return now === undefined || recordIn<RunRecord>(now).failure !== undefined
@@ -246,6 +223,6 @@ export class Attempt {
 }
 
 /** A task without `backoff`, such as a step of a map-reduce job, ignores `retryAfter`. */
-function applicableHint({ backoff }: TaskRecord, retryHint: RunRecord['wish']): RunRecord['wish'] {
+function applicableHint({ backoff }: TaskRecord, retryHint: RetryHint | undefined): RetryHint | undefined {
   return backoff !== undefined || retryHint?.reason !== undefined ? retryHint : undefined
 }

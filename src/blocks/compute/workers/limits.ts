@@ -30,7 +30,9 @@ export class Limits {
     this.#capacity = capacity
   }
 
-  /** Returns one verdict for each account, `passedMs` after the previous call. */
+  /**
+   * Returns a verdict for each task. Credit is a token bucket of CPU time: each task has one, and so has the worker.
+   */
   judge(accounts: readonly Account[], passedMs: number): Verdict[] {
     const earned = (creditMs: number, cpu: number, usedMs: number): number =>
       Math.min(creditMs + (cpu / milliPerCore) * passedMs - usedMs, (cpu / milliPerCore) * burstMs)

@@ -75,10 +75,11 @@ export async function perform(
     const input = jsonIn(call.input)
     if (task.job !== undefined) {
       if (!isJob(exported)) throw new Error(`${task.name} is not a map-reduce job: it has no map function`)
+      const { files } = performer
       const parts = {
         job: exported,
         services,
-        files: performer.files,
+        files,
         memory: task.needs.memory,
         worker,
         host: call.host,
@@ -88,6 +89,7 @@ export async function perform(
     }
     if (typeof exported !== 'function')
       throw new Error(`${task.name} is not a function; start a map-reduce job with mapReduce()`)
+    // The task's record says which types its result and checkpoints keep when they are written as JSON.
     const marks = `${task.keepsDates ? '+dates' : ''}${task.keepsTypes ? '+types' : ''}` as const
     const compare: Compare[] = []
     const checks: (Promise<void> | undefined)[] = []
@@ -125,9 +127,8 @@ export async function withinGrace(
   const done = new AbortController()
   const overdue = untilFired(signal).then(() => pause(world, graceMs, done.signal, true))
   try {
-    return (
-      (await Promise.race([work, overdue])) ?? failed('the task did not stop when its signal was aborted')
-    )
+    const outcome = await Promise.race([work, overdue])
+    return outcome ?? failed('the task did not stop when its signal was aborted')
   } finally {
     done.abort()
   }

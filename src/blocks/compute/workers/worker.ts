@@ -134,13 +134,8 @@ export class ComputeWorker {
 
   /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
-    return budget.wait(this.#drain(), () => [
-      {
-        block: 'compute',
-        name: this.#facts.name,
-        ids: Array.from(this.#running.keys(), ({ id }) => nameOfSegment(id)),
-      },
-    ])
+    const ids = () => Array.from(this.#running.keys(), ({ id }) => nameOfSegment(id))
+    return budget.wait(this.#drain(), () => [{ block: 'compute', name: this.#facts.name, ids: ids() }])
   }
 
   async #drain(): Promise<void> {
@@ -178,13 +173,14 @@ export class ComputeWorker {
     await Promise.all(this.#running.values())
   }
 
+  /** Works for as long as one lease lasts: publishes the worker's record, and follows the runs assigned to it. */
   async #serve(lease: KeptLease, ended: AbortSignal): Promise<void> {
     const { store, world } = this.#parts
     const { name, commands } = this.#facts
     const host = hostOf(await this.#shuffle.address())
     const worker = `${name.replace(/[^\w.-]+/g, '_').slice(0, 64)}-${randomId(world).slice(0, 8)}`
-    const over = sharedAbortController()
-    ended.addEventListener('abort', () => over.abort(), { once: true })
+    const leaseOver = sharedAbortController()
+    ended.addEventListener('abort', () => leaseOver.abort(), { once: true })
     await insist(world, ended, () => untilOlderProcessesLeave({ store, world }, keys.workers, ended)).catch(
       (error: unknown) => {
         if (!ended.aborted) throw error
@@ -193,31 +189,24 @@ export class ComputeWorker {
     if (ended.aborted) return
     const onWaiting = (): void => this.#wake.abort()
     const refusals = new RefusalLog(world)
-    const parts = {
-      ...this.#parts,
-      refusals,
-      onWaiting,
-      shuffle: this.#shuffle,
-      commands,
-      worker,
-      host,
-      gone: over.signal,
-    }
+    const identity = { worker, host, commands, gone: leaseOver.signal }
+    const parts = { ...this.#parts, ...identity, refusals, onWaiting, shuffle: this.#shuffle }
     const known = new Map<string, Attempt>()
     // If the store refuses a run's outcome, the run would stay forever. Rejoining under a new lease frees it.
-    const onState = (state: RangeState): void => this.#onRuns(state, known, parts, () => over.abort())
+    const onState = (state: RangeState): void => this.#onRuns(state, known, parts, () => leaseOver.abort())
     try {
       const range = prefixRange(runKey(worker, ''))
       await Promise.race([
-        this.#report(worker, host, lease.id, over.signal),
-        followRange({ store, world, range, signal: over.signal, onState }),
+        this.#report(worker, host, lease.id, leaseOver.signal),
+        followRange({ store, world, range, signal: leaseOver.signal, onState }),
       ])
     } finally {
-      over.abort()
+      leaseOver.abort()
       await this.#stopAll("the task's worker lost its lease")
     }
   }
 
+  /** Starts an attempt for each new run key, and stops those whose key was deleted or marked by the scheduler. */
   #onRuns({ kvs }: RangeState, known: Map<string, Attempt>, parts: AttemptParts, giveUp: () => void): void {
     for (const [key, attempt] of known) {
       if (kvs.get(key)?.createRevision === attempt.fence.token) continue
@@ -225,23 +214,18 @@ export class ComputeWorker {
       known.delete(key)
     }
     for (const kv of kvs.values()) {
-      let attempt = known.get(kv.key)
-      if (attempt === undefined) {
-        const started = new Attempt(parts, kv)
-        known.set(kv.key, started)
-        if (this.#isDraining) started.drain()
-        this.#running.set(
-          started,
-          started
-            .run()
-            .catch(giveUp)
-            .finally(() => this.#running.delete(started)),
-        )
-        attempt = started
-      }
+      const attempt = known.get(kv.key) ?? this.#start(new Attempt(parts, kv), giveUp)
+      known.set(kv.key, attempt)
       const stop = kv.version > 1 ? recordIn<RunRecord>(kv).stop : undefined
       if (stop !== undefined) attempt.stop(stop)
     }
+  }
+
+  #start(attempt: Attempt, giveUp: () => void): Attempt {
+    if (this.#isDraining) attempt.drain()
+    const forget = () => this.#running.delete(attempt)
+    this.#running.set(attempt, attempt.run().catch(giveUp).finally(forget))
+    return attempt
   }
 
   /** Publishes the worker's record whenever its measurements have changed noticeably. */
