@@ -55,6 +55,7 @@ export class AdaptiveLimit implements ConcurrencyLimit {
     return this.#rounds % roundsBetweenProbes >= roundsBetweenProbes - 2
   }
 
+  /** Adjusts the limit after a round: down by a fifth after an overload, and else by the estimated queue. */
   #decide({ calls, totalMs, overloads, peakCalls }: Round): void {
     const meanMs = totalMs / calls
     if (overloads > 0) {

@@ -1,4 +1,5 @@
 // One attempt of a protected call, with its timeout, its abort signal and an optional hedged second attempt.
+import type { Deferred } from '../../core/base/deferred.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
@@ -71,10 +72,7 @@ export class AttemptContext implements CallContext {
   }
 }
 
-interface Settle<T> {
-  readonly resolve: (value: T) => void
-  readonly reject: (error: unknown) => void
-}
+type Settle<T> = Pick<Deferred<T>, 'resolve' | 'reject'>
 
 /** Races the work against the timeout and the caller's signal. The first to finish decides the outcome. */
 class Race<T> {

@@ -14,16 +14,12 @@ export interface BulkheadRules {
   readonly wait?: Duration
 }
 
-interface Waiter {
-  readonly enter: () => void
-}
-
 /** Limits the number of concurrent calls to a dependency. Further calls wait in a bounded FIFO queue. */
 export class Bulkhead {
   readonly limit: ConcurrencyLimit
   readonly maxQueue: number
   readonly waitMs: number
-  readonly #waiters = new Set<Waiter>()
+  readonly #waiters = new Set<{ readonly enter: () => void }>()
   #inFlight = 0
 
   constructor(limit: ConcurrencyLimit, maxQueue: number, waitMs: number) {

@@ -65,9 +65,13 @@ export class CallLimit {
     const tokens = this.#limit.of(key)
     for (;;) {
       const waitMs = tokens.take(clock.monotonicMs())
-      const refill = waitMs > 0 ? tokens.ask?.(clock.monotonicMs()) : undefined
-      if (refill === undefined && waitMs > 0) this.#source.refused += 1
-      if (refill === undefined) return { waitMs, left: waitMs > 0 ? 0 : tokens.left(clock.monotonicMs()) }
+      if (waitMs === 0) return { waitMs, left: tokens.left(clock.monotonicMs()) }
+      // A shared limit may get more tokens from the store.
+      const refill = tokens.ask?.(clock.monotonicMs())
+      if (refill === undefined) {
+        this.#source.refused += 1
+        return { waitMs, left: 0 }
+      }
       await refill
     }
   }
@@ -137,10 +141,8 @@ export class CallLimit {
     if (limit.charge !== undefined) return await limit.charge(charge)
     if (limit instanceof TokenBucket)
       return chargeBucket(limit, this.#limit.calls, charge, this.#world.clock.monotonicMs())
-    throw invalidArgument(
-      'limit.kind',
-      'sliding-window',
-      'token-bucket for a limit that takes costs, that is, one whose calls can count as more than one',
-    )
+    const allowed =
+      'token-bucket for a limit that takes costs, that is, one whose calls can count as more than one'
+    throw invalidArgument('limit.kind', 'sliding-window', allowed)
   }
 }

@@ -63,9 +63,7 @@ export type CallOutcome = 'success' | 'failure'
 
 /** Receives the state changes of a circuit breaker. */
 export interface BreakerListener {
-  /** Called when the circuit breaker opens. */
   opened(): void
-  /** Called when the circuit breaker closes. */
   closed(): void
   /** Called when a held breaker rejects a call, though a trial is due. {@link CircuitBreaker.beginTrials} allows it. */
   trialWanted(): void
@@ -105,7 +103,6 @@ export class CircuitBreaker {
     this.#counts = new RollingCounts(bounds.windowMs, ['calls', 'failures', 'slow'])
   }
 
-  /** Returns the circuit breaker's state at the given time. */
   state(nowMs: number): BreakerState {
     if (this.#state === 'held') return 'open'
     if (this.#state === 'readmitting') return nowMs >= this.#readmitUntilMs ? 'closed' : 'half-open'
@@ -139,7 +136,7 @@ export class CircuitBreaker {
    */
   admit(nowMs: number): number {
     if (this.#state === 'closed') return 0
-    if (this.#state === 'readmitting') return this.#readmit(nowMs)
+    if (this.#state === 'readmitting') return this.#admitShare(nowMs)
     if (this.#state === 'open' || this.#state === 'held') {
       if (nowMs < this.#openUntilMs) return this.#openUntilMs - nowMs
       if (this.#state === 'held') {
@@ -235,7 +232,7 @@ export class CircuitBreaker {
     this.listener?.closed()
   }
 
-  #readmit(nowMs: number): number {
+  #admitShare(nowMs: number): number {
     const leftMs = this.#readmitUntilMs - nowMs
     if (leftMs <= 0) {
       this.#state = 'closed'
@@ -258,18 +255,12 @@ export class CircuitBreaker {
 export function parseBreaker(rules: BreakerRules, random: { float(): number }): CircuitBreaker {
   assertKnownOptions(rules, [...Object.keys(breakerDefaults), 'failures', 'slowerThan', 'shared'])
   const given = withDefaults(breakerDefaults, rules)
-  const { slowerThan } = rules
+  const { failures, slowerThan } = rules
   const openForMs = durationArgument('breaker.openFor', given.openFor, 1)
   const bounds = {
-    failures:
-      rules.failures === undefined
-        ? Number.POSITIVE_INFINITY
-        : wholeNumber('breaker.failures', rules.failures, 1, 1_000_000),
+    failures: failures === undefined ? Infinity : wholeNumber('breaker.failures', failures, 1, 1_000_000),
     failureRate: fractionArgument('breaker.failureRate', given.failureRate),
-    slowerThanMs:
-      slowerThan === undefined
-        ? Number.POSITIVE_INFINITY
-        : durationArgument('breaker.slowerThan', slowerThan, 1),
+    slowerThanMs: slowerThan === undefined ? Infinity : durationArgument('breaker.slowerThan', slowerThan, 1),
     slowRate: fractionArgument('breaker.slowRate', given.slowRate),
     callsMin: wholeNumber('breaker.callsMin', given.callsMin, 1, 1_000_000),
     windowMs: durationArgument('breaker.window', given.window, 10),

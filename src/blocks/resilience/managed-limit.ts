@@ -16,7 +16,8 @@ interface ManagedLimitParts {
   orders(): Values
 }
 
-/** A standalone limiter's rules, with the operators' overrides. It checks them on use, so it needs no closing. */
+// A standalone rate limiter's current rules: those in the code, slowed down if another process states a lower rate
+// (`disputes`), and then overridden by operators. It checks for changes on use, so it needs no closing.
 export class ManagedLimit implements LimitSource {
   refused = 0
   readonly #parts: ManagedLimitParts

@@ -67,11 +67,10 @@ const maxRetryAfterMs = 60_000
 const midwayAdvice =
   ', and a retry repeats the calls that it has passed; give each call its own step or job, or raise limit.wait'
 
-/**
- * One call under a policy. Each attempt takes four steps:
- *
- * enter (operator, breaker, limit, bulkhead) -> run the work -> classify the result -> pause before the next
- */
+// One call under a resilience policy. `#scope` is the incoming request that the call serves, with its deadline and
+// remaining retries. Each attempt takes four steps:
+//
+// enter (operator, breaker, limit, bulkhead) -> run the work -> classify the result -> pause before the next
 export class PolicyCall {
   readonly #policy: PolicyState
   /** The rules at the start of the call. Later changes apply only to later calls. */
@@ -88,7 +87,7 @@ export class PolicyCall {
   #phase = noPhase
   #startedMs = 0
   /** Whether the caller's deadline gives the attempt less time than the policy does. */
-  #isHurried = false
+  #isCallerDeadlineShorter = false
 
   constructor(policy: PolicyState, signal: AbortSignal | undefined, isOnce: boolean, hasFallback: boolean) {
     this.#policy = policy
@@ -105,9 +104,11 @@ export class PolicyCall {
   /** Makes the next attempt. It is not async, since that would add a tenth to the cost of a successful call. */
   run<T>(work: Work<T>, key: string | undefined): Promise<T> {
     try {
-      const turn = this.#enter(key)
-      if (turn !== undefined) this.#traceWait(turn)
-      return turn === undefined ? this.#runAttempt(work, key) : turn.then(() => this.#runAttempt(work, key))
+      const admitted = this.#enter(key)
+      if (admitted !== undefined) this.#traceWait(admitted)
+      return admitted === undefined
+        ? this.#runAttempt(work, key)
+        : admitted.then(() => this.#runAttempt(work, key))
     } catch (error) {
       return Promise.reject(error)
     }
@@ -159,46 +160,48 @@ export class PolicyCall {
     if (this.#leftMs() <= 0)
       throw refusal('timeout', `the deadline of a call to ${name} passed before it began`)
     if (forced === 'open') throw this.#refusal('operator', `an operator has switched off calls to ${name}`)
-    if (forced === undefined && level >= offFrom)
-      throw this.#refusal('level', `calls to ${name} are switched off at degradation level ${level}`, {
-        level,
-      })
+    if (forced === undefined && level >= offFrom) {
+      const message = `calls to ${name} are switched off at degradation level ${level}`
+      throw this.#refusal('level', message, { level })
+    }
     if (breaker?.isClosed === true) return breaker.phase
     // A call that bypasses an open breaker must not count for it.
     if (breaker === undefined || forced === 'closed') return noPhase
     const retryAfterMs = Math.ceil(breaker.admit(this.#nowMs()))
     if (retryAfterMs === 0) return breaker.phase
-    throw this.#refusal(
-      'breaker',
-      `the circuit breaker of ${name} is open because of recent failures, so the call was rejected`,
-      { retryAfterMs },
-    )
+    const message = `the circuit breaker of ${name} is open because of recent failures, so the call was rejected`
+    throw this.#refusal('breaker', message, { retryAfterMs })
   }
 
-  /** Waits for the rate limit. A job or step that has passed it before may wait longer, to avoid a rerun. */
+  // Waits for the rate limit. A job or step that has already passed it once is "midway": refusing it would repeat its
+  // earlier calls, so it may wait longer. `stop` is then its signal.
   async #untilAllowed(tokens: RateLimit, waitMs: number): Promise<void> {
-    const { name, world } = this.#policy
     const { limit, midwayWaitMs } = this.#rules
     const sinceMs = this.#nowMs()
     const budgetMs = this.#leftMs()
-    const { skip }: SkippingClock = world.clock
     for (let leftMs = waitMs; leftMs > 0; leftMs = tokens.take(this.#nowMs())) {
-      // `stop` is set only for such a job or step. It ends the longer wait if that work is stopped.
       const stop = this.#caller?.passed.has(tokens) ? this.#caller.owner.signal : undefined
       const endMs = sinceMs + Math.min((stop ? midwayWaitMs : limit?.waitMs) ?? 0, budgetMs)
+      // A shared limit first asks the store for more tokens.
       const refill = tokens.ask?.(this.#nowMs())
       const mayWait = refill !== undefined || this.#nowMs() + leftMs <= endMs
-      const wait = (signal?: AbortSignal) => pause(world, leftMs, signal, true)
-      // A test's clock skips the longer wait instead of sleeping.
-      if (mayWait && stop && skip && !refill) skip(Math.ceil(leftMs))
-      else if (mayWait)
-        await (refill ?? (stop ? withAnySignal([this.#signal, stop], wait) : wait(this.#signal)))
+      const waiting = mayWait ? (refill ?? this.#sleep(leftMs, stop)) : undefined
+      if (waiting !== undefined) await waiting
       if (mayWait && !this.#isAborted() && !stop?.aborted) continue
-      const message = `the rate limit of ${name} is reached${stop ? midwayAdvice : ''}`
+      const message = `the rate limit of ${this.#policy.name} is reached${stop ? midwayAdvice : ''}`
       throw this.#withdraw('limit', message, leftMs, stop && { isMidway: true })
     }
     this.#caller?.passed.add(tokens)
     await this.#enterBulkhead()
+  }
+
+  /** Sleeps until the caller aborts or `stop` fires, at most `ms`. A test's clock skips a midway wait instead. */
+  #sleep(ms: number, stop: AbortSignal | undefined): Promise<unknown> | undefined {
+    const { world } = this.#policy
+    const { skip }: SkippingClock = world.clock
+    if (stop === undefined) return pause(world, ms, this.#signal, true)
+    if (skip !== undefined) return void skip(Math.ceil(ms))
+    return withAnySignal([this.#signal, stop], (signal) => pause(world, ms, signal, true))
   }
 
   #enterBulkhead(): Promise<void> | undefined {
@@ -212,6 +215,7 @@ export class PolicyCall {
     const leave = bulkhead.queue(enter)
     const waitMs = Math.min(bulkhead.waitMs, this.#leftMs())
     if (leave !== undefined) await settledWithin(world, untilAborted(room, this.#signal), waitMs)
+    // `leave` returns false if the call has got its slot.
     if (leave?.() === false) return
     const message = `the concurrency limit of ${name} is reached: ${bulkhead.inFlight} calls are in flight`
     throw this.#withdraw('bulkhead', message, bulkhead.waitMs)
@@ -226,10 +230,8 @@ export class PolicyCall {
 
   #refusal(by: Refuser, message: string, details: Readonly<Record<string, number>> = {}): AlthingError {
     this.#policy.refused[by] += 1
-    return refusal(by === 'limit' || by === 'bulkhead' ? 'overloaded' : 'unavailable', message, {
-      by,
-      ...details,
-    })
+    const code = by === 'limit' || by === 'bulkhead' ? 'overloaded' : 'unavailable'
+    return refusal(code, message, { by, ...details })
   }
 
   #attempt<T>(work: Work<T>): Promise<T> | T {
@@ -243,12 +245,13 @@ export class PolicyCall {
     const { name, world, counts } = this.#policy
     const timeoutMs = Math.min(this.#rules.timeoutMs, this.#leftMs())
     const isBounded = Number.isFinite(Math.min(this.#rules.timeoutMs, this.#rules.deadlineMs))
-    this.#isHurried =
+    this.#isCallerDeadlineShorter =
       this.#endMs === this.#scope?.deadlineMs && timeoutMs < (isBounded ? this.#rules.timeoutMs : ampleMs)
     const hedgeMs = this.#isOnce ? Number.POSITIVE_INFINITY : this.#rules.hedgeMs
     return attemptWithin(world, work, context, { name, counts, timeoutMs, hedgeMs, signal: this.#signal })
   }
 
+  /** Records an attempt that returned. Returns false if the policy counts the answer as a failure, such as a 503. */
   #recordAnswer(answer: unknown): boolean {
     const isBad = this.#policy.isBadAnswer(answer)
     if (isBad && this.#isCutShort(undefined)) return this.#abandon()
@@ -289,13 +292,11 @@ export class PolicyCall {
 
   /** Whether the caller has aborted, or the caller's own deadline has passed. */
   #isCutShort(error: unknown): boolean {
-    if (this.#isAborted() || (this.#isHurried && isTimeUp(this.#leftMs()))) return true
+    if (this.#isAborted() || (this.#isCallerDeadlineShorter && isTimeUp(this.#leftMs()))) return true
     // The work may listen to the incoming request's signal by itself.
     const reason: unknown = this.#scope?.signal?.reason
-    return (
-      isAlthingError(reason, 'aborted') &&
-      (error === reason || (error as Error | undefined)?.cause === reason)
-    )
+    const isOfScope = error === reason || (error as Error | undefined)?.cause === reason
+    return isAlthingError(reason, 'aborted') && isOfScope
   }
 
   /** Ends an attempt that counts neither as a success nor as a failure. */
@@ -338,12 +339,12 @@ export class PolicyCall {
     return !this.#isAborted()
   }
 
-  #traceWait(turn: Promise<void>): void {
+  #traceWait(admitted: Promise<void>): void {
     const operation = currentOperation()
     if (operation === undefined) return
     const sinceMs = this.#nowMs()
     const end = (): void => operation.add('althing.limit.waited_ms', this.#nowMs() - sinceMs)
-    turn.then(end, end)
+    admitted.then(end, end)
   }
 
   /** Traces the time lost to a retry. Attempts are timed only after a policy's first retry, which counts its pause. */
@@ -367,10 +368,9 @@ export class PolicyCall {
   }
 }
 
-function endOf(
-  { rules: { deadlineMs }, world }: PolicyState,
-  scope: CallScope | undefined,
-): number | undefined {
+/** The earlier of the policy's deadline and the incoming request's, or `undefined` if there is none. */
+function endOf({ rules, world }: PolicyState, scope: CallScope | undefined): number | undefined {
+  const { deadlineMs } = rules
   const ownMs = deadlineMs === Number.POSITIVE_INFINITY ? deadlineMs : world.clock.monotonicMs() + deadlineMs
   const endMs = scope === undefined ? ownMs : Math.min(ownMs, scope.deadlineMs)
   return endMs === Number.POSITIVE_INFINITY ? undefined : endMs

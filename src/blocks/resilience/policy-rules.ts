@@ -5,7 +5,13 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { type Bulkhead, type BulkheadRules, parseBulkhead } from './bulkhead.ts'
 import { type BreakerRules, type CircuitBreaker, parseBreaker } from './circuit-breaker.ts'
-import { type CreateSharedLimit, type LimitRules, parseLimit, type PolicyLimit } from './rate-limit.ts'
+import {
+  type CreateSharedLimit,
+  type LimitRules,
+  notShareable,
+  parseLimit,
+  type PolicyLimit,
+} from './rate-limit.ts'
 import { parseRetry, type RetryPlan, type RetryRules } from './retry-plan.ts'
 import type { BackoffOption } from '../../core/retries/retry-policy.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -104,6 +110,7 @@ export function parseRules(written: PolicyRules, { world, sharing, before }: Rul
   const rules = withNestedRetry(written)
   for (const name of Object.keys(rules))
     if (!ruleNames.has(name)) throw invalidArgument('rule', name, `one of ${[...ruleNames].join(', ')}`)
+  // Parses one rule, unless it is unchanged.
   const decider = <Name extends 'retry' | 'breaker' | 'limit' | 'bulkhead'>(
     name: Name,
     parse: (given: NonNullable<PolicyRules[Name]>) => Deciders[Name],
@@ -115,12 +122,7 @@ export function parseRules(written: PolicyRules, { world, sharing, before }: Rul
     return isSame ? before?.deciders[name] : parse(given)
   }
   const { breaker, bulkhead, offFrom } = rules
-  if (breaker?.shared === true && sharing === undefined)
-    throw invalidArgument(
-      'breaker.shared',
-      true,
-      'omitted: only policies of `althing.resilience` can be shared',
-    )
+  if (breaker?.shared === true && sharing === undefined) throw notShareable('breaker.shared')
   const deciders = {
     deadlineMs: milliseconds('deadline', rules.deadline),
     timeoutMs: milliseconds('timeout', rules.timeout),

@@ -120,10 +120,8 @@ export class Policy {
       return Promise.reject(error)
     }
     const { signal, key, fallback } = options
-    const result = new PolicyCall(this.#state, signal, options.once === true, fallback !== undefined).run(
-      work,
-      key,
-    )
+    const call = new PolicyCall(this.#state, signal, options.once === true, fallback !== undefined)
+    const result = call.run(work, key)
     return fallback === undefined ? result : this.#withFallback(fallback, result, signal)
   }
 

@@ -197,12 +197,7 @@ export function parseLimit(rules: LimitRules, share?: CreateSharedLimit): Policy
       kind === 'token-bucket' ? new TokenBucket(bounds) : new SlidingWindow(calls, everyMs)
     return new PolicyLimit(create, waitMs, calls, everyMs)
   }
-  if (share === undefined)
-    throw invalidArgument(
-      'limit.shared',
-      shared,
-      'omitted: only policies of `althing.resilience` can be shared',
-    )
+  if (share === undefined) throw notShareable('limit.shared', shared)
   if (kind !== 'token-bucket') throw invalidArgument('limit.kind', kind, 'token-bucket for a shared limit')
   if (everyMs < minSharedEveryMs) throw invalidArgument('limit.every', every, '1s or more for a shared limit')
   if (!(aloneShare >= 0 && aloneShare <= 1))
@@ -211,4 +206,8 @@ export function parseLimit(rules: LimitRules, share?: CreateSharedLimit): Policy
   if (typeof failOpen !== 'boolean') throw invalidArgument('limit.failOpen', failOpen, 'true or false')
   const checked = { calls, everyMs, aloneShare, isShareGiven: rules.aloneShare !== undefined, failOpen }
   return new PolicyLimit((key) => share(checked, key), waitMs, calls, everyMs)
+}
+
+export function notShareable(field: string, given = true): Error {
+  return invalidArgument(field, given, 'omitted: only policies of `althing.resilience` can be shared')
 }

@@ -3,7 +3,7 @@ import { formatDurationMs } from '../../core/base/duration.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { type Describes, type OperationContext, operationsOn } from '../../core/block/operation.ts'
+import { type Describes, operationsOn } from '../../core/block/operation.ts'
 import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import type { BudgetUsage } from './budgets/budget-usage.ts'
 import { type Forced, maxOrderMs } from './operator-orders.ts'
@@ -14,6 +14,7 @@ import {
   type Signed,
 } from './cluster/policy-overview.ts'
 
+// The operations of the resilience block. Each one becomes an HTTP route and an `althing resilience` command.
 export const about = 'see which calls are refused and why; open circuit breakers, change limits, shed load'
 
 const refuser = z.enum(['breaker', 'limit', 'bulkhead', 'level', 'operator'])
@@ -82,22 +83,11 @@ const budgetUsage = z.object({
     .describe('the 20 keys that used most'),
 }) satisfies Describes<BudgetUsage>
 
-class ResilienceOperator {
-  readonly overview: PolicyOverview
-  readonly #context: OperationContext
-
-  constructor(context: OperationContext) {
-    this.#context = context
-    this.overview = new PolicyOverview(context.store, context.world)
-  }
-
+const { read, change } = operationsOn(({ store, world, signer }) => ({
+  overview: new PolicyOverview(store, world),
   /** Signs a change with the authenticated user's name, if there is one, instead of the given name. */
-  signed({ by, reason }: Signed): Signed {
-    return { by: this.#context.signer(by) ?? by, reason }
-  }
-}
-
-const { read, change } = operationsOn((context) => new ResilienceOperator(context))
+  signed: ({ by, reason }: Signed): Signed => ({ by: signer(by) ?? by, reason }),
+}))
 
 export const operations = {
   list: read({
@@ -111,9 +101,7 @@ export const operations = {
     summary: 'open a circuit breaker for all instances, or keep it closed, for a while',
     input: {
       name,
-      state: z
-        .enum(['open', 'closed'])
-        .describe('state of the circuit breaker: open rejects all calls, closed allows them'),
+      state: forced.shape.state,
       for: text(32).default('10m').describe('duration of the override, at most a day'),
       ...signature,
     },
@@ -153,12 +141,8 @@ export const operations = {
     answer: done,
     run: async (context, { name, calls, every, ...signed }, call) => {
       const warning = await context.overview.checkName(name, 'policy or rate limit', call)
-      await context.overview.limit(
-        name,
-        calls === 0 ? undefined : { calls, every },
-        context.signed(signed),
-        call,
-      )
+      const limit = calls === 0 ? undefined : { calls, every }
+      await context.overview.limit(name, limit, context.signed(signed), call)
       return { name, warning }
     },
     remark: warningText,
@@ -266,31 +250,18 @@ function rateText(given: z.output<typeof rate> | undefined): string {
 function formatState({ level, policies }: ResilienceState, nowMs: number): string {
   const head = textLines([`level of degradation: ${level}`])
   if (policies.length === 0) return `${head}no program has a policy\n`
-  return (
-    head +
-    formatTable([
-      ['POLICY', 'INSTANCES', 'OPEN', 'CALLS', 'FAILED', 'REFUSED', 'REFUSED NOW BY', 'WHY'],
-      ...policies.map((policy) => {
-        const { name, instances, open, calls, failures, refused, refusing, forced } = policy
-        const by = refusing.map(
-          ({ by, sinceMs }) => `${by} for ${formatDurationMs(Math.max(0, nowMs - sinceMs))}`,
-        )
-        return [
-          name,
-          instances,
-          open,
-          calls,
-          failures,
-          refused,
-          by.join(', ') || '-',
-          reasonOf(policy, forced),
-        ]
-      }),
-    ])
-  )
+  const rows = policies.map((policy) => {
+    const { name, instances, open, calls, failures, refused, refusing } = policy
+    const refusers = refusing.map(
+      ({ by, sinceMs }) => `${by} for ${formatDurationMs(Math.max(0, nowMs - sinceMs))}`,
+    )
+    return [name, instances, open, calls, failures, refused, refusers.join(', ') || '-', reasonOf(policy)]
+  })
+  const columns = ['POLICY', 'INSTANCES', 'OPEN', 'CALLS', 'FAILED', 'REFUSED', 'REFUSED NOW BY', 'WHY']
+  return head + formatTable([columns, ...rows])
 }
 
-function reasonOf({ alone, open, problem }: PolicySummary, forced: Forced | undefined): string {
+function reasonOf({ alone, open, problem, forced }: PolicySummary): string {
   if (forced !== undefined)
     return `${forced.state} by ${forced.by}${forced.reason ? `: ${forced.reason}` : ''}`
   if (alone.length > 0) return `only ${alone.join(', ')} cannot reach it`

@@ -66,6 +66,7 @@ export interface SharedPolicyOptions extends PolicyOptions {
   readonly replace?: boolean
 }
 
+/** A policy of this process. `rules` are those in the code, and `limit` is the one in force after overrides. */
 interface Opened {
   readonly policy: Policy
   readonly rules: PolicyRules
@@ -160,22 +161,13 @@ export class ResilienceService extends Service {
    */
   limit(name: string, rules: LimitRules): CallLimit {
     this.assertOpen()
-    const { world } = this
-    const share = this.#createLimit(name)
-    const limit = new ManagedLimit({
-      world,
-      name: checkedName('name', name),
-      inCode: rules,
-      share,
-      disputes: this.#disputes,
-      orders: () => this.#overrides,
-    })
+    const limit = this.#managedLimit(checkedName('name', name), rules)
     const isNew = !this.#limits.has(name)
     if (this.#limits.size < maxReportedLimits) {
       this.#limits.set(name, limit)
       if (isNew) this.#manage()
     }
-    return new CallLimit(world, limit)
+    return new CallLimit(this.world, limit)
   }
 
   /**
@@ -203,7 +195,7 @@ export class ResilienceService extends Service {
     const share = this.#createLimit(name)
     const inCode = { calls: rules.tokens, every: given.every ?? '1m', shared: true }
     const disputes = this.#disputes
-    const limit = new ManagedLimit({ world, name, inCode, share, disputes, orders: () => this.#overrides })
+    const limit = this.#managedLimit(name, inCode)
     const reports = () => budgetReports(store)
     const budget = new SharedBudget(
       { store, world, closing, name, leases: this.#leases, limit, disputes, share, reports },
@@ -232,6 +224,12 @@ export class ResilienceService extends Service {
     })
   }
 
+  #managedLimit(name: string, inCode: LimitRules): ManagedLimit {
+    const share = this.#createLimit(name)
+    const orders = () => this.#overrides
+    return new ManagedLimit({ world: this.world, name, inCode, share, disputes: this.#disputes, orders })
+  }
+
   #limitStatuses(): LimitStatus[] {
     const ofPolicies = [...this.#policies].flatMap(([name, { policy, rules, limit }]): LimitStatus[] =>
       limit === undefined
@@ -258,6 +256,9 @@ export class ResilienceService extends Service {
     }
   }
 
+  /**
+   * Connects a policy's limit and breaker to the store. The policy calls `breaker` whenever it replaces its breaker.
+   */
   #sharing(name: string, registration: ReportedRegistration | undefined): Sharing {
     const { store, world, keeper } = this
     const fault = registration && new LoneFault(world, registration, this.closing)
@@ -278,15 +279,8 @@ export class ResilienceService extends Service {
           breaker.listener = { opened: emit('open'), closed: emit('closed'), trialWanted: () => {} }
           return
         }
-        const parts = {
-          store,
-          world,
-          keeper,
-          leases: this.#leases,
-          id: this.#id,
-          program: this.#program,
-          changed,
-        }
+        const instance = { id: this.#id, program: this.#program }
+        const parts = { store, world, keeper, leases: this.#leases, changed, ...instance }
         const shared = new SharedBreaker(parts, name, breaker, closed)
         this.#breakers.set(name, shared)
         this.held.set(shared, () => shared.close())
@@ -366,11 +360,8 @@ export class ResilienceService extends Service {
       opened.policy.reconfigure(rules)
       this.#policies.set(name, { ...opened, limit: rules.limit })
     } catch (error) {
-      this.world.logger.log(
-        'error',
-        'the new rules of a resilience policy are invalid; keeping the old ones',
-        { policy: name, problem: errorText(error) },
-      )
+      const message = 'the new rules of a resilience policy are invalid; keeping the old ones'
+      this.world.logger.log('error', message, { policy: name, problem: errorText(error) })
     }
   }
 }

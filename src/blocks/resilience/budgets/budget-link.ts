@@ -1,9 +1,9 @@
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
-import { putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import { kvsOf, putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
-import { followRange } from '../../../core/block/range-follower.ts'
+import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import type { StoreParts } from '../../../core/block/store-parts.ts'
 import { isPermanent, reportFailure } from '../../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
@@ -42,10 +42,9 @@ const closeMs = 2_000
 const raceDelays = { minMs: 2, maxMs: 100 }
 const errorDelays = { minMs: 100, maxMs: 1_000 }
 
-/**
- * Connects one process's {@link BudgetShare} to the store and the clock. It grants the waiting calls their turns,
- * writes the shared record with compare-and-swap, and sets a timer for the next time that either is due.
- */
+// Connects one process's share of a token budget to the store and the clock. The budget is a token bucket in one
+// store record, from which each process books chunks for its waiting calls. This class grants those calls their
+// turns, writes the record with compare-and-swap, and sets a timer for the next time that either is due.
 export class BudgetLink {
   readonly id: string
   readonly #parts: LinkParts
@@ -53,10 +52,7 @@ export class BudgetLink {
   readonly #share: BudgetShare<Call>
   /** The waiting calls whose `waitsLong` has not been called yet. */
   readonly #unwarned = new Set<Call>()
-  #stored: { readonly record: BudgetRecord | undefined; readonly revision: number } = {
-    record: undefined,
-    revision: 0,
-  }
+  #stored: { readonly record?: BudgetRecord | undefined; readonly revision: number } = { revision: 0 }
   /** The record's time minus the monotonic clock. It follows the fastest clock, so skew adds tokens only once. */
   #offsetMs: number
   #alarm: { readonly atMs: number; readonly isAwaited: boolean; readonly timer: Timer } | undefined
@@ -82,7 +78,7 @@ export class BudgetLink {
   add(call: Call): void {
     this.#share.queue.add(call)
     this.#unwarned.add(call)
-    this.#pump()
+    this.#advance()
   }
 
   /** Removes a waiting call. Returns false if the call was no longer waiting. */
@@ -91,7 +87,7 @@ export class BudgetLink {
     this.#unwarned.delete(call)
     // Return the booking: the refill may take hours to pay for it, which would hold up other processes.
     if (this.waiters.size === 0) this.#share.giveBack(this.#nowMs)
-    this.#pump()
+    this.#advance()
     return true
   }
 
@@ -99,19 +95,19 @@ export class BudgetLink {
   correct(call: Waiter, amounts: Amounts, weight: number): void {
     this.#share.queue.correct(call, weight)
     this.#share.charge(amounts, this.#nowMs)
-    this.#pump()
+    this.#advance()
   }
 
   throttle(forMs: number): void {
     this.#share.throttle(this.#nowMs + Math.min(forMs, maxPauseMs), this.#nowMs)
-    this.#pump()
+    this.#advance()
   }
 
   /** Applies changed bounds to the waiting calls. */
   refresh(): void {
     if (this.waiters.size === 0) return
     this.#share.see(this.#record, this.#nowMs)
-    this.#pump()
+    this.#advance()
   }
 
   /** Returns the unused tokens and stores the last corrections. Call it once `closing` has fired. */
@@ -136,7 +132,7 @@ export class BudgetLink {
   }
 
   /** Grants the calls whose tokens are ready, starts a write if one is due, and sets the timer for the next run. */
-  #pump(): void {
+  #advance(): void {
     if (this.#parts.closing.aborted) return
     const share = this.#share
     const nowMs = this.#nowMs
@@ -151,18 +147,24 @@ export class BudgetLink {
     const isAwaited = this.waiters.size > 0
     if (!isAwaited) this.#stopWatching()
     else if (atMs - nowMs > watchFromMs && this.#syncing === undefined) this.#watch ??= this.#startWatching()
+    this.#setAlarm(atMs, nowMs, isAwaited)
+  }
+
+  /** Runs `#advance` again at `atMs`. The timer keeps the process alive only while calls are waiting. */
+  #setAlarm(atMs: number, nowMs: number, isAwaited: boolean): void {
     const alarm = this.#alarm
     if (alarm?.atMs === atMs && alarm.isAwaited === isAwaited) return
     alarm?.timer.cancel()
     const ring = (): void => {
       this.#alarm = undefined
-      this.#pump()
+      this.#advance()
     }
     const { timers } = this.#parts.world
     const timer = atMs < Infinity && detached(() => timers.after(Math.ceil(atMs - nowMs), ring, isAwaited))
     this.#alarm = timer ? { atMs, isAwaited, timer } : undefined
   }
 
+  /** Writes the record once, and sets the backoff after a lost race or an error. */
   async #sync(): Promise<void> {
     const { world, name } = this.#parts
     // Let the calls of the same event-loop turn share the write.
@@ -180,7 +182,7 @@ export class BudgetLink {
       else reportFailure(world, 'a budget cannot use the store, so its calls wait', error, { budget: name })
     }
     this.#syncing = undefined
-    this.#pump()
+    this.#advance()
   }
 
   /** Writes the record. Returns false if another process has written first. */
@@ -202,12 +204,12 @@ export class BudgetLink {
       if (succeeded) {
         sync.written()
         this.#stored = { record: sync.record, revision }
-      } else if (replies[0]?.op === 'range') this.#see(replies[0].kvs[0])
+      } else this.#adoptRecord(kvsOf({ replies })[0])
       return succeeded
     })
   }
 
-  #see(kv: KeyValue | undefined): void {
+  #adoptRecord(kv: KeyValue | undefined): void {
     const record = kv && recordIn<BudgetRecord>(kv)
     this.#stored = { record, revision: kv?.modRevision ?? 0 }
     this.#offsetMs += Math.max(0, (record?.atMs ?? 0) - this.#nowMs)
@@ -218,18 +220,14 @@ export class BudgetLink {
     const { store, world, closing } = this.#parts
     const key = this.#key
     const watch = new AbortController()
-    followRange({
-      store,
-      world,
-      range: { key, end: `${key}\u0000` },
-      signal: anySignal([closing, watch.signal]),
-      onState: ({ kvs, revision }) => {
-        if (this.#syncing !== undefined || revision <= this.#stored.revision) return
-        this.#see(kvs.get(key))
-        this.#pump()
-      },
-      // Without the watch, waiters still get their turn at the booked time.
-    }).catch(() => {})
+    const onState = ({ kvs, revision }: RangeState): void => {
+      if (this.#syncing !== undefined || revision <= this.#stored.revision) return
+      this.#adoptRecord(kvs.get(key))
+      this.#advance()
+    }
+    const signal = anySignal([closing, watch.signal])
+    // Without the watch, waiters still get their turn at the booked time.
+    followRange({ store, world, range: { key, end: `${key}\u0000` }, signal, onState }).catch(() => {})
     return watch
   }
 

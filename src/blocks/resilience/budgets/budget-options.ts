@@ -55,8 +55,10 @@ export interface CheckedRules {
   readonly tokens: number
   readonly requests: number | undefined
   readonly everyMs: number
-  readonly quota: { readonly tokens: number; readonly everyMs: number; readonly fails: boolean } | undefined
+  readonly quota: CheckedQuota | undefined
 }
+
+export type CheckedQuota = { readonly tokens: number; readonly everyMs: number; readonly fails: boolean }
 
 export const maxAmount = 1_000_000_000
 
@@ -74,7 +76,7 @@ export function checkedRules(rules: BudgetRules): CheckedRules {
   }
 }
 
-function checkedQuota(quota: QuotaRules, budgetMs: number): CheckedRules['quota'] {
+function checkedQuota(quota: QuotaRules, budgetMs: number): CheckedQuota {
   assertObject('perKey', quota)
   assertKnownOptions(quota, ['tokens', 'every', 'exceeded'])
   const { every = budgetMs, exceeded = 'wait' } = quota

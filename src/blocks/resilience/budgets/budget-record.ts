@@ -1,7 +1,8 @@
-// The token bucket that processes share, and how one of them books a chunk of it. Pure: time is given.
+// The token bucket that processes share, and how one of them books a chunk of it. Pure: time is given. `Amounts` are
+// pairs of tokens and requests. A peer is a process that uses the bucket, and a key is the user that a call is for.
 //
-// A booking may overdraw the bucket. Its process then sleeps until the refill has paid for it, so processes take turns
-// without polling. The bucket and the chunks together never hold more than one period's budget.
+// A booking may overdraw the bucket. Its process then sleeps until the refill has paid for it, so processes take
+// turns without polling. The bucket and the chunks together never hold more than one period's budget.
 import { type Amounts, amountsOf, covers, least, minus, nothing, plus } from './amounts.ts'
 
 export interface Bounds {
@@ -28,7 +29,7 @@ export interface BudgetRecord {
   readonly atMs: number
   /** What the bucket holds. It is negative until the refill has paid for an overdraft. */
   readonly level: Amounts
-  /** The sum of all refills and corrections. */
+  /** The sum of all refills and corrections so far. It measures when an overdraft has been paid for. */
   readonly credited: Amounts
   /** The fraction of the normal refill rate. The provider's 429s lower it, and it recovers over time. */
   readonly pace: number
@@ -79,6 +80,7 @@ export function advanced(record: BudgetRecord, bounds: Bounds, nowMs: number): B
   const peers = Object.values(record.peers)
   const rates = ratesOf(record, bounds)
   const startMs = Math.min(nowMs, Math.max(record.atMs, record.pausedUntilMs))
+  // Held chunks cap the bucket, so refill in steps, from one chunk's expiry to the next.
   const lapses = peers.map(({ heldUntilMs }) => heldUntilMs).filter((ms) => ms > startMs && ms < nowMs)
   let level = record.level
   let fromMs = startMs
@@ -116,11 +118,8 @@ export function settled(
   // The overdraft is capped at two periods' budget.
   const level = amountsOf((i) => Math.max(-2 * sizes[i], record.level[i] + unused[i] - owed[i]))
   const isPaused = record.pausedUntilMs > record.atMs
-  return {
-    ...record,
-    level: isPaused ? least(level, nothing) : level,
-    credited: minus(record.credited, owed),
-  }
+  const credited = minus(record.credited, owed)
+  return { ...record, level: isPaused ? least(level, nothing) : level, credited }
 }
 
 /** When the refill will have paid for a booking. A refund may make that earlier. */
@@ -166,10 +165,8 @@ export function obstacleTo(
   const ahead = others.filter((peer) => isWaiting(peer, atMs) && peer.priority > rank)
   if (ahead.length > 0) return { priority: rank, nextMs: retryTime(ahead.map(({ nextMs }) => nextMs)) }
   if (hasRoom) return undefined
-  return {
-    priority: rank,
-    nextMs: retryTime(others.map(({ heldUntilMs }) => heldUntilMs).filter((ms) => ms > atMs)),
-  }
+  const expiries = others.map(({ heldUntilMs }) => heldUntilMs).filter((ms) => ms > atMs)
+  return { priority: rank, nextMs: retryTime(expiries) }
 }
 
 /**
@@ -191,8 +188,8 @@ export function bookingFor(
   const callsIn = (amounts: Amounts): number => Math.min(...amountsOf((i) => (amounts[i] * count) / total[i]))
   const msFor = (amounts: Amounts): number => Math.max(...amountsOf((i) => amounts[i] / rates[i]))
   const lengthMs = Math.max(roundMs, roundMsPerPeer * rivals.length)
-  const inRound = (lengthMs * count) / msFor(total)
-  const calls = callsIn(pool) + Math.max(1, share * Math.max(inRound, callsIn(level)))
+  const callsPerRound = (lengthMs * count) / msFor(total)
+  const calls = callsIn(pool) + Math.max(1, share * Math.max(callsPerRound, callsIn(level)))
   const room = roomFor(record, bounds, id)
   const needed = amountsOf((i) => Math.max(head[i], Math.min(total[i], (calls * total[i]) / count)))
   const isPlenty = rivals.length === 0 && covers(plus(level, pool), total)
@@ -200,6 +197,7 @@ export function bookingFor(
   // Book what the calls need plus the spare, within the room, less what the pool already holds.
   const amounts = amountsOf((i) => Math.max(0, Math.min(room[i], needed[i] + spare[i]) - pool[i]))
   const mark = amountsOf((i) => credited[i] + amounts[i] - level[i])
+  // Before it books again, the process lets the refill serve the others in proportion to their shares.
   const restMs = Math.min(msFor(amounts) / share, Math.max(maxRestMs, 4 * msFor(amounts)))
   return { amounts, mark, restUntilMs: atMs + Math.max(lengthMs, share < 1 ? restMs : 0) }
 }

@@ -1,5 +1,6 @@
 // One process's part of a budget: its waiting calls, and the chunks of the shared token bucket that it has booked for
-// them (see budget-record.ts). Pure: time is given, and `BudgetLink` does the writes.
+// them (see budget-record.ts). `Amounts` are pairs of tokens and requests. The pool is what the process has booked
+// and not spent. Pure: time is given, and `BudgetLink` does the writes.
 import { type Amounts, amountsOf, covers, isNothing, least, minus, nothing, plus } from './amounts.ts'
 import {
   advanced,
@@ -18,7 +19,7 @@ import {
 } from './budget-record.ts'
 import { FairQueue, type Waiter } from './fair-queue.ts'
 
-/** A booking that overdrew the bucket. It may be spent from `dueMs` on, when the refill has paid for it. */
+/** A booking that overdrew the bucket. The refill pays for it at `dueMs`, when its total has reached `mark`. */
 interface Chunk {
   readonly amounts: Amounts
   readonly mark: Amounts
@@ -54,12 +55,13 @@ export class BudgetShare<Item extends Waiter> {
   #pool = nothing
   #expiresMs = 0
   #chunks: Chunk[] = []
+  /** Booked tokens to return with the next write. `#owed` is what calls have cost beyond their estimates. */
   #unused = nothing
   #owed = nothing
   /** What the calls have spent since the last booking. */
   #spent = nothing
   #settleAtMs = Infinity
-  #restUntilMs = 0
+  #nextBookingMs = 0
   #bookedPriority = 0
   #isBlocked = false
   #pausedUntilMs = 0
@@ -134,7 +136,7 @@ export class BudgetShare<Item extends Waiter> {
     this.queue.spread = spreadOf(record, this.#id)
     for (const chunk of this.#chunks) chunk.dueMs = Math.min(chunk.dueMs, dueMsOf(record, bounds, chunk.mark))
     const demand = this.#isBlocked ? this.#demand : undefined
-    if (demand && obstacleTo(record, bounds, this.#id, demand) === undefined) this.#restUntilMs = 0
+    if (demand && obstacleTo(record, bounds, this.#id, demand) === undefined) this.#nextBookingMs = 0
     return record
   }
 
@@ -153,49 +155,64 @@ export class BudgetShare<Item extends Waiter> {
     const pool = this.#pool
     const unused = this.#unused
     const owed = this.#owed
-    const own = record.peers[id]
+    const before = record.peers[id]
     // Refund only while other processes still count the chunk as held. After that, the refill has replaced it.
-    record = settled(record, bounds, own && own.heldUntilMs > nowMs ? least(unused, own.held) : nothing, owed)
+    const refund = before && before.heldUntilMs > nowMs ? least(unused, before.held) : nothing
+    record = settled(record, bounds, refund, owed)
     record = { ...record, level: least(record.level, minus(roomFor(record, bounds, id), pool)) }
+
     const booking =
       demand && !obstacle ? bookingFor(record, bounds, id, { demand, pool, ahead: this.#ahead }) : undefined
     const { amounts = nothing, mark = nothing } = booking ?? {}
     record = { ...record, level: minus(record.level, amounts) }
     const dueMs = booking ? dueMsOf(record, bounds, mark) : nowMs
     const held = plus(pool, amounts)
-    const waiting = this.#demand
-    const isCovered = covers(held, this.queue.total)
-    const mustRest = dueMs > nowMs || (isNothing(amounts) && !isCovered)
-    const restUntilMs = obstacle?.nextMs ?? (booking && mustRest ? booking.restUntilMs : this.#restUntilMs)
+    // The process must pause before its next booking if it has overdrawn the bucket, or got nothing that it needs.
+    const mustPause = dueMs > nowMs || (isNothing(amounts) && !covers(held, this.queue.total))
+    const nextBookingMs =
+      obstacle?.nextMs ?? (booking && mustPause ? booking.restUntilMs : this.#nextBookingMs)
     const paidMs = Math.max(dueMs, ...this.#chunks.map((chunk) => chunk.dueMs))
     // Only a booking renews the pool, so that an idle process returns it.
-    const expiresMs = booking ? paidMs + lagMs + lifeMs : Math.min(this.#expiresMs, paidMs + lagMs + lifeMs)
+    const expiresMs = Math.min(paidMs + lagMs + lifeMs, booking ? Infinity : this.#expiresMs)
+
+    const waiting = this.#demand
+    const keptPriority = !demand && before?.keys ? before.priority : undefined
     const peer: Peer = {
       held,
       heldUntilMs: isNothing(held) ? nowMs : expiresMs + graceMs,
-      priority: obstacle?.priority ?? (!demand && own?.keys ? own.priority : (waiting?.priority ?? 0)),
-      keys: isCovered ? 0 : (waiting?.keys ?? 0),
-      busiest: isCovered || !waiting ? [] : this.queue.busiestAt(waiting.priority, maxBusiest),
-      nextMs: Math.max(restUntilMs, paidMs),
+      priority: obstacle?.priority ?? keptPriority ?? waiting?.priority ?? 0,
+      ...this.#keysBeyond(held, waiting),
+      nextMs: Math.max(nextBookingMs, paidMs),
     }
     const lost = (): void => this.#markSent(unused, owed, nowMs)
     const written = (): void => {
-      lost()
+      this.#markSent(unused, owed, nowMs)
       this.#isThrottled &&= !wasThrottled || this.#pausedUntilMs > pausedUntilMs
-      this.#restUntilMs = restUntilMs
+      this.#nextBookingMs = nextBookingMs
       this.#expiresMs = expiresMs
       this.isShort &&= waiting !== undefined
       if (demand === undefined) return
-      this.#pool = plus(this.#pool, amounts)
-      this.#spent = nothing
-      this.#bookedPriority = demand.priority
       this.#isBlocked = obstacle !== undefined
-      this.isShort = this.#isBlocked || mustRest || paidMs > nowMs
-      if (dueMs > nowMs) this.#chunks.push({ amounts, mark, dueMs })
-      // A 429 arrived during the write.
-      if (this.#isThrottled) this.giveBack(nowMs)
+      this.isShort = this.#isBlocked || mustPause || paidMs > nowMs
+      this.#receive({ amounts, mark, dueMs }, demand.priority, nowMs)
     }
     return { record: { ...record, peers: { ...record.peers, [id]: peer } }, written, lost }
+  }
+
+  /** The keys that the process announces as waiting. There are none if what it holds covers all its calls. */
+  #keysBeyond(held: Amounts, waiting: Demand | undefined): Pick<Peer, 'keys' | 'busiest'> {
+    if (waiting === undefined || covers(held, this.queue.total)) return { keys: 0, busiest: [] }
+    return { keys: waiting.keys, busiest: this.queue.busiestAt(waiting.priority, maxBusiest) }
+  }
+
+  /** Adds a chunk to the pool, once its booking is stored. */
+  #receive({ amounts, mark, dueMs }: Chunk, priority: number, nowMs: number): void {
+    this.#pool = plus(this.#pool, amounts)
+    this.#spent = nothing
+    this.#bookedPriority = priority
+    if (dueMs > nowMs) this.#chunks.push({ amounts, mark, dueMs })
+    // A 429 arrived during the write.
+    if (this.#isThrottled) this.giveBack(nowMs)
   }
 
   get #demand(): Demand | undefined {
@@ -212,7 +229,7 @@ export class BudgetShare<Item extends Waiter> {
     const head = this.queue.peek()
     if (head === undefined || covers(this.#pool, this.queue.total)) return Infinity
     if (head.priority > this.#bookedPriority && !covers(this.#pool, head.cost)) return 0
-    return Math.max(this.#restUntilMs, ...this.#chunks.map(({ dueMs }) => dueMs))
+    return Math.max(this.#nextBookingMs, ...this.#chunks.map(({ dueMs }) => dueMs))
   }
 
   /** How much to book in advance. It doubles while calls keep coming, to keep a busy process's writes rare. */

@@ -84,14 +84,12 @@ export class UsageWindow {
     const weight = 1 - (nowMs - this.#startMs) / everyMs
     const sum = (read: (period: Period) => number): number => Math.round(read(now) + weight * read(before))
     const waiting = grouped([...waiters], ({ key }) => key)
-    const keys = Array.from(
-      new Set([...now.keys.keys(), ...before.keys.keys(), ...waiting.keys()]),
-      (key) => ({
-        key,
-        tokens: sum((period) => period.keys.get(key) ?? 0),
-        waiting: waiting.get(key)?.length ?? 0,
-      }),
-    )
+    const names = new Set([...now.keys.keys(), ...before.keys.keys(), ...waiting.keys()])
+    const keys = [...names].map((key) => ({
+      key,
+      tokens: sum((period) => period.keys.get(key) ?? 0),
+      waiting: waiting.get(key)?.length ?? 0,
+    }))
     return {
       tokens: sum(({ tokens }) => tokens),
       requests: sum(({ requests }) => requests),
@@ -115,10 +113,8 @@ export function totalUsage(reports: readonly BudgetUsage[]): BudgetUsage {
   const { name, limit } = reports[0] as BudgetUsage
   const sum = <Field extends string>(items: readonly Record<Field, number>[], field: Field): number =>
     items.reduce((all, item) => all + item[field], 0)
-  const byKey = grouped(
-    reports.flatMap(({ keys }) => keys),
-    ({ key }) => key,
-  )
+  const keyUsages = reports.flatMap(({ keys }) => keys)
+  const byKey = grouped(keyUsages, ({ key }) => key)
   return {
     name,
     limit,

@@ -36,15 +36,13 @@ export class Budget {
     const { estimates } = budget.#shared
     const { during, signal } = request
     const guess = tokensIn(request.input)
-    return budget.run(
-      { tokens: estimates.estimate(guess, request.maxOutputTokens), during, signal },
-      async ({ used }) => {
-        const reply = await call()
-        const tokens = estimates.learn(guess, request.tokensOf(reply))
-        if (tokens !== undefined) used(tokens)
-        return reply
-      },
-    )
+    const estimate = estimates.estimate(guess, request.maxOutputTokens)
+    return budget.run({ tokens: estimate, during, signal }, async ({ used }) => {
+      const reply = await call()
+      const tokens = estimates.learn(guess, request.tokensOf(reply))
+      if (tokens !== undefined) used(tokens)
+      return reply
+    })
   }
 
   /**

@@ -9,7 +9,8 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import type { BudgetCallOptions } from './budget-options.ts'
 
-/** One call's wait for a budget. It tracks the signals that stop the wait, and frees the job's or step's slot. */
+// One call's wait for a budget. If a job or step makes the call (`work`), a long wait frees its worker's slot for
+// other work. The class also tracks the signals that stop the wait.
 export class CallWait {
   readonly work: WorkWait | undefined
   readonly #options: BudgetCallOptions
@@ -62,10 +63,7 @@ export class CallWait {
   }
 
   #link(): LinkedSignal {
-    return (this.#linked ??= new LinkedSignal([
-      this.#closing,
-      this.#options.during?.signal,
-      this.#options.signal,
-    ]))
+    const { during, signal } = this.#options
+    return (this.#linked ??= new LinkedSignal([this.#closing, during?.signal, signal]))
   }
 }

@@ -12,13 +12,18 @@ export interface Waiter {
   readonly weight: number
 }
 
+type Entry<Item> = { readonly item: Item; readonly sequence: number }
+
+const isOlder = (a: Entry<Waiter>, b: Entry<Waiter>): boolean =>
+  (a.item.sinceMs - b.item.sinceMs || a.sequence - b.sequence) < 0
+
 /** One key's waiters of one priority. */
 interface Lane<Item> {
   readonly key: string
   readonly level: Level<Item>
-  readonly entries: Heap<readonly [item: Item, sequence: number]>
+  readonly entries: Heap<Entry<Item>>
   size: number
-  /** The virtual time that the key has used: its tag minus the next call's weight, plus corrections. */
+  /** The virtual time that the key has used. `tag` adds its next call's weight, and the lowest tag goes first. */
   served: number
   tag: number
   sequence: number
@@ -69,23 +74,13 @@ export class FairQueue<Item extends Waiter> {
     this.#levels.set(priority, level)
     let lane = level.lanes.get(key)
     if (lane === undefined) {
-      const entries: Lane<Item>['entries'] = new Heap(
-        (a, b) => (a[0].sinceMs - b[0].sinceMs || a[1] - b[1]) < 0,
-      )
-      const { time } = level
-      lane = {
-        key,
-        level,
-        entries,
-        size: 0,
-        served: time,
-        tag: time + this.#weightOf(item),
-        sequence: this.#sequence,
-      }
+      const entries = new Heap<Entry<Item>>(isOlder)
+      const tag = level.time + this.#weightOf(item)
+      lane = { key, level, entries, size: 0, served: level.time, tag, sequence: this.#sequence }
       level.lanes.set(key, lane)
       this.#lanes.push(lane)
     }
-    lane.entries.push([item, this.#sequence++])
+    lane.entries.push({ item, sequence: this.#sequence++ })
     lane.size += 1
     this.#waiting.add(item)
     this.total = plus(this.total, item.cost)
@@ -131,9 +126,10 @@ export class FairQueue<Item extends Waiter> {
     return weight * (this.spread.get(key) ?? 1)
   }
 
+  /** A lane's oldest waiter. Removed waiters stay in the heap until they reach its top. */
   #firstOf({ entries }: Lane<Item>): Item {
     for (;;) {
-      const [item] = entries.peek() as readonly [Item, number]
+      const { item } = entries.peek() as Entry<Item>
       if (this.#waiting.has(item)) return item
       entries.pop()
     }

@@ -11,7 +11,7 @@ import {
   parseLimit,
   type PolicyLimit,
 } from '../rate-limit.ts'
-import type { CheckedRules } from './budget-options.ts'
+import type { CheckedQuota } from './budget-options.ts'
 import type { CallWait } from './call-wait.ts'
 
 /** A job or step that would wait longer is requeued, so that one key's backlog cannot fill a worker. */
@@ -23,17 +23,12 @@ const maxRecheckMs = 60_000
 export class KeyQuotas {
   readonly #world: World
   readonly #name: string
-  readonly #rules: NonNullable<CheckedRules['quota']>
+  readonly #rules: CheckedQuota
   readonly #limit: PolicyLimit
   /** For each key, when the refill will have paid for the calls that this process has delayed. */
   readonly #paidUntilMs = new Map<string, number>()
 
-  constructor(
-    world: World,
-    name: string,
-    rules: NonNullable<CheckedRules['quota']>,
-    share: CreateSharedLimit,
-  ) {
+  constructor(world: World, name: string, rules: CheckedQuota, share: CreateSharedLimit) {
     this.#world = world
     this.#name = name
     this.#rules = rules
@@ -50,22 +45,19 @@ export class KeyQuotas {
     for (;;) {
       wait.throwIfStopped()
       const { waitMs, correct } = await this.#charge(key, { cost, isCorrection: false })
-      if (waitMs === 0)
-        return async (tokens) =>
-          tokens === cost ||
-          (correct ?? ((more) => this.#charge(key, { cost: more, isCorrection: true })))(tokens - cost)
+      if (waitMs === 0) {
+        const chargeMore =
+          correct ?? ((more: number) => this.#charge(key, { cost: more, isCorrection: true }))
+        return async (tokens) => (tokens === cost ? undefined : chargeMore(tokens - cost))
+      }
       // `correct` is set only if the store was unreachable, in which case the key may still have quota left.
       const isExceeded = correct === undefined
       if (isExceeded && this.#rules.fails) throw reject(this.#refusal(key, waitMs))
       const delayMs = isExceeded ? this.#spacedDelay(key, cost, waitMs) : waitMs
       if (wait.mayRequeue && delayMs > maxWaitInPlaceMs) throw this.#refusal(key, delayMs)
       wait.begin()
-      await pause(
-        this.#world,
-        Math.ceil(Math.min(delayMs, Math.max(maxRecheckMs, waitMs))),
-        wait.signal,
-        true,
-      )
+      const pauseMs = Math.min(delayMs, Math.max(maxRecheckMs, waitMs))
+      await pause(this.#world, Math.ceil(pauseMs), wait.signal, true)
     }
   }
 
@@ -77,10 +69,8 @@ export class KeyQuotas {
   #spacedDelay(key: string, cost: number, waitMs: number): number {
     const nowMs = this.#world.clock.monotonicMs()
     const { tokens, everyMs } = this.#rules
-    const atMs = Math.max(
-      nowMs + waitMs,
-      (this.#paidUntilMs.get(key) ?? -Infinity) + (cost * everyMs) / tokens,
-    )
+    const refillMs = (cost * everyMs) / tokens
+    const atMs = Math.max(nowMs + waitMs, (this.#paidUntilMs.get(key) ?? -Infinity) + refillMs)
     if (this.#paidUntilMs.size >= maxLimitKeys) this.#paidUntilMs.clear()
     this.#paidUntilMs.set(key, atMs)
     return atMs - nowMs

@@ -29,7 +29,8 @@ const defaultPauseMs = 1_000
 /** A handler that gets its slot back later than this has lost its tokens, since the bucket has refilled meanwhile. */
 const maxSlotWaitMs = 1_000
 
-/** One process's side of a budget, shared by its `Budget` handles. It runs each call: quota, turn, work, settling. */
+// One process's side of a budget, shared by its `Budget` handles. For each call it reserves the key's quota, waits
+// for a turn, runs the work, and settles the actual cost. `Amounts` are pairs of tokens and requests.
 export class SharedBudget {
   readonly parts: BudgetParts
   readonly rules: CheckedRules
@@ -70,13 +71,8 @@ export class SharedBudget {
     const { name, world } = this.parts
     const { sizes, everyMs } = this.#bounds
     const limit = { tokens: sizes[0], requests: this.#rates.requests && Math.floor(sizes[1]), everyMs }
-    return {
-      id: this.link.id,
-      stated: this.#stated,
-      name,
-      limit,
-      ...this.#window.read(this.link.waiters, world.clock.monotonicMs(), everyMs),
-    }
+    const usage = this.#window.read(this.link.waiters, world.clock.monotonicMs(), everyMs)
+    return { id: this.link.id, stated: this.#stated, name, limit, ...usage }
   }
 
   async run<Result>(
@@ -147,6 +143,7 @@ export class SharedBudget {
     if (resumed === undefined) return
     await resumed
     if (!wait.signal.aborted && clock.monotonicMs() - grantedMs <= maxSlotWaitMs) return
+    // Refund the lost turn. The call has already used its share of the fair queue, so it requeues with no weight.
     this.link.correct(waiter, [-waiter.cost[0], -1], 0)
     await this.#waitForTurn({ ...waiter, weight: 0 }, wait, () => {})
   }

@@ -33,21 +33,21 @@ export function answerError(
   headers: HttpHeaders,
   text: string,
 ): AlthingError {
-  const sent = parseAlthingError(text)
+  const sentError = parseAlthingError(text)
   // Accept only the standard forms of Retry-After. A Unix time would use up the caller's whole deadline.
   const isStandard = /^\d{1,6}$|GMT$/.test(String(headers['retry-after']))
   const retryAfterMs = (isStandard ? retryAfterMsIn(headers) : 0) ?? 0
-  const details = { ...sent?.details, service, status, ...(retryAfterMs > 0 ? { retryAfterMs } : {}) }
-  if (sent !== undefined) {
-    const { code, message, retryable, outcome } = sent
+  const details = { ...sentError?.details, service, status, ...(retryAfterMs > 0 ? { retryAfterMs } : {}) }
+  if (sentError !== undefined) {
+    const { code, message, retryable, outcome } = sentError
     return new AlthingError(code, `${service}: ${message}`, { retryable, outcome, details })
   }
   const code = codesByStatus[status] ?? (status < 500 ? 'invalid-argument' : 'internal')
   const outcome = status < 500 ? 'none' : 'unknown'
-  const start = text.length > 300 ? `${text.slice(0, 300)}…` : text
+  const bodyStart = text.length > 300 ? `${text.slice(0, 300)}…` : text
   return new AlthingError(code, `${service} answered with status ${status}`, {
     outcome,
-    details: { ...details, body: start },
+    details: { ...details, body: bodyStart },
   })
 }
 

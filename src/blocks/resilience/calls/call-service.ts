@@ -37,12 +37,7 @@ export interface ServiceClientOptions {
   readonly replace?: boolean
 }
 
-const callDefaults = {
-  deadline: '10s',
-  timeout: '5s',
-  retry: {},
-  breaker: {},
-} as const satisfies PolicyRules
+const callDefaults = { deadline: '10s', timeout: '5s', retry: {}, breaker: {} } as const satisfies PolicyRules
 
 /** Service-to-service HTTP calls, with discovery, load balancing and a resilience policy. */
 export class CallService extends Service {

@@ -36,6 +36,7 @@ export type CallAnswer<Api, Operation extends keyof Api> = Api[Operation] extend
 
 type Method = 'get' | 'put' | 'post' | 'delete' | 'options' | 'head' | 'patch'
 
+/** The names of all operations in the `paths` of `openapi-typescript`, such as `'GET /orders/{id}'`. */
 type OperationsOf<Paths> = {
   [Path in keyof Paths & string]: {
     [Name in keyof Paths[Path] & Method]-?: [NonNullable<Paths[Path][Name]>] extends [never]

@@ -93,11 +93,9 @@ export class ServiceClient<Api extends object = ServiceApi> {
     }
     const [method = '', template = ''] = operation.split(' ', 2)
     const request = { ...rest, method, path: pathOf(template, params, query) }
-    const [{ status, headers }, text] = await this.#send(
-      request,
-      async (answer) => [answer, await answer.text()],
-      template,
-    )
+    const read = async (answer: HttpAnswer) => ({ answer, text: await answer.text() })
+    const { answer, text } = await this.#send(request, read, template)
+    const { status, headers } = answer
     if (status < 200 || status > 299) throw answerError(this.service, status, headers, text)
     const isJson = /[/+]json\b/.test(String(headers['content-type']))
     return (isJson && text !== '' ? this.#parseJson(text) : text) as CallAnswer<Api, Operation>
@@ -139,33 +137,23 @@ export class ServiceClient<Api extends object = ServiceApi> {
    */
   async run<T>(
     work: (at: InstanceContext) => Promise<T> | T,
-    {
-      once = false,
-      key,
-      route,
-      ...options
-    }: Pick<CallOptions, 'signal' | 'key'> & { readonly once?: boolean; readonly route?: string } = {},
+    options: Pick<CallOptions, 'signal' | 'key'> & { readonly once?: boolean; readonly route?: string } = {},
   ): Promise<T> {
+    const { once = false, key, route } = options
     assertKnownOptions(options, runOptions)
     const { clock } = this.#parts.world
     // A key picks one instance, whose load says nothing about the others.
     const throttle = key === undefined ? this.#throttle : undefined
     const tried = new Set<string>()
-    const attempt = async (context: CallContext): Promise<T> => {
+    const attemptAtInstance = async (context: CallContext): Promise<T> => {
       const throttled = throttle?.refusal(clock.monotonicMs())
       if (throttled !== undefined) throw throttled
       const balancer = await this.#parts.balancer()
       const picked = balancer.pick(key, tried, route)
       const { id, address } = picked.instance
-      const { leftMs } = context
+      const { attempt, leftMs, signal } = context
       try {
-        const result = await work({
-          address,
-          headers: this.#scopeHeaders(leftMs),
-          attempt: context.attempt,
-          leftMs,
-          signal: context.signal,
-        })
+        const result = await work({ address, headers: this.#scopeHeaders(leftMs), attempt, leftMs, signal })
         picked.done()
         throttle?.answered()
         return result
@@ -180,10 +168,11 @@ export class ServiceClient<Api extends object = ServiceApi> {
       }
     }
     return await withAnySignal([options.signal, currentScope()?.signal], (signal) =>
-      this.#parts.policy.run(attempt, { once, signal }),
+      this.#parts.policy.run(attemptAtInstance, { once, signal }),
     )
   }
 
+  /** Sends an HTTP request under the policy, and passes the response to `read`. A busy status is retried first. */
   async #send<T>(
     request: ServiceRequest,
     read: (answer: HttpAnswer) => Promise<T>,

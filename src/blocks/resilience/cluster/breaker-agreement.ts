@@ -102,6 +102,7 @@ export class BreakerView {
   agreement(share: number): readonly Versioned<Caller>[] | undefined {
     if (this.#decision.value.state === 'open') return undefined
     const { failing } = this
+    // The small margin keeps floating-point rounding from adding one to a whole number.
     const quorum = Math.max(minQuorum, Math.ceil(share * this.#callers.size - 1e-9))
     return failing.length >= quorum ? failing : undefined
   }

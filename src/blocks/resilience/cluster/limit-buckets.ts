@@ -7,6 +7,7 @@ import type { CallOptions, Store } from '../../../core/contracts/store.ts'
 
 /** Where the store keeps a bucket of a shared limit. */
 export function bucketKey(store: Store, name: string, key: string | undefined): string {
+  // An engine with `plainKeys`, such as Redis, keeps the buckets itself, outside the store's own keys.
   const place =
     (store.plainKeys === undefined ? '/althing/resilience/limits/' : 'r/') + keySegment('name', name)
   return key === undefined ? place : `${place}/${keySegment('key', key)}`
@@ -37,10 +38,8 @@ export async function deleteBuckets(
     return
   }
   await plainKeys.write(plainKeys.partitionOf(place), [{ op: 'delete', key: place }], call)
-  for await (const { partition, keys } of plainKeys.scan(`${place}/`, call))
-    await plainKeys.write(
-      partition,
-      keys.map((each) => ({ op: 'delete', key: each })),
-      call,
-    )
+  for await (const { partition, keys } of plainKeys.scan(`${place}/`, call)) {
+    const deletes = keys.map((bucket) => ({ op: 'delete', key: bucket }) as const)
+    await plainKeys.write(partition, deletes, call)
+  }
 }

@@ -46,7 +46,8 @@ export class LimitDisputes {
     this.#reporter = reporter
   }
 
-  /** Returns whether any limit's rate has changed. `isOwn` says whether this process has a limit of that name. */
+  // Compares the rates in the processes' reports, and tells operators of a conflict that lasts. Returns whether any
+  // rate in force has changed. `isOwn` says whether this process has a limit of that name.
   update(reports: readonly PolicyReport[], isOwn: (name: string) => boolean): boolean {
     const nowMs = this.#reporter.world.clock.monotonicMs()
     const before = this.#summary()

@@ -94,12 +94,8 @@ export class PolicyOverview {
     signed: Signed,
     options?: CallOptions,
   ): Promise<Forced> {
-    const forced: Forced = {
-      state,
-      untilMs: this.#world.clock.wallMs() + forMs,
-      by: signed.by,
-      reason: signed.reason,
-    }
+    const { by, reason } = signed
+    const forced: Forced = { state, untilMs: this.#world.clock.wallMs() + forMs, by, reason }
     await this.#change(name, { forced }, signed, options)
     return forced
   }
@@ -156,9 +152,11 @@ export class PolicyOverview {
   ): Promise<void> {
     const names = (await this.limits(options)).map((each) => each.name)
     if (!names.includes(name)) throw noSuchName('reported rate limit', name, names)
-    const key =
-      name.startsWith('requests ') && given?.startsWith('address ') === false ? clientKey(given) : given
+    // The middleware's limits are named `requests …`. They store a client's id hashed, but its address as it is.
+    const isClientId = name.startsWith('requests ') && given?.startsWith('address ') === false
+    const key = isClientId ? clientKey(given) : given
     await deleteBuckets(this.#store, name, key, options)
+    // The reset tells running processes to forget their local counts. The times of resets must strictly increase.
     const appended = (values: Values): Reset[] => {
       const resets = resetsIn(values)
       const atMs = Math.max(this.#world.clock.wallMs(), resets.at(-1)?.atMs ?? 0) + 1
@@ -205,12 +203,8 @@ export class PolicyOverview {
     options?: CallOptions,
   ): Promise<void> {
     const key = orderKey(name)
-    return this.#update(
-      key,
-      (values) => ({ ...(values[key] as Values | undefined), ...parts }),
-      signed,
-      options,
-    )
+    const merge = (values: Values) => ({ ...(values[key] as Values | undefined), ...parts })
+    return this.#update(key, merge, signed, options)
   }
 
   /** Updates one key of the configuration, and retries if somebody else changed the configuration meanwhile. */

@@ -31,15 +31,7 @@ export class PolicyWatch {
       .filter((by) => view.refused[by] > (this.#refused[by] ?? 0))
       .map((by) => before.find((each) => each.by === by) ?? { by, sinceMs: nowMs })
     this.#refused = view.refused
-    return {
-      ...view,
-      change: this.#change,
-      refusing: this.#refusing,
-      limit: limit && {
-        calls: limit.calls,
-        every: limit.every ?? '1s',
-        isShared: limit.shared === true,
-      },
-    }
+    const rate = limit && { calls: limit.calls, every: limit.every ?? '1s', isShared: limit.shared === true }
+    return { ...view, change: this.#change, refusing: this.#refusing, limit: rate }
   }
 }

@@ -1,13 +1,11 @@
-import { isAsRead } from '../../../core/block/key-operations.ts'
+import { deleteKey, isAsRead, putJson } from '../../../core/block/key-operations.ts'
 import type { LeaseParts } from '../../../core/block/store-parts.ts'
 import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { doubledMs } from '../../../core/base/backoff.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
-import type { Operation } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { EntryLeases } from '../../../core/leases/entry-leases.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
@@ -100,6 +98,7 @@ export class SharedBreaker implements BreakerListener {
     await this.#running
   }
 
+  /** The local breaker has opened: a trial has failed, or this instance's calls fail. Reports that to the others. */
   opened(): void {
     const { decision } = this.#view
     // The shared breaker is open already, so a trial call has failed. Renew the decision, with a longer pause.
@@ -110,7 +109,7 @@ export class SharedBreaker implements BreakerListener {
     }
     const others = this.#view.callers - this.#view.failing.length
     const isAgreed = this.#view.agreement(this.#breaker.bounds.quorum) !== undefined
-    // On a second opening, the others have had time to notice too. But a quorum may be about to write its decision.
+    // The fault is this instance's alone if it opens a second time while others still succeed and no quorum forms.
     this.#isAlone = this.#isFailing && others > 0 && !isAgreed
     this.#isFailing = true
     this.#failures += 1
@@ -120,6 +119,7 @@ export class SharedBreaker implements BreakerListener {
     this.#wake.abort()
   }
 
+  /** The local breaker has closed after a successful trial. */
   closed(): void {
     const { decision } = this.#view
     this.#isTrying = false
@@ -164,21 +164,13 @@ export class SharedBreaker implements BreakerListener {
       if (before.modRevision !== this.#view.decision.modRevision) this.#applyDecision(before.value)
       this.#openIfAgreed()
     }
-    await followRange({
-      store,
-      world,
-      range,
-      signal: this.#closing.signal,
-      onState,
-      survivesDenial: true,
-    }).catch((error: unknown) => {
-      if (!isAlthingError(error, 'closed'))
-        world.logger.log(
-          'error',
-          'a shared circuit breaker stopped following the store; it now uses only local results',
-          { error: String(error) },
-        )
-    })
+    const { signal } = this.#closing
+    await followRange({ store, world, range, signal, onState, survivesDenial: true }).catch(
+      (error: unknown) => {
+        const message = 'a shared circuit breaker stopped following the store; it now uses only local results'
+        if (!isAlthingError(error, 'closed')) world.logger.log('error', message, { error: String(error) })
+      },
+    )
   }
 
   /** Applies a new shared decision to the local breaker. */
@@ -236,9 +228,8 @@ export class SharedBreaker implements BreakerListener {
     const compare = [seen, ...witnesses.slice(0, maxWitnesses)].map((kv) => isAsRead(kv.key, kv))
     try {
       const lease = await leases.leaseFor(Math.max(minDecisionMs, 4 * this.#breaker.bounds.openForMsMax), 1)
-      const value = jsonBytes({ ...next, atMs: world.clock.wallMs() })
-      const put = { op: 'put', key: this.#keys.decision, value, lease } as const
-      await store.txn({ compare, then: [put, { op: 'delete', key: this.#keys.trial }] }, { signal })
+      const put = putJson(this.#keys.decision, { ...next, atMs: world.clock.wallMs() }, lease)
+      await store.txn({ compare, then: [put, deleteKey(this.#keys.trial)] }, { signal })
       return true
     } catch (error) {
       if (isAlthingError(error, 'lease-not-found')) leases.forget()
@@ -257,7 +248,7 @@ export class SharedBreaker implements BreakerListener {
       if (lease !== undefined) {
         const free = { target: 'createRevision', key: trial, op: '=', value: 0 } as const
         const same = isAsRead(decision.key, decision)
-        const then = [{ op: 'put', key: trial, value: jsonBytes(this.#parts.program), lease }] as const
+        const then = [putJson(trial, this.#parts.program, lease)]
         const { succeeded } = await store.txn({ compare: [free, same], then }, { signal, timeoutMs: 1_000 })
         if (!succeeded) {
           this.#isTrying = false
@@ -290,10 +281,7 @@ export class SharedBreaker implements BreakerListener {
         const caller: Caller = { program, isFailing: this.#reportsFailure, failures: this.#failures }
         const entry = this.#isCalling(written !== undefined) ? JSON.stringify(caller) : undefined
         if (entry !== written) {
-          const operation: Operation =
-            entry === undefined
-              ? { op: 'delete', key }
-              : { op: 'put', key, value: jsonBytes(caller), lease: lease.id }
+          const operation = entry === undefined ? deleteKey(key) : putJson(key, caller, lease.id)
           await store.txn({ then: [operation] }, { signal: ended })
           written = entry
         }

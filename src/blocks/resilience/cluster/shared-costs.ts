@@ -24,10 +24,9 @@ interface CostRules extends TokenBounds {
 const call = { timeoutMs: 2_000 }
 const raceBackoff = { minMs: 2, maxMs: 200 }
 
-/**
- * Charges costs to the bucket of a shared limit. Costs vary too much to be prefetched, so the store decides each one.
- * The charges that arrive during one write are batched into the next.
- */
+// Charges costs, such as a model's tokens, to the bucket of a shared limit. Costs vary too much to be prefetched, so
+// the store decides each one. The charges that arrive during one write are batched into the next. The `TokenLedger`
+// is this instance's copy of the bucket's record.
 export class SharedCosts {
   readonly #parts: CostParts
   readonly #key: string
@@ -47,7 +46,8 @@ export class SharedCosts {
     const { plainKeys } = this.#parts.store
     if (plainKeys !== undefined) return this.#chargeServer(plainKeys, charge)
     const answer = createDeferred<Charged>()
-    if (this.#pending.push({ ...charge, answer }) === 1) void detached(() => this.#flush())
+    this.#pending.push({ ...charge, answer })
+    if (this.#pending.length === 1) void detached(() => this.#flush())
     return answer.promise
   }
 
@@ -95,14 +95,15 @@ export class SharedCosts {
     return succeeded ? answers : []
   }
 
-  /** Without a record, as after a refusal, it only compares: another instance may have returned tokens. */
+  /**
+   * Writes the record if the bucket is unchanged. Without one it only checks that, since tokens may have been
+   * returned.
+   */
   #write(record: TokenRecord | undefined): Promise<TxnReply> {
     const { store, leases } = this.#parts
     const key = this.#key
-    const check = {
-      compare: [writtenAt(key, this.#ledger.modRevision)],
-      else: [{ op: 'range', key } as const],
-    }
+    const compare = [writtenAt(key, this.#ledger.modRevision)]
+    const check = { compare, else: [{ op: 'range', key } as const] }
     if (record === undefined) return store.txn(check, call)
     return leases.write(this.#rules.recordMs, 1, (lease) =>
       store.txn({ ...check, then: [putJson(key, record, lease)] }, call),

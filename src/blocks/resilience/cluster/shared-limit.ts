@@ -44,11 +44,12 @@ const maxCrowd = 20
 /** An unused limit's record expires after at least this long. By then its bucket is full anyway. */
 const minRecordMs = 20_000
 
-/**
- * A rate limit that all instances share. Each instance takes a chunk of tokens from the store, sized by its recent
- * use, and spends it locally. Unspent tokens expire soon, so however many instances there are, the limit is exceeded
- * by at most the refill during one chunk's life. While the store is down, each uses a local fallback bucket.
- */
+// A rate limit that all instances share. Each instance takes a chunk of tokens from the store, sized by its recent
+// use, and spends it locally. Unspent tokens expire soon, so however many instances there are, the limit is exceeded
+// by at most the refill during one chunk's life. While the store is down, each uses a local fallback bucket.
+//
+// `#ledger` is this instance's copy of the bucket. Redis (`plainKeys`) keeps the bucket itself, and other engines
+// store it as a record that is changed by compare-and-swap.
 export class SharedLimit implements RateLimit {
   readonly #parts: SharedLimitParts
   readonly #key: string
@@ -69,13 +70,13 @@ export class SharedLimit implements RateLimit {
   /** The local bucket that admits calls while the store is down. */
   readonly #fallback: TokenBucket | undefined
   /** What `#fallback` would hold without the calls that the store has not counted. */
-  #counted: TokenBucket | undefined
+  #fallbackAsCounted: TokenBucket | undefined
   /** An estimate of the shared bucket, from the store's answer to the last charge. */
   #afterCharge: TokenBucket | undefined
-  readonly #share: { tokensMax: number; tokensPerMs: number }
+  readonly #fallbackBounds: { tokensMax: number; tokensPerMs: number }
   readonly #failsOpen: boolean
-  #left = 0
-  #leftUntilMs = 0
+  #chunkTokens = 0
+  #chunkExpiresMs = 0
   /** The calls requested since the last chunk, which was fetched at `#sinceMs`. */
   #requested = 0
   #sinceMs: number
@@ -84,6 +85,7 @@ export class SharedLimit implements RateLimit {
   /** No chunk is fetched before this time. */
   #pausedUntilMs = 0
   #isDown = false
+  /** An estimate of how many instances compete for the tokens. */
   #crowd = 1
   #costs: SharedCosts | undefined
 
@@ -104,14 +106,15 @@ export class SharedLimit implements RateLimit {
     this.#ledger = new TokenLedger(rules, nowMs)
     this.#sinceMs = nowMs
     const callsAlone = calls * aloneShare
-    this.#share = { tokensMax: Math.max(1, callsAlone), tokensPerMs: callsAlone / everyMs }
-    if (callsAlone > 0) this.#fallback = new TokenBucket(this.#share)
+    this.#fallbackBounds = { tokensMax: Math.max(1, callsAlone), tokensPerMs: callsAlone / everyMs }
+    if (callsAlone > 0) this.#fallback = new TokenBucket(this.#fallbackBounds)
   }
 
+  /** Spends tokens of the current chunk and returns 0, or returns how long to wait. It never waits for the store. */
   take(nowMs: number, calls = 1): number {
     this.#requested += calls
-    if (this.#left >= calls && nowMs < this.#leftUntilMs) {
-      this.#left -= calls
+    if (this.#chunkTokens >= calls && nowMs < this.#chunkExpiresMs) {
+      this.#chunkTokens -= calls
       this.#streak += calls
       return 0
     }
@@ -131,7 +134,7 @@ export class SharedLimit implements RateLimit {
   /** Lets a call through before the store has answered, if the bucket had room when it was last read. */
   borrow(nowMs: number): boolean {
     if (this.#isDown || nowMs < this.#pausedUntilMs || this.#ledger.modRevision === 0) return false
-    if (this.#owed >= Math.min(this.#maxOwed, this.#ledger.left(nowMs) + this.#left - this.#waiting))
+    if (this.#owed >= Math.min(this.#maxOwed, this.#ledger.left(nowMs) + this.#chunkTokens - this.#waiting))
       return false
     this.#owed += 1
     this.#streak += 1
@@ -141,7 +144,7 @@ export class SharedLimit implements RateLimit {
 
   /** The tokens left, as far as this instance knows. */
   left(nowMs: number): number {
-    return Math.max(0, this.#ledger.left(nowMs)) + (nowMs < this.#leftUntilMs ? this.#left : 0)
+    return Math.max(0, this.#ledger.left(nowMs)) + (nowMs < this.#chunkExpiresMs ? this.#chunkTokens : 0)
   }
 
   /** Fetches a chunk, and resolves within half a second. Returns `undefined` during a pause: see {@link take}. */
@@ -151,8 +154,9 @@ export class SharedLimit implements RateLimit {
     return this.#fetch()
   }
 
+  /** Charges a cost in the store, after any calls of an outage that it has not counted yet. */
   async charge(charge: Charge): Promise<Charged> {
-    const isPaused = this.#isDown && this.#parts.world.clock.monotonicMs() < this.#pausedUntilMs
+    const isPaused = this.#isDown && this.#nowMs < this.#pausedUntilMs
     if (isPaused && !charge.isCorrection) return this.#chargeLocally(charge)
     this.#costs ??= new SharedCosts(this.#parts, this.#key, {
       calls: this.#calls,
@@ -171,23 +175,23 @@ export class SharedLimit implements RateLimit {
       this.#isDown = false
       return charged
     } catch (error) {
-      this.#counted?.add(uncounted)
+      this.#fallbackAsCounted?.add(uncounted)
       this.#startOutage(error)
       // Do not refund to the fallback bucket what the shared bucket was charged.
       return this.#chargeLocally({ ...charge, cost: Math.max(0, charge.cost) })
     }
   }
 
+  get #nowMs(): number {
+    return this.#parts.world.clock.monotonicMs()
+  }
+
   #chargeLocally(charge: Charge): Charged {
     const correct = (cost: number): void => void this.#chargeLocally({ cost, isCorrection: true })
     if (this.#failsOpen || this.#fallback === undefined)
       return { waitMs: this.#failsOpen ? 0 : outageMs, left: 0, correct }
-    const { waitMs, left } = chargeBucket(
-      this.#fallback,
-      Math.ceil(this.#share.tokensMax),
-      charge,
-      this.#parts.world.clock.monotonicMs(),
-    )
+    const size = Math.ceil(this.#fallbackBounds.tokensMax)
+    const { waitMs, left } = chargeBucket(this.#fallback, size, charge, this.#nowMs)
     return { waitMs: Math.min(waitMs, outageMs), left, correct }
   }
 
@@ -198,27 +202,24 @@ export class SharedLimit implements RateLimit {
     ).finally(() => {
       this.#fetching = undefined
       this.#waiting = 0
-      if (this.#owed > 0 && this.#parts.world.clock.monotonicMs() >= this.#pausedUntilMs) void this.#fetch()
+      if (this.#owed > 0 && this.#nowMs >= this.#pausedUntilMs) void this.#fetch()
     })
     return this.#fetching
   }
 
+  /** Fetches a chunk by compare-and-swap. A failure or a slow answer starts an outage. */
   async #fetchInTime(): Promise<void> {
-    let isAnswered = false
     let failure: unknown
+    let isAnswered = false
     const fetching = this.#fetchByCas().then(
-      () => {
-        isAnswered = true
-      },
-      (error: unknown) => {
-        failure = error
-      },
+      () => (isAnswered = true),
+      (error: unknown) => (failure = error),
     )
     await settledWithin(this.#parts.world, fetching, maxAnswerMs)
-    if (!isAnswered)
-      this.#startOutage(
-        failure ?? new AlthingError('timeout', `the store gave no answer within ${maxAnswerMs} ms`),
-      )
+    if (isAnswered) return
+    this.#startOutage(
+      failure ?? new AlthingError('timeout', `the store gave no answer within ${maxAnswerMs} ms`),
+    )
   }
 
   /** Fetches a chunk from a store that keeps the bucket itself, in one round trip and without races. */
@@ -228,18 +229,13 @@ export class SharedLimit implements RateLimit {
     await Promise.resolve()
     const unused = this.#dropChunk()
     const nowMs = clock.monotonicMs()
-    const wanted = this.#wanted(nowMs)
-    const request = {
-      calls: this.#calls,
-      everyMs: this.#everyMs,
-      wanted,
-      unused,
-      state: this.#ledger.modRevision,
-    }
+    const wanted = this.#nextChunkSize(nowMs)
+    const state = this.#ledger.modRevision
+    const request = { calls: this.#calls, everyMs: this.#everyMs, wanted, unused, state }
     try {
-      const { taken, left, state } = await keys.take(this.#key, request, { timeoutMs: maxAnswerMs })
-      this.#ledger.told(left, state, clock.monotonicMs())
-      this.#received(taken, wanted, nowMs)
+      const reply = await keys.take(this.#key, request, { timeoutMs: maxAnswerMs })
+      this.#ledger.seeServerReply(reply.left, reply.state, this.#nowMs)
+      this.#received(reply.taken, wanted, nowMs)
     } catch (error) {
       this.#startOutage(error)
     }
@@ -264,21 +260,21 @@ export class SharedLimit implements RateLimit {
     const nowMs = world.clock.monotonicMs()
     if (census !== undefined) {
       const calls = this.#calls / census.processesOf(name)
-      Object.assign(this.#share, { tokensMax: Math.ceil(calls), tokensPerMs: calls / this.#everyMs })
+      Object.assign(this.#fallbackBounds, { tokensMax: Math.ceil(calls), tokensPerMs: calls / this.#everyMs })
     }
     const known = Math.min(this.#ledger.left(nowMs) - this.#owed, this.#afterCharge?.left(nowMs) ?? Infinity)
     const excess = Math.max(0, this.#fallback.left(nowMs) - Math.max(0, known))
-    const counted = this.#counted?.left(nowMs) ?? this.#fallback.left(nowMs)
-    this.#counted = new TokenBucket(this.#share, counted - excess, nowMs)
+    const counted = this.#fallbackAsCounted?.left(nowMs) ?? this.#fallback.left(nowMs)
+    this.#fallbackAsCounted = new TokenBucket(this.#fallbackBounds, counted - excess, nowMs)
     this.#fallback.add(-excess)
   }
 
   /** Returns the outage's calls that the refill has not made up for. The caller must charge them to the store. */
   #takeUncounted(): number {
-    if (this.#fallback === undefined || this.#counted === undefined) return 0
-    const nowMs = this.#parts.world.clock.monotonicMs()
-    const calls = Math.max(0, this.#counted.left(nowMs) - this.#fallback.left(nowMs))
-    this.#counted.add(-calls)
+    if (this.#fallback === undefined || this.#fallbackAsCounted === undefined) return 0
+    const nowMs = this.#nowMs
+    const calls = Math.max(0, this.#fallbackAsCounted.left(nowMs) - this.#fallback.left(nowMs))
+    this.#fallbackAsCounted.add(-calls)
     return calls
   }
 
@@ -294,7 +290,7 @@ export class SharedLimit implements RateLimit {
       // Losing a race is no reason to refuse calls while there is plenty for all.
       const isPlenty = nowMs < endMs && this.#ledger.left(nowMs) >= this.#calls / 2
       if (attempt > (isPlenty ? maxAttemptsInPlenty : maxAttempts)) break
-      const wanted = this.#wanted(nowMs)
+      const wanted = this.#nextChunkSize(nowMs)
       const chunk = this.#ledger.take(wanted, nowMs, clock.wallMs())
       if (chunk === undefined) break
       if (await this.#write(chunk.record)) return this.#received(chunk.taken, wanted, nowMs)
@@ -304,9 +300,9 @@ export class SharedLimit implements RateLimit {
 
   /** Drops the current chunk, and returns its unused tokens. */
   #dropChunk(): number {
-    const unused = this.#left
+    const unused = this.#chunkTokens
     if (unused > 0) this.#streak = 0
-    this.#left = 0
+    this.#chunkTokens = 0
     return unused
   }
 
@@ -315,11 +311,11 @@ export class SharedLimit implements RateLimit {
     this.#owed += this.#takeUncounted()
     const repaid = Math.min(this.#owed, taken)
     this.#owed -= repaid
-    this.#left = taken - repaid
-    this.#leftUntilMs = askedAtMs + this.#lifeMs
+    this.#chunkTokens = taken - repaid
+    this.#chunkExpiresMs = askedAtMs + this.#lifeMs
     // If the chunk has expired on arrival, the store is too slow to be of use. Treat that as an outage.
-    if (clock.monotonicMs() >= this.#leftUntilMs) this.#sizeFallback()
-    this.#isDown = clock.monotonicMs() >= this.#leftUntilMs
+    if (clock.monotonicMs() >= this.#chunkExpiresMs) this.#sizeFallback()
+    this.#isDown = clock.monotonicMs() >= this.#chunkExpiresMs
     this.#requested = 0
     this.#sinceMs = askedAtMs
     if (taken < wanted) this.#backOff()
@@ -336,7 +332,7 @@ export class SharedLimit implements RateLimit {
   }
 
   /** The next chunk's size: enough for all waiting calls, and for up to half of `#paceMs` at the current rate. */
-  #wanted(nowMs: number): number {
+  #nextChunkSize(nowMs: number): number {
     const elapsedMs = Math.max(1, nowMs - this.#sinceMs)
     const soon = Math.ceil((this.#requested * this.#paceMs) / 2 / elapsedMs)
     const needed = Math.max(1, this.#waiting + this.#owed)

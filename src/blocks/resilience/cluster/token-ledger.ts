@@ -6,7 +6,7 @@ export interface TokenRecord {
   readonly tokens: number
   /** The record's own clock: the milliseconds that are known to have passed since it was last reset. */
   readonly atMs: number
-  /** How often the record's clock has been reset. */
+  /** How often the record's clock has been reset. Readings of the clock are comparable only while this is the same. */
   readonly fillings: number
   /** The wall time up to which the refill is counted. It never goes back, so a fast clock gains its lead only once. */
   readonly wallMs?: number
@@ -60,21 +60,18 @@ export class TokenLedger {
     return this.#modRevision
   }
 
-  /** Adopts the record that the store holds now. */
+  /** Adopts the record that the store holds now, and estimates how far its clock has advanced since it was written. */
   see(
     kv: Pick<KeyValue, 'value' | 'createRevision' | 'modRevision' | 'version'> | undefined,
     nowMs: number,
     nowWallMs: number | undefined,
   ): void {
     const { calls, everyMs } = this.#bounds
-    const {
-      tokens = calls,
-      atMs = 0,
-      fillings = 0,
-      wallMs,
-    } = (kv && objectFromBytes<TokenRecord>(kv.value)) ?? {}
+    const stored = kv && objectFromBytes<TokenRecord>(kv.value)
+    const { tokens = calls, atMs = 0, fillings = 0, wallMs } = stored ?? {}
     const aheadMs = atMs - nowMs
     const wallAgeMs = wallMs === undefined || nowWallMs === undefined ? 0 : Math.max(0, nowWallMs - wallMs)
+    // The record is no older than the last read. An age beyond a full refill, longer after an overdraft, adds nothing.
     const ageMs = Math.min(wallAgeMs, tokens < 0 ? 2 * everyMs : everyMs, nowMs - this.#seen.atMs)
     const createRevision = kv?.createRevision ?? 0
     const version = kv?.version ?? 0
@@ -101,7 +98,7 @@ export class TokenLedger {
   }
 
   /** Adopts the reply of a server that keeps the bucket itself. Its `state` takes the place of the revision. */
-  told(tokens: number, state: number, nowMs: number): void {
+  seeServerReply(tokens: number, state: number, nowMs: number): void {
     this.#record = { tokens, atMs: 0, fillings: 0 }
     this.#aheadMs = -nowMs
     this.#modRevision = state

@@ -26,7 +26,7 @@ class BudgetWorkload extends Workload {
   readonly #maxError = this.stage.configuration.seed % 2 === 1 ? tokens.maxError : 0
   readonly #users = new Set<string>()
 
-  /** Holds a chunk as large as the budget. */
+  /** The first process books a chunk as large as the budget, and is then killed. The next must still get a turn. */
   async take(user: User): Promise<void> {
     const budget = serviceOf(user).budget('succession', rules)
     await budget.run({ tokens: rules.tokens }, () => {})
@@ -57,17 +57,14 @@ class BudgetWorkload extends Workload {
     const { everyMs } = bounds
     // A refund may come after the refill has already made up for it.
     const overshootMs = (this.#users.size * (hogCallers + 1) * this.#maxError * everyMs) / rules.tokens
+    const tokenBounds = { ...bounds, calls: rules.tokens, overshootMs }
     return (
-      checkLimitOvershoot(
-        'tokens',
-        this.#timesMs,
-        { ...bounds, calls: rules.tokens, overshootMs },
-        this.#costs,
-      ) ??
+      checkLimitOvershoot('tokens', this.#timesMs, tokenBounds, this.#costs) ??
       checkLimitOvershoot('requests', this.#timesMs, { ...bounds, calls: rules.requests, overshootMs: 0 })
     )
   }
 
+  /** Makes one call for the user's own key, and checks that the hog overtook it no more than is fair. */
   async #callModestly(user: User, budget: Budget, served: { readonly hog: number }): Promise<void> {
     const { random, world } = user
     const estimate = random.integer(50, tokens.maxModest)

@@ -69,14 +69,9 @@ class ResilienceWorkload extends Workload {
   }
 
   override judge(): InvariantViolation | undefined {
-    const overshootMs = chunkLifeShare * 1_000
+    const bounds = { calls: limit.calls, everyMs: 1_000, overshootMs: chunkLifeShare * 1_000, drift }
     for (const [key, times] of this.#passedMs) {
-      const violation = checkLimitOvershoot(key, times, {
-        calls: limit.calls,
-        everyMs: 1_000,
-        overshootMs,
-        drift,
-      })
+      const violation = checkLimitOvershoot(key, times, bounds)
       if (violation !== undefined) return violation
     }
     return undefined
