@@ -114,6 +114,7 @@ export class GatewayServices implements ProxyHandler {
     for (const running of this.#running.values()) stop(running)
   }
 
+  /** Sets up routing for a service. Its instances are followed once the other gateways' sessions are known. */
   #start(service: string, liveSet: LiveSet, config: RoutingConfig): void {
     const { clock, random, logger, hash, recent, timers } = this.#parts
     const { sharing: sharingParts, resilience } = this.#parts
@@ -128,6 +129,7 @@ export class GatewayServices implements ProxyHandler {
       manage: resilience && ((rules) => resilience().limit(`gateway ${service}`, rules)),
     })
     const counters = new GatewayCounters(this.counters)
+    // The gate queues requests while the gateway's event loop is overloaded.
     const gate =
       timers && new RequestGate({ clock, timers }, { place: 'gateway', sliceMs: Infinity, maxBurst: 9_500 })
     const context = { policy, config, counters, recent, clock, logger, service, gate, owners: this.#owners }

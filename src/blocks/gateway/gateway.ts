@@ -19,10 +19,10 @@ import { createKeyHash } from '../../protocols/ring/key-hash.ts'
 import { type ClientIdentity, identifyClient } from './clients/client-identity.ts'
 import type { GatewayMetrics } from './gateway-metrics.ts'
 import { parseRoutingOptions, type RoutingConfig, type RoutingOptions } from './gateway-options.ts'
-import { type GatewayPlan, gatewayPlan } from './rules/gateway-plan.ts'
+import { type GatewayPlan, gatewayPlan, serviceFields } from './rules/gateway-plan.ts'
 import type { InstanceView, Route } from './balancing/gateway-policy.ts'
 import type { GatewayRule } from './rules/gateway-rule.ts'
-import { checkedRules, serviceOptionNames } from './rules/gateway-rule-schema.ts'
+import { checkedRules } from './rules/gateway-rule-schema.ts'
 import { type GatewayParts, GatewayServices } from './gateway-services.ts'
 import { RecentRoutes, type RequestExplanation, type RouteRecord } from './requests/recent-routes.ts'
 import { RequestIds } from './clients/request-ids.ts'
@@ -160,7 +160,7 @@ const optionNames = [
   'userOf',
   'priority',
   'priorityOf',
-  ...serviceOptionNames,
+  ...Object.keys(serviceFields),
 ]
 
 /** Starts a gateway on any transport. The public `createGateway` in adapters/node-gateway.ts wraps this. */
@@ -289,6 +289,7 @@ class RunningGateway implements Gateway {
     if (this.#routes !== undefined) this.setRoutes(this.#routes)
   }
 
+  /** Applies each new version of the rules. An invalid one is logged, and the last valid rules stay. */
   follow(source: RuleSource): void {
     const { logger } = this.#parts
     /** Avoids repeating the warning on every change of the configuration. */
@@ -334,7 +335,8 @@ class RunningGateway implements Gateway {
   }
 
   #whyNext(client: WhyQuestion): RouteExplanation {
-    const request = requestOf(client)
+    const { method = 'GET', host, path = '/', headers, address = '', isUpgrade = false } = client
+    const request = { method, target: path, headers: { ...headers, host }, remoteAddress: address, isUpgrade }
     const match = this.#services.match(request)
     if (match.kind !== 'rule') {
       const identity = identifyClient(withIds(request, client, this.#config), this.#config.identity)
@@ -342,7 +344,6 @@ class RunningGateway implements Gateway {
     }
     const { policy, config, service, owners } = this.#services.contextOf(match.rule.service)
     const identity = policy.identify(withIds(request, client, config), this.#parts.clock.wallMs())
-    const { isUpgrade } = request
     const ownerId = owners.ownerOf(match.rule, withIds(request, client, config), identity)
     const question = { identity, isUpgrade, ownerId, failedIds: new Set<string>(), keepSession: false }
     const nowMs = this.#parts.clock.monotonicMs()
@@ -357,17 +358,7 @@ class RunningGateway implements Gateway {
   }
 }
 
-function requestOf({
-  method = 'GET',
-  host,
-  path = '/',
-  headers,
-  address = '',
-  isUpgrade = false,
-}: WhyQuestion): ProxyRequest {
-  return { method, target: path, headers: { ...headers, host }, remoteAddress: address, isUpgrade }
-}
-
+/** Puts the question's user and device ids into the headers that this service reads them from. */
 function withIds(
   request: ProxyRequest,
   { userId, deviceId }: WhyQuestion,
@@ -376,7 +367,7 @@ function withIds(
   return { ...request, headers: { ...request.headers, [userHeader]: userId, [deviceHeader]: deviceId } }
 }
 
-/** The resilience service, through which operators manage client limits. A gateway's role may not use its keys. */
+/** The resilience service, through which operators manage client limits. A login with only a role may not use it. */
 function managingLimits(store: Store | undefined): GatewayParts['resilience'] {
   if (store === undefined || store.hasRole === true) return undefined
   return (openedStores.get(store)?.parts as Pick<GatewayParts, 'resilience'> | undefined)?.resilience

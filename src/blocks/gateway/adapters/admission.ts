@@ -21,7 +21,7 @@ export class ClientRequestMessage extends IncomingMessage {
   }
 }
 
-/** RFC 6455, 4.1. */
+/** Whether a request is a WebSocket handshake (RFC 6455, 4.1). */
 function opensWebSocket({ method, httpVersion, headers }: IncomingMessage): boolean {
   const { upgrade = '', 'content-length': length = '0', 'transfer-encoding': coding } = headers
   const protocols = upgrade.split(',').map((name) => name.trim().toLowerCase())
@@ -52,7 +52,7 @@ interface MutableRequest extends Pick<IncomingRequest, 'method' | 'httpVersion' 
   readonly rawHeaders: string[]
 }
 
-/** RFC 9112, 6.1. Node's parser has refused ambiguous framing, but it can decode only `chunked`. */
+/** Refuses any transfer coding but `chunked` (RFC 9112, 6.1). Node's parser has already refused ambiguous framing. */
 function refusedFraming({ headers, httpVersion }: MutableRequest): Verdict | undefined {
   const coding = headers['transfer-encoding']
   if (coding === undefined) return undefined
@@ -61,7 +61,7 @@ function refusedFraming({ headers, httpVersion }: MutableRequest): Verdict | und
   return coding.toLowerCase() === 'chunked' ? undefined : { status: 501, error }
 }
 
-/** RFC 9112, 3.2. */
+/** Accepts a path, `*` for OPTIONS, or an absolute URL, which it converts to a path and a host (RFC 9112, 3.2). */
 function refusedTarget(request: MutableRequest, isSecure: boolean): Verdict | undefined {
   const target = request.url ?? ''
   if (/^\/[\x21-\xff]*$/.test(target) || (target === '*' && request.method === 'OPTIONS')) return undefined
@@ -79,10 +79,10 @@ function refusedTarget(request: MutableRequest, isSecure: boolean): Verdict | un
   return undefined
 }
 
-/** RFC 3986, 3.2.2. */
+/** Matches a host name or IP address with an optional port (RFC 3986, 3.2.2). */
 export const hostPattern = /^(\[[\da-f:.]+\]|[\w.~%!$&'()*+,;=-]*)(:\d*)?$/i
 
-/** RFC 9112, 3.2. */
+/** Requires exactly one valid `Host`, which only HTTP/1.1 may not omit (RFC 9112, 3.2). */
 function refusedHost({ rawHeaders, httpVersion }: MutableRequest): Verdict | undefined {
   const hosts: string[] = []
   for (let i = 0; i < rawHeaders.length; i += 2)

@@ -5,7 +5,7 @@ import { headText, UnfitHeadError } from './http-message-head.ts'
 import type { ConnectionUser, InstanceConnection } from './connection.ts'
 import type { ConnectionWaiter, Instance } from './instances.ts'
 import { WaitTimer } from './wait-timer.ts'
-import type { ReplyHead } from './http-reply-parser.ts'
+import { ReplyError, type ReplyHead } from './http-reply-parser.ts'
 
 export interface AttemptBounds {
   readonly connectTimeoutMs: number
@@ -29,7 +29,8 @@ export interface AttemptHead {
   readonly isChunked: boolean
 }
 
-/** Called in this order: `informed`*, then one of `replied`, `switched` and `failed`. After `replied`: `body`* and `completed`, or `failed`. */
+// The events of an attempt. Any number of `informed` comes first, and then one of `replied`, `switched` and `failed`.
+// After `replied` come any number of `body`, and then `completed` or `failed`.
 export interface AttemptEvents {
   /** An informational (1xx) reply before the final one. */
   informed(reply: ReplyHead): void
@@ -53,16 +54,6 @@ export interface BodySource {
   closed(): void
 }
 
-/** An error of the gateway itself, with a code in the style of a system error. */
-export class AttemptError extends Error {
-  readonly code: string
-
-  constructor(code: string, message: string) {
-    super(message)
-    this.code = code
-  }
-}
-
 /** A request target: visible characters only, since a space would end it. */
 const targetPattern = /^[!-~\x80-\xff]+$/
 
@@ -81,14 +72,14 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   readonly #events: AttemptEvents
   #connection: InstanceConnection | undefined
   /** Data that is not written yet. The head is held, so that it goes out with the start of the body. */
-  #held: (string | Buffer)[]
+  #unsent: (string | Buffer)[]
   /** True once `end` was called. */
   #isRequestComplete = false
   #switched: ReplyHead | undefined
   /** True once the reply has begun, or is no longer awaited. */
-  #isOver = false
+  #isWaitOver = false
 
-  /** Throws an {@link UnfitHeadError}. `canSwitch` is for upgrade requests, which get their own connection. */
+  /** Starts the attempt, or throws {@link UnfitHeadError}. An upgrade (`canSwitch`) gets a connection of its own. */
   constructor(
     instance: Instance,
     head: AttemptHead,
@@ -97,7 +88,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
     events: AttemptEvents,
     canSwitch = false,
   ) {
-    this.#held = [textOf(head)]
+    this.#unsent = [textOf(head)]
     this.#instance = instance
     this.#head = head
     this.#bounds = bounds
@@ -116,8 +107,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   /** Writes a part of the body. Returns false if the caller should wait for `drained`. */
   write(chunk: Buffer): boolean {
     if (chunk.length === 0) return !this.needsDrain
-    if (this.#head.isChunked) this.#held.push(`${chunk.length.toString(16)}\r\n`, chunk, '\r\n')
-    else this.#held.push(chunk)
+    this.#holdBody(chunk)
     this.#flush()
     return !this.needsDrain
   }
@@ -125,12 +115,9 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   /** Ends the request. `trailers` are sent only after a chunked body. */
   end(rest?: Buffer, trailers: readonly (readonly [string, string])[] = []): void {
     this.#isRequestComplete = true
-    if (rest !== undefined && rest.length > 0) {
-      if (this.#head.isChunked) this.#held.push(`${rest.length.toString(16)}\r\n`, rest, '\r\n')
-      else this.#held.push(rest)
-    }
+    if (rest !== undefined && rest.length > 0) this.#holdBody(rest)
     if (this.#head.isChunked)
-      this.#held.push(`0\r\n${trailers.map(([name, value]) => `${name}: ${value}\r\n`).join('')}\r\n`)
+      this.#unsent.push(`0\r\n${trailers.map(([name, value]) => `${name}: ${value}\r\n`).join('')}\r\n`)
     this.#flush()
     this.awaitInstance()
   }
@@ -145,7 +132,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
 
   /** Starts the reply timeout: the instance has the whole request, or has stopped reading it. */
   awaitInstance(): void {
-    if (this.wasSent && !this.#isOver) this.#startTimeout('reply', this.#bounds.replyTimeoutMs)
+    if (this.wasSent && !this.#isWaitOver) this.#startTimeout('reply', this.#bounds.replyTimeoutMs)
   }
 
   /** Stops the reply timeout while the gateway waits for more of the client's body. */
@@ -165,6 +152,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
     this.#finish()
   }
 
+  /** The pool calls this with a free connection. The connection then calls the methods below. */
   assigned(connection: InstanceConnection): void {
     this.#waitTimer.stop()
     this.#use(connection)
@@ -198,7 +186,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   }
 
   replied(reply: ReplyHead): void {
-    this.#isOver = true
+    this.#isWaitOver = true
     this.#waitTimer.stop()
     this.#events.replied(reply)
   }
@@ -208,7 +196,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   }
 
   awaiting(): void {
-    if (this.#isOver) this.#events.awaiting()
+    if (this.#isWaitOver) this.#events.awaiting()
   }
 
   completed(trailers: readonly string[]): void {
@@ -235,18 +223,23 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
     this.#waitTimer.start(ms, () => this.#timeOut(`no ${what} within ${ms} ms`))
   }
 
+  #holdBody(chunk: Buffer): void {
+    if (this.#head.isChunked) this.#unsent.push(`${chunk.length.toString(16)}\r\n`, chunk, '\r\n')
+    else this.#unsent.push(chunk)
+  }
+
   #flush(): void {
     const socket = this.#connection?.socket
     if (socket === undefined) return
-    const parts = this.#held
-    this.#held = []
+    const parts = this.#unsent
+    this.#unsent = []
     if (parts.length > 1) socket.cork()
     for (const part of parts) socket.write(part as string, 'latin1')
     if (parts.length > 1) socket.uncork()
   }
 
   #finish(): void {
-    this.#isOver = true
+    this.#isWaitOver = true
     // The connection may serve another request from now on.
     this.#connection = undefined
     this.#waitTimer.stop()
@@ -256,9 +249,9 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   }
 
   #timeOut(message: string): void {
-    if (this.#isOver) return
+    if (this.#isWaitOver) return
     this.abort()
-    this.#events.failed(new AttemptError('ETIMEDOUT', message))
+    this.#events.failed(new ReplyError('ETIMEDOUT', message))
   }
 }
 

@@ -1,15 +1,26 @@
+import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { Timers } from '../../../core/contracts/world.ts'
 import type { Attempt } from './attempt.ts'
 import type { IncomingRequest } from './client.ts'
 import { type Overrides, trailersOf } from './headers.ts'
 import { WaitTimer } from './wait-timer.ts'
 
-export class BodyTooLargeError extends Error {
-  override readonly name = 'BodyTooLargeError'
+/** The client's body is too large or has stalled. The gateway answers with `status` and `reason`. */
+export class RefusedBody extends Error {
+  readonly status: number
+  readonly reason: AlthingError
+
+  constructor(status: number, reason: AlthingError) {
+    super(reason.message)
+    this.status = status
+    this.reason = reason
+  }
 }
 
-export class ClientSilentError extends Error {
-  override readonly name = 'ClientSilentError'
+export function bodyTooLarge(maxBytes: number): RefusedBody {
+  // Clients read the name `requestBodyBytesMax` in the reply.
+  const details = { requestBodyBytesMax: maxBytes }
+  return new RefusedBody(413, refusal('too-large', `the request's body is over ${maxBytes} bytes`, details))
 }
 
 export interface RequestBodyBounds {
@@ -41,10 +52,6 @@ export class RequestBody {
   static isAnnounced(request: IncomingRequest): boolean {
     const length = request.headers['content-length']
     return request.headers['transfer-encoding'] !== undefined || (length !== undefined && length !== '0')
-  }
-
-  static announcedBytes(request: IncomingRequest): number {
-    return Number(request.headers['content-length'] ?? 0)
   }
 
   get isWhole(): boolean {
@@ -106,7 +113,8 @@ export class RequestBody {
     })
   }
 
-  /** Sends the body. Calls `onFailed` if a streamed body grows too large, or if the client stalls. */
+  // Sends the body to an instance. A long one is streamed with backpressure, and the timeout runs against whichever
+  // side is being waited for. Calls `onFailed` if it grows too large, or if the client stalls.
   sendTo(attempt: Attempt, overrides: Overrides, onFailed: (error: Error) => void): void {
     const request = this.#request
     const end = (rest?: Buffer): void => {
@@ -134,7 +142,7 @@ export class RequestBody {
     const onData = (chunk: Buffer): void => {
       this.#bytes += chunk.length
       const { maxRequestBodyBytes: max } = this.#bounds
-      if (this.#bytes > max) onFailed(new BodyTooLargeError(`the body is longer than ${max} bytes`))
+      if (this.#bytes > max) onFailed(bodyTooLarge(max))
       else pass(chunk)
     }
     const onEnd = (): void => {
@@ -161,8 +169,9 @@ export class RequestBody {
 
   #awaitClient(onSilent: (error: Error) => void): void {
     const { requestTimeoutMs } = this.#bounds
-    this.#waitTimer.start(requestTimeoutMs, () =>
-      onSilent(new ClientSilentError(`the client sent no request body data for ${requestTimeoutMs} ms`)),
-    )
+    this.#waitTimer.start(requestTimeoutMs, () => {
+      const message = `the client sent no request body data for ${requestTimeoutMs} ms`
+      onSilent(new RefusedBody(408, refusal('timeout', message)))
+    })
   }
 }

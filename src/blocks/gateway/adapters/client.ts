@@ -1,5 +1,6 @@
 import { type IncomingHttpHeaders, type IncomingMessage, ServerResponse } from 'node:http'
 import type { FlatHeaders } from './headers.ts'
+import { uncheckedHeadText } from './http-message-head.ts'
 
 /**
  * A client's request, in the shape of Node's own for HTTP/1.1. An HTTP/2 request is adapted to look the same, with
@@ -57,8 +58,6 @@ export class PlainReply<Request extends IncomingMessage = IncomingMessage>
   passInformation(status: number, message: string, headers: FlatHeaders): void {
     // HTTP/1.0 has no informational replies.
     if (this.req.httpVersion === '1.0') return
-    let text = `HTTP/1.1 ${status} ${message}\r\n`
-    for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`
-    this.socket?.write(`${text}\r\n`, 'latin1')
+    this.socket?.write(`${uncheckedHeadText(`HTTP/1.1 ${status} ${message}`, headers)}\r\n`, 'latin1')
   }
 }

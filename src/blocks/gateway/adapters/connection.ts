@@ -83,6 +83,7 @@ export class InstanceConnection {
     this.socket.destroy()
   }
 
+  /** Parses received bytes. Then the connection becomes a tunnel, waits for more, or goes back to its pool. */
   readonly #read = (bytes: Buffer): void => {
     const user = this.#user
     // Close on unsolicited bytes, or the next request would take them for its reply.
@@ -124,6 +125,7 @@ export class InstanceConnection {
     user.takeOver(this.socket, early)
   }
 
+  /** The instance has closed its side. That completes a reply without a length, and breaks any other. */
   #ended(): void {
     if (this.#isTakenOver) return
     const wasReset = this.socket instanceof UpstreamSocket && this.socket.wasReset

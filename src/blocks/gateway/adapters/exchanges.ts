@@ -71,6 +71,7 @@ export class Exchanges {
 
   /** Until cancelled, cuts the WebSockets and event streams that carry nothing for a whole interval. */
   cutIdleFeeds(intervalMs: number): Timer {
+    // Weak, so that an exchange which has ended is not kept in memory until the draining ends.
     const bytesAtLastSweep = new WeakMap<Abortable, number>()
     let timer: Timer
     const sweep = (): void => {

@@ -10,7 +10,8 @@ export interface HedgeOwner extends AttemptEvents {
   hedgeFailed(error: Error): void
 }
 
-/** The second attempt of a hedged request. Once it is the only one, it passes all events to its owner. */
+// The second attempt of a hedged request, which races with a slow first one. It `isAlone` once the first has failed
+// or lost, and from then on passes all events to its owner.
 export class Hedge implements AttemptEvents {
   readonly step: Extract<ProxyStep, { kind: 'forward' }>
   attempt: Attempt | undefined

@@ -82,6 +82,7 @@ function timeoutMs(name: string, given: Duration): number {
   return given === Infinity ? given : Math.ceil(durationArgument(`limits.${name}`, given))
 }
 
+/** A listening proxy: its clients of both HTTP versions, the requests in flight, and their graceful shutdown. */
 class NodeHttpProxyServer implements HttpProxyServer {
   readonly #exchanges: Exchanges
   readonly #http1: Http1Clients
@@ -133,6 +134,7 @@ class NodeHttpProxyServer implements HttpProxyServer {
     await drained
   }
 
+  /** Stops listening, closes idle connections once traffic is quiet, and cuts the rest after `withinMs`. */
   async #drain(withinMs: number, idleMs: number | undefined): Promise<void> {
     this.#isDraining = true
     const sweeps = idleMs === undefined ? undefined : this.#exchanges.cutIdleFeeds(idleMs)

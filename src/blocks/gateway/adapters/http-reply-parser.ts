@@ -22,7 +22,7 @@ export interface ReplyListener {
   completed(trailers: readonly string[]): void
 }
 
-/** Thrown for a reply that is not valid HTTP/1.1, or exceeds a size limit. */
+/** A reply that is invalid, too large or too late. The code has the style of Node's own errors. */
 export class ReplyError extends Error {
   readonly code: string
 
@@ -184,6 +184,7 @@ export class ReplyParser {
         `the response has an invalid status line: ${JSON.stringify(line.slice(0, 80))}`,
       )
     const rawHeaders = lineEnd < 0 ? [] : fieldsOf(text, lineEnd + 2)
+    // The status line has fixed columns, as in `HTTP/1.1 200 OK`.
     this.#frame(!line.startsWith('HTTP/1.0'), Number(line.slice(9, 12)), line.slice(13), rawHeaders)
   }
 
@@ -228,6 +229,7 @@ export class ReplyParser {
       this.#bytesLeft = length
     }
     this.#listener?.replied(head)
+    // The state is still `head` only if the reply has no body.
     if (this.#state === 'head') this.#complete(noFields)
   }
 
@@ -262,23 +264,18 @@ export class ReplyParser {
         'HPE_CR_EXPECTED',
         'a chunk header or trailer of the response has a control character',
       )
-    this.#takeLine(line.slice(0, -2), line)
+    this.#takeLine(line.slice(0, -2))
     return end
   }
 
-  #takeLine(line: string, whole: string): void {
+  #takeLine(line: string): void {
     if (this.#state === 'trailers') {
-      if (line === '') this.#complete(this.#trailers)
-      else {
-        this.#trailerBytes += whole.length
-        const fields = fieldsOf(line, 0)
-        if (framingPattern.test(fields[0] as string))
-          throw new ReplyError(
-            'HPE_UNEXPECTED_CONTENT_LENGTH',
-            'the response declares its length in a trailer',
-          )
-        this.#trailers.push(...fields)
-      }
+      if (line === '') return this.#complete(this.#trailers)
+      this.#trailerBytes += line.length + '\r\n'.length
+      const fields = fieldsOf(line, 0)
+      if (framingPattern.test(fields[0] as string))
+        throw new ReplyError('HPE_UNEXPECTED_CONTENT_LENGTH', 'the response declares its length in a trailer')
+      this.#trailers.push(...fields)
       return
     }
     if (this.#state === 'chunk-end') {
@@ -362,17 +359,18 @@ function framingOf(fields: readonly string[]): Framing {
     const name = fields[i] as string
     // Switch on the length first, which rules out most fields cheaply.
     switch (name.length) {
-      case 7:
+      case 'upgrade'.length:
         if (name.toLowerCase() === 'upgrade') offersUpgrade = true
         break
-      case 10:
+      // `keep-alive` has the same length.
+      case 'connection'.length:
         readConnection(name.toLowerCase(), fields[i + 1] as string, framing)
         break
-      case 14:
+      case 'content-length'.length:
         if (name.toLowerCase() === 'content-length')
           framing.length = lengthFrom(fields[i + 1] as string, framing.length)
         break
-      case 17:
+      case 'transfer-encoding'.length:
         if (name.toLowerCase() === 'transfer-encoding') framing.isChunked = isChunked(fields[i + 1] as string)
         break
     }

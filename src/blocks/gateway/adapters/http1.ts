@@ -3,7 +3,7 @@ import { createServer as createSecureServer } from 'node:https'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
-import { AlthingError, type ErrorCode, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { AlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { admit, ClientRequestMessage, type Verdict } from './admission.ts'
 import { PlainReply } from './client.ts'
 import type { Exchanges, Origin } from './exchanges.ts'
@@ -33,7 +33,7 @@ export class Http1Clients implements SimpleClientOwner {
   readonly server: Http1Server
   readonly exchanges: Exchanges
   readonly keepAliveSeconds = keepAliveMs / 1_000
-  readonly #simple = new Set<SimpleClient>()
+  readonly #fastPathClients = new Set<SimpleClient>()
   readonly #serveByNode: ServeConnection
   readonly #everySecond: NodeJS.Timeout
   readonly #connections = new Set<Duplex>()
@@ -71,19 +71,20 @@ export class Http1Clients implements SimpleClientOwner {
     // Limit the head only by its bytes. With a count, Node.js would silently drop further fields.
     this.server.maxHeadersCount = 0
     const isSecure = certificates !== undefined
-    const opened = isSecure ? 'secureConnection' : 'connection'
-    const [serveByNode] = this.server.listeners(opened) as [ServeConnection]
+    const connectionEvent = isSecure ? 'secureConnection' : 'connection'
+    // Take Node's own listener off the server. It gets a connection only when the fast path passes it on.
+    const [serveByNode] = this.server.listeners(connectionEvent) as [ServeConnection]
     this.#serveByNode = serveByNode
     this.#everySecond = setInterval(() => {
-      for (const client of this.#simple) client.passSecond()
+      for (const client of this.#fastPathClients) client.passSecond()
     }, 1_000).unref()
     this.server
-      .off(opened, serveByNode)
+      .off(connectionEvent, serveByNode)
       .prependListener('connection', () => exchanges.arrivals.came())
-      .on(opened, (socket: Socket | TLSSocket) => {
+      .on(connectionEvent, (socket: Socket | TLSSocket) => {
         this.#opened(socket)
         if ('alpnProtocol' in socket && socket.alpnProtocol === 'h2') serveHttp2(socket)
-        else this.#simple.add(new SimpleClient(socket, isSecure, this))
+        else this.#fastPathClients.add(new SimpleClient(socket, isSecure, this))
       })
       .on('close', () => clearInterval(this.#everySecond))
       .on('request', (request, response) => this.#onRequest(request, response, false))
@@ -103,15 +104,15 @@ export class Http1Clients implements SimpleClientOwner {
   /** Closes idle connections now, and the others after their reply. */
   closeIdle(): void {
     this.#isClosing = true
-    const busy = new Set<Duplex>([...this.#simple].map(({ socket }) => socket))
-    for (const client of this.#simple) client.leave()
+    const busy = new Set<Duplex>([...this.#fastPathClients].map(({ socket }) => socket))
+    for (const client of this.#fastPathClients) client.leave()
     for (const socket of this.#connections)
       if (!busy.has(socket) && !this.#replying.has(socket)) socket.destroy()
   }
 
   passOn(client: SimpleClient, bytes: Buffer | undefined): void {
     const { socket } = client
-    this.#simple.delete(client)
+    this.#fastPathClients.delete(client)
     socket.pause()
     if (bytes !== undefined) socket.unshift(bytes)
     this.#serveByNode.call(this.server, socket)
@@ -119,7 +120,7 @@ export class Http1Clients implements SimpleClientOwner {
   }
 
   closed(client: SimpleClient): void {
-    this.#simple.delete(client)
+    this.#fastPathClients.delete(client)
   }
 
   cut(): void {
@@ -188,21 +189,17 @@ export class Http1Clients implements SimpleClientOwner {
 
   #refusalOf(error: NodeJS.ErrnoException): { readonly status: number; readonly error: AlthingError } {
     const { code, message } = error
-    const refuse = (status: number, name: ErrorCode, text: string) => ({
-      status,
-      error: refusal(name, text),
-    })
     if (code === 'HPE_HEADER_OVERFLOW') return { status: 431, error: headTooLarge() }
-    if (code === 'HPE_CHUNK_EXTENSIONS_OVERFLOW')
-      return refuse(413, 'too-large', `the request's chunk extensions are over ${maxRequestHeadBytes} bytes`)
-    if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
-      return refuse(
-        408,
-        'timeout',
-        `the request headers did not arrive within ${this.server.headersTimeout} ms`,
-      )
+    if (code === 'HPE_CHUNK_EXTENSIONS_OVERFLOW') {
+      const text = `the request's chunk extensions are over ${maxRequestHeadBytes} bytes`
+      return { status: 413, error: refusal('too-large', text) }
+    }
+    if (code === 'ERR_HTTP_REQUEST_TIMEOUT') {
+      const text = `the request headers did not arrive within ${this.server.headersTimeout} ms`
+      return { status: 408, error: refusal('timeout', text) }
+    }
     const reason = 'reason' in error && typeof error.reason === 'string' ? error.reason : message
-    return refuse(400, 'invalid-argument', `the request is not valid HTTP/1.1: ${reason}`)
+    return { status: 400, error: refusal('invalid-argument', `the request is not valid HTTP/1.1: ${reason}`) }
   }
 }
 

@@ -101,13 +101,9 @@ export class Instance implements ConnectionOwner {
   #closeExpired(): void {
     this.#sweep = undefined
     const nowMs = performance.now()
-    const kept: InstanceConnection[] = []
-    for (const connection of this.#idle) {
-      if (connection.idleUntilMs > nowMs) kept.push(connection)
-      else connection.destroy()
-    }
-    this.#idle = kept
-    if (kept.length > 0) this.#sweep = setTimeout(() => this.#closeExpired(), idleMs / 4).unref()
+    for (const connection of this.#idle) if (connection.idleUntilMs <= nowMs) connection.destroy()
+    this.#idle = this.#idle.filter(({ idleUntilMs }) => idleUntilMs > nowMs)
+    if (this.#idle.length > 0) this.#sweep = setTimeout(() => this.#closeExpired(), idleMs / 4).unref()
   }
 }
 

@@ -2,10 +2,20 @@ import { STATUS_CODES } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { AlthingError } from '../../../core/contracts/errors.ts'
 import type { OutgoingReply } from './client.ts'
+import { uncheckedHeadText } from './http-message-head.ts'
 
-/** The body of a reply by which the gateway refuses a request: `{ "error": { "code", "message", ... } }`. */
-function bodyOf(error: AlthingError): string {
-  return `${JSON.stringify({ error: error.toJSON() })}\n`
+type Fields = Readonly<Record<string, string>>
+
+/** The reply by which the gateway refuses a request. Its body is `{ "error": { "code", "message", ... } }`. */
+function replyOf(status: number, error: AlthingError, headers: Fields, keepsConnection: boolean) {
+  const body = `${JSON.stringify({ error: error.toJSON() })}\n`
+  const fields = {
+    ...headers,
+    'content-type': 'application/json; charset=utf-8',
+    'content-length': String(Buffer.byteLength(body)),
+    ...(keepsConnection ? {} : { connection: 'close' }),
+  }
+  return { message: STATUS_CODES[status] ?? 'Error', fields: Object.entries(fields).flat(), body }
 }
 
 /** Writes the head and body of a refusal. The caller ends the reply. */
@@ -13,17 +23,11 @@ export function refuseRequest(
   response: OutgoingReply,
   status: number,
   error: AlthingError,
-  headers: Readonly<Record<string, string>>,
+  headers: Fields,
   keepsConnection: boolean,
 ): void {
-  const body = bodyOf(error)
-  const fields = {
-    ...headers,
-    'content-type': 'application/json; charset=utf-8',
-    'content-length': String(Buffer.byteLength(body)),
-    ...(keepsConnection ? {} : { connection: 'close' }),
-  }
-  response.writeHead(status, STATUS_CODES[status] ?? 'Error', Object.entries(fields).flat())
+  const { message, fields, body } = replyOf(status, error, headers, keepsConnection)
+  response.writeHead(status, message, fields)
   response.write(body)
 }
 
@@ -32,20 +36,14 @@ export function refuseConnection(
   socket: Duplex,
   status: number,
   error: AlthingError,
-  headers: Readonly<Record<string, string>> = {},
+  headers: Fields = {},
 ): void {
   if (!socket.writable) {
     socket.destroy()
     return
   }
-  const body = bodyOf(error)
-  const fields = {
-    ...headers,
-    'content-type': 'application/json; charset=utf-8',
-    'content-length': String(Buffer.byteLength(body)),
-    connection: 'close',
-  }
-  const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`)
-  const head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? 'Error'}\r\n${lines.join('')}\r\n`
-  socket.end(head + body, () => socket.destroy())
+  const { message, fields, body } = replyOf(status, error, headers, false)
+  socket.end(`${uncheckedHeadText(`HTTP/1.1 ${status} ${message}`, fields)}\r\n${body}`, () =>
+    socket.destroy(),
+  )
 }

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { AlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
 import type {
   AttemptFailure,
   ExchangeEnd,
@@ -8,9 +8,9 @@ import type {
   ProxyStep,
 } from '../../../core/contracts/http.ts'
 import type { Timers } from '../../../core/contracts/world.ts'
-import { Attempt, type AttemptBounds, AttemptError, type AttemptEvents, boundsFor } from './attempt.ts'
+import { Attempt, type AttemptBounds, type AttemptEvents, boundsFor } from './attempt.ts'
 import { UnfitHeadError } from './http-message-head.ts'
-import { BodyTooLargeError, ClientSilentError, RequestBody, type RequestBodyBounds } from './body.ts'
+import { bodyTooLarge, RefusedBody, RequestBody, type RequestBodyBounds } from './body.ts'
 import type { IncomingRequest, OutgoingReply } from './client.ts'
 import { attemptFailure } from './failure.ts'
 import { Hedge, type HedgeOwner } from './hedge.ts'
@@ -19,7 +19,7 @@ import type { InstanceConnections } from './instances.ts'
 import { endReply } from './linger.ts'
 import { WaitTimer } from './wait-timer.ts'
 import { refuseRequest } from './refusal.ts'
-import type { ReplyHead } from './http-reply-parser.ts'
+import { ReplyError, type ReplyHead } from './http-reply-parser.ts'
 
 export interface RequestBounds extends RequestBodyBounds, AttemptBounds {
   readonly bodyTimeoutMs: number
@@ -33,7 +33,8 @@ export interface ProxyContext {
   readonly isDraining: () => boolean
 }
 
-/** Proxies one HTTP request. Makes the attempts that the exchange asks for, and forwards one reply to the client. */
+// Proxies one HTTP request. The `exchange` is the routing logic: this class asks it for the next step, which is to
+// forward to an instance or to refuse. It makes each attempt, and passes one reply on to the client.
 export class PlainRequest implements HedgeOwner {
   readonly #context: ProxyContext
   readonly #request: IncomingRequest
@@ -79,7 +80,8 @@ export class PlainRequest implements HedgeOwner {
     response.once('close', () => this.#clientLeft())
   }
 
-  /** The bytes sent, for an event stream opened by GET. One that answers a POST cannot simply be requested again. */
+  // The bytes sent so far, if the reply is an event stream that a draining gateway may cut once it is idle. That
+  // needs a GET, since only then can the client simply reconnect.
   get feedBytes(): number | undefined {
     const type = fieldOf(this.#replyHeaders ?? [], 'content-type') ?? ''
     return this.#request.method === 'GET' && /^text\/event-stream/i.test(type) ? this.#replyBytes : undefined
@@ -93,22 +95,19 @@ export class PlainRequest implements HedgeOwner {
     else void this.#prepare()
   }
 
+  /** Buffers the start of the body, and waits until the exchange can route. */
   async #prepare(): Promise<void> {
     const { bounds, timers } = this.#context
     if (RequestBody.isAnnounced(this.#request)) {
-      if (RequestBody.announcedBytes(this.#request) > bounds.maxRequestBodyBytes) {
-        this.#refuseTooLarge()
-        return
-      }
+      if (Number(this.#request.headers['content-length'] ?? 0) > bounds.maxRequestBodyBytes)
+        return this.#refuseBody(bodyTooLarge(bounds.maxRequestBodyBytes))
       if (this.#awaitsContinue) this.#response.writeContinue()
       this.#isBodyComing = true
       this.#body = new RequestBody(this.#request, bounds, timers)
       try {
         if (!this.#body.isWhole) await this.#body.gather()
       } catch (error) {
-        if (error instanceof ClientSilentError) this.#refuseSilent(error)
-        else this.#clientLeft()
-        return
+        return error instanceof RefusedBody ? this.#refuseBody(error) : this.#clientLeft()
       }
     }
     if (this.#exchange.ready !== undefined) await this.#exchange.ready
@@ -125,10 +124,11 @@ export class PlainRequest implements HedgeOwner {
     if (this.#isEnded || this.#request.complete || this.#response.headersSent) this.abort()
     else {
       this.#isBodyComing = false
-      this.#refuse(status, error, {})
+      this.#refuse(status, error)
     }
   }
 
+  /** The current attempt calls this method, and the following ones up to `failed`. */
   informed({ statusCode, statusMessage, rawHeaders }: ReplyHead): void {
     // The gateway has already handled `Expect: 100-continue` itself.
     if (statusCode === 100 || this.#response.headersSent) return
@@ -194,24 +194,18 @@ export class PlainRequest implements HedgeOwner {
 
   switched(_reply: ReplyHead, socket: Socket): void {
     socket.destroy()
-    this.failed(new AttemptError('HPE_UPGRADE', 'the instance switched protocols without an upgrade request'))
+    this.failed(new ReplyError('HPE_UPGRADE', 'the instance switched protocols without an upgrade request'))
   }
 
   failed(error: Error): void {
-    const attempt = this.#attempt as Attempt
     if (this.#isEnded) return
-    if (error instanceof BodyTooLargeError || error instanceof ClientSilentError) {
-      attempt.abort()
-      if (error instanceof ClientSilentError) this.#refuseSilent(error)
-      else this.#refuseTooLarge()
-      return
-    }
+    if (error instanceof RefusedBody) return this.#refuseBody(error)
     if (this.#response.headersSent) {
       this.#end('broken')
       this.#response.destroy()
       return
     }
-    const failure = attemptFailure(error, attempt, this.#body?.canReplay ?? true)
+    const failure = attemptFailure(error, this.#attempt, this.#body?.canReplay ?? true)
     if (failure.wasIdle) this.#context.instances.closeIdle((this.#step as ForwardStep).address)
     this.#hedgeTimer.stop()
     if (this.#hedge !== undefined) {
@@ -281,12 +275,8 @@ export class PlainRequest implements HedgeOwner {
       this.#attempt = this.#attemptAt(step, this)
     } catch (error) {
       if (error instanceof UnfitHeadError) {
-        this.#refuse(
-          400,
-          invalidArgument('request', error.message, 'a valid HTTP/1.1 request that the gateway can forward'),
-          {},
-        )
-        return
+        const allowed = 'a valid HTTP/1.1 request that the gateway can forward'
+        return this.#refuse(400, invalidArgument('request', error.message, allowed))
       }
       this.#exchange.failed(attemptFailure(error as Error, undefined, true))
       this.#next()
@@ -325,24 +315,15 @@ export class PlainRequest implements HedgeOwner {
     const { bodyTimeoutMs } = this.#context.bounds
     this.#bodyTimer.start(bodyTimeoutMs, () => {
       this.#attempt?.abort()
-      this.failed(new AttemptError('ETIMEDOUT', `the instance sent no response data for ${bodyTimeoutMs} ms`))
+      this.failed(new ReplyError('ETIMEDOUT', `the instance sent no response data for ${bodyTimeoutMs} ms`))
     })
   }
 
-  #refuseTooLarge(): void {
-    const max = this.#context.bounds.maxRequestBodyBytes
-    const error = refusal('too-large', `the request's body is over ${max} bytes`, {
-      // Clients read this name in the reply.
-      requestBodyBytesMax: max,
-    })
-    this.#refuse(413, error, {})
+  #refuseBody({ status, reason }: RefusedBody): void {
+    this.#refuse(status, reason)
   }
 
-  #refuseSilent({ message }: ClientSilentError): void {
-    this.#refuse(408, refusal('timeout', message), {})
-  }
-
-  #refuse(status: number, error: AlthingError, headers: Readonly<Record<string, string>>): void {
+  #refuse(status: number, error: AlthingError, headers: Readonly<Record<string, string>> = {}): void {
     if (this.#isEnded) return
     this.#dropHedge(undefined)
     this.#attempt?.abort()

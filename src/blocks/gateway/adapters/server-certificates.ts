@@ -56,12 +56,8 @@ function isText(value: unknown): value is string {
 /** Loads a certificate. Throws for a key that does not match it, or for a half-written PEM file. */
 function servedOf(cert: string, key: string, from: string): ServedCertificate {
   try {
-    return {
-      cert,
-      key,
-      context: createSecureContext({ cert, key, ...secureVersions }),
-      names: new X509Certificate(cert),
-    }
+    const context = createSecureContext({ cert, key, ...secureVersions })
+    return { cert, key, context, names: new X509Certificate(cert) }
   } catch (cause) {
     const message = `the certificate of ${from} and its key cannot be used: ${errorText(cause)}`
     throw new AlthingError('invalid-argument', message, { cause, outcome: 'none' })

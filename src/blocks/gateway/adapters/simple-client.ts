@@ -27,7 +27,7 @@ export class SimpleClient {
   #heldBytes = 0
   #hasServed = false
   #quietSeconds = 0
-  #isLast = false
+  #isClosing = false
 
   constructor(socket: Socket, isSecure: boolean, owner: SimpleClientOwner) {
     this.socket = socket
@@ -43,7 +43,7 @@ export class SimpleClient {
 
   /** Closes the connection, after the reply in flight if there is one. */
   leave(): void {
-    this.#isLast = true
+    this.#isClosing = true
     if (this.#reply === undefined) this.socket.destroySoon()
   }
 
@@ -56,7 +56,7 @@ export class SimpleClient {
   }
 
   readonly #read = (bytes: Buffer): void => {
-    if (this.#isLast) return
+    if (this.#isClosing) return
     if (this.#reply !== undefined) {
       this.#held.push(bytes)
       this.#heldBytes += bytes.length
@@ -75,9 +75,10 @@ export class SimpleClient {
     exchanges.serve(request, this.#reply, false, this.#origin)
   }
 
+  /** The reply has ended. Pipelined requests that arrived meanwhile go to Node's server. */
   readonly #replied = (closes: boolean): void => {
     this.#reply = undefined
-    if (closes || this.#isLast) this.socket.destroySoon()
+    if (closes || this.#isClosing) this.socket.destroySoon()
     else if (this.#heldBytes > 0) this.#passOn(Buffer.concat(this.#held))
   }
 

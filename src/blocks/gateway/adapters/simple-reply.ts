@@ -120,6 +120,7 @@ export class SimpleReply implements OutgoingReply {
     this.#socket.destroy()
   }
 
+  /** Writes the held head, then `bytes` with any chunk framing, then the text `end`. */
   #put(bytes: Buffer, end: string): void {
     const socket = this.#socket
     let before = this.#head

@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream'
 import type { AlthingError } from '../../../core/contracts/errors.ts'
 import { setField } from './admission.ts'
 import { fieldOf, type FlatHeaders } from './headers.ts'
+import { uncheckedHeadText } from './http-message-head.ts'
 import { Http2Reply, type Http2Request, replyFields } from './http2-messages.ts'
 import { refuseConnection, refuseRequest } from './refusal.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
@@ -33,9 +34,8 @@ export class ConnectionClient implements TunnelClient {
 
   answer(status: number, message: string, headers: FlatHeaders, isOpen: boolean): void {
     const connection = isOpen ? 'Connection: Upgrade\r\nUpgrade: websocket' : 'Connection: close'
-    let text = `HTTP/1.1 ${status} ${message}\r\n`
-    for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`
-    this.stream.write(`${text}${connection}\r\n\r\n`, 'latin1')
+    const head = uncheckedHeadText(`HTTP/1.1 ${status} ${message}`, headers)
+    this.stream.write(`${head}${connection}\r\n\r\n`, 'latin1')
   }
 
   refuse(status: number, error: AlthingError, headers: Readonly<Record<string, string>>): void {

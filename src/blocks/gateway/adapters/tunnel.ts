@@ -1,27 +1,26 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { ExchangeEnd, ForwardStep, ProxyExchange, ProxyStep } from '../../../core/contracts/http.ts'
-import { Attempt, AttemptError, type AttemptEvents, boundsFor } from './attempt.ts'
+import { Attempt, type AttemptEvents, boundsFor } from './attempt.ts'
 import type { IncomingRequest } from './client.ts'
 import { attemptFailure } from './failure.ts'
 import { instanceHeaders, passOnHeaders } from './headers.ts'
 import type { ProxyContext } from './request.ts'
 import type { TunnelClient } from './tunnel-client.ts'
-import type { ReplyHead } from './http-reply-parser.ts'
+import { ReplyError, type ReplyHead } from './http-reply-parser.ts'
 
 /** After one side has ended, the other has this long to follow. */
 const lingerMs = 10_000
 const keepAliveMs = 30_000
 
-/**
- * Proxies one WebSocket. The handshake is forwarded with the client's own key, and after status 101 bytes are piped
- * both ways without being inspected.
- */
+// Proxies one WebSocket. The `exchange` is the routing logic, which names the instance for each attempt. The
+// handshake is forwarded with the client's own key, and after status 101 bytes are piped both ways without being
+// inspected.
 export class Tunnel implements AttemptEvents {
   readonly #context: ProxyContext
   readonly #request: IncomingRequest
   readonly #client: TunnelClient
-  readonly #stream: Duplex
+  readonly #clientStream: Duplex
   /** Bytes that the client sent right after its handshake, without waiting for the reply. */
   readonly #early: Buffer
   readonly #exchange: ProxyExchange
@@ -43,15 +42,15 @@ export class Tunnel implements AttemptEvents {
     this.#context = context
     this.#request = request
     this.#client = client
-    this.#stream = client.stream
+    this.#clientStream = client.stream
     this.#early = early
     this.#exchange = exchange
     this.#done = done
-    this.#stream.on('error', () => this.#stream.destroy())
-    this.#stream.once('close', () => this.#clientClosed())
-    this.#stream.once('end', () => {
+    this.#clientStream.on('error', () => this.#clientStream.destroy())
+    this.#clientStream.once('close', () => this.#clientClosed())
+    this.#clientStream.once('end', () => {
       // Before the tunnel is up, no pipe passes the client's end on to the instance.
-      if (this.#instance === undefined) this.#stream.destroy()
+      if (this.#instance === undefined) this.#clientStream.destroy()
     })
   }
 
@@ -83,7 +82,7 @@ export class Tunnel implements AttemptEvents {
   }
 
   abort(): void {
-    this.#stream.destroy()
+    this.#clientStream.destroy()
     this.#attempt?.abort()
     this.#instance?.destroy()
   }
@@ -94,15 +93,15 @@ export class Tunnel implements AttemptEvents {
   switched(reply: ReplyHead, socket: Socket, early: Buffer): void {
     if (!this.#client.accepts(reply)) {
       socket.destroy()
-      this.failed(new AttemptError('HPE_UPGRADE', 'the reply has the wrong Sec-WebSocket-Accept'))
+      this.failed(new ReplyError('HPE_UPGRADE', 'the reply has the wrong Sec-WebSocket-Accept'))
       return
     }
     socket.setKeepAlive(true, keepAliveMs)
     this.#answer(reply, true)
-    if (early.length > 0) this.#stream.write(early)
+    if (early.length > 0) this.#clientStream.write(early)
     if (this.#early.length > 0) socket.write(this.#early)
-    this.#stream.pipe(socket)
-    this.#carry(socket)
+    this.#clientStream.pipe(socket)
+    this.#pipeFromInstance(socket)
   }
 
   /** The instance refused the upgrade. Its reply is forwarded, and ends by closing the connection. */
@@ -111,17 +110,17 @@ export class Tunnel implements AttemptEvents {
   }
 
   body(chunk: Buffer): void {
-    this.#stream.write(chunk)
+    this.#clientStream.write(chunk)
   }
 
   awaiting(): void {
-    if (!this.#stream.writableNeedDrain) return
+    if (!this.#clientStream.writableNeedDrain) return
     this.#attempt?.pause()
-    this.#stream.once('drain', () => this.#attempt?.resume())
+    this.#clientStream.once('drain', () => this.#attempt?.resume())
   }
 
   completed(): void {
-    this.#stream.end(() => this.#stream.destroy())
+    this.#clientStream.end(() => this.#clientStream.destroy())
   }
 
   failed(error: Error): void {
@@ -142,14 +141,9 @@ export class Tunnel implements AttemptEvents {
     try {
       const { instances, bounds, timers } = this.#context
       const head = { method: 'GET', path: step.target ?? (url as string), headers, isChunked: false }
-      this.#attempt = new Attempt(
-        instances.to(step.address),
-        head,
-        boundsFor(step, bounds),
-        timers,
-        this,
-        true,
-      )
+      const instance = instances.to(step.address)
+      const canSwitch = true
+      this.#attempt = new Attempt(instance, head, boundsFor(step, bounds), timers, this, canSwitch)
       this.#attempt.end()
       this.#attempt.callOffAt(step.signal)
     } catch (error) {
@@ -166,12 +160,12 @@ export class Tunnel implements AttemptEvents {
     this.#client.answer(statusCode, statusMessage, fields, isOpen)
   }
 
-  #carry(instance: Socket): void {
+  #pipeFromInstance(instance: Socket): void {
     this.#instance = instance
     instance.on('error', () => instance.destroy())
-    instance.pipe(this.#stream)
-    this.#lingerAfter(instance, this.#stream)
-    this.#lingerAfter(this.#stream, instance)
+    instance.pipe(this.#clientStream)
+    this.#lingerAfter(instance, this.#clientStream)
+    this.#lingerAfter(this.#clientStream, instance)
     instance.once('close', () => this.#end('replied'))
   }
 

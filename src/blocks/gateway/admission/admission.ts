@@ -119,14 +119,8 @@ export function limitKey({ isVerified, key, address }: ClientIdentity): string {
 }
 
 function overloaded(cause: RefusalCause, state: string, max: number): Admission {
-  return {
-    kind: 'refused',
-    status: 503,
-    cause,
-    message: `the gateway is ${state}`,
-    max,
-    retryAfterMs: 1_000,
-  }
+  const message = `the gateway is ${state}`
+  return { kind: 'refused', status: 503, cause, message, max, retryAfterMs: 1_000 }
 }
 
 function refusedForClient({ cause, max, retryAfterMs }: ClientRefusal): Admission {

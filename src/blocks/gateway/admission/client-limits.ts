@@ -63,6 +63,7 @@ export class ClientLimits {
 
   reconfigure(options: ClientLimitOptions): void {
     const { burst, requestsPerSecond } = options
+    // Keep the managed limiter, and so its counts, unless the rate has changed.
     const isSame =
       this.#managed && burst === this.#options.burst && requestsPerSecond === this.#options.requestsPerSecond
     if (!isSame && requestsPerSecond !== undefined) {
@@ -80,14 +81,15 @@ export class ClientLimits {
     if (maxRequests === undefined && requestsPerSecond === undefined && maxTunnels === undefined)
       return undefined
     const client = this.#clientAt(key, nowMs)
-    if (isTunnel && client.tunnels >= (maxTunnels ?? Number.POSITIVE_INFINITY))
-      return { cause: 'client-tunnels', max: maxTunnels as number, retryAfterMs: 1_000 }
-    if (!isTunnel && client.requests >= (maxRequests ?? Number.POSITIVE_INFINITY))
-      return { cause: 'client-requests', max: maxRequests as number, retryAfterMs: 1_000 }
+    if (isTunnel && maxTunnels !== undefined && client.tunnels >= maxTunnels)
+      return { cause: 'client-tunnels', max: maxTunnels, retryAfterMs: 1_000 }
+    if (!isTunnel && maxRequests !== undefined && client.requests >= maxRequests)
+      return { cause: 'client-requests', max: maxRequests, retryAfterMs: 1_000 }
     if (requestsPerSecond !== undefined) {
       const retryAfterMs = this.#managed?.tryTake(key) ?? client.rate.take(nowMs)
       if (retryAfterMs > 0) {
         const rate = this.#managed?.rate
+        // An operator may have changed the rate. Rounding hides floating-point noise in the message.
         const max = rate ? Number(((1_000 * rate.calls) / rate.everyMs).toPrecision(7)) : requestsPerSecond
         return { cause: 'client-rate', max, retryAfterMs }
       }
@@ -115,9 +117,9 @@ export class ClientLimits {
   #forgetIdle(nowMs: number): void {
     const { requestsPerSecond, burst } = this.#options
     const fullAfterMs = requestsPerSecond === undefined ? 0 : (burst / requestsPerSecond) * 1_000
-    let left = evictionChecks
+    let checksLeft = evictionChecks
     for (const [key, { requests, tunnels, atMs }] of this.#clients) {
-      if (left-- === 0) return
+      if (checksLeft-- === 0) return
       const isIdle = requests + tunnels === 0
       if (isIdle && (nowMs - atMs >= fullAfterMs || this.#clients.size >= maxClients))
         this.#clients.delete(key)

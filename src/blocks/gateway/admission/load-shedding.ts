@@ -33,7 +33,7 @@ export class LoadShedding {
   #waiting = 0
   /** An exponentially decaying count of replies. */
   #replies = 0
-  /** The mean latency of recent replies, and below it their decaying count. */
+  /** The mean latency of recent replies. `#recent` is their decaying count, which weighs each new one. */
   #latencyMs = 0
   #recent = 0
   #atMs = 0
@@ -70,6 +70,7 @@ export class LoadShedding {
     const { from, to } = refusedByLatency[priority]
     const excess = this.delayMs(nowMs) / targetMs - from
     if (!(excess > 0)) return false
+    // Each client has a position from 0 to 1. Those below the share to shed are refused.
     const position = this.#hash(`${Math.floor(nowMs / rotationMs)} ${clientKey}`) / 2 ** 32
     return position < excess / (to - from)
   }

@@ -1,4 +1,4 @@
-import { type SocketIoRequest, socketIoRequest } from '../../../core/base/socket-io-request.ts'
+import type { SocketIoRequest } from '../../../core/base/socket-io-request.ts'
 import type { ProxyRequest } from '../../../core/contracts/http.ts'
 import type { Random } from '../../../core/contracts/world.ts'
 import { isEligible, type ServiceInstance } from '../../discovery/discovery-types.ts'
@@ -112,7 +112,9 @@ const settleMs = 2_000
 /** By default, socket.io answers an idle poll after 25 s, and the client polls again. */
 const maxPollMs = 30_000
 
-/** Decides which instance of one service gets each request. It does no I/O: the caller passes time and randomness. */
+// Decides which instance of one service gets each request. A sticky session binds a client to an instance. Its "home"
+// is the instance that the hash ring picks, and gateways share the "places" of sessions that are elsewhere. A tunnel
+// is an open WebSocket. The class does no I/O: the caller passes time and randomness.
 export class GatewayPolicy {
   readonly sessions: SessionTable
   readonly retries: RetryBudget
@@ -216,16 +218,12 @@ export class GatewayPolicy {
     return { route: routeOf(target), client: sessionKey(identity) }
   }
 
-  /** The request's role in a socket.io connection, if any, for {@link route}. */
-  socketIoOf({ target }: ProxyRequest): SocketIoRequest | undefined {
-    return socketIoRequest(target)
-  }
-
   #usesCookie({ kind }: ClientIdentity): boolean {
     if (this.#cookie === undefined || kind === 'address') return false
     return kind === 'cookie' || this.#config.sticky
   }
 
+  /** Identifies the client by a verified user id, else by the id that it claims, else by a cookie or its address. */
   #clientOf(request: ProxyRequest, wallMs: number): ClientIdentity {
     const { identity: options, balancer, userOf } = this.#config
     const claimed = identifyClient(request, options)
@@ -263,26 +261,19 @@ export class GatewayPolicy {
     return this.#cookie?.renewed(clientIdOfSession(key), identity.cookie, place, isSecure, wallMs)
   }
 
-  /** Chooses the instance for a request. It has no side effects: {@link commit} applies the choice. */
+  // Chooses the instance for a request: its actor's host, else its session's instance, else the balancer's pick. It
+  // has no side effects: `commit` applies the choice.
   route(question: RouteQuestion, nowMs: number): Route {
     const owner = question.ownerId === undefined ? undefined : this.#instances.get(question.ownerId)
-    if (
-      owner !== undefined &&
-      isEligible(owner) &&
-      this.#obstacleTo(owner.id, undefined, question, nowMs) === undefined
-    )
+    if (owner && isEligible(owner) && this.#obstacleTo(owner.id, undefined, question, nowMs) === undefined)
       return { kind: 'to', instance: owner, reason: 'owner' }
     let movedFrom: { readonly instanceId: string; readonly cause: MoveCause } | undefined
     for (const { instanceId, session, reason } of this.#placesOf(question.identity, nowMs)) {
       const obstacle = this.#obstacleTo(instanceId, session, question, nowMs)
-      if (obstacle === undefined)
-        return (
-          (session && this.#routeHome(session, question, nowMs)) ?? {
-            kind: 'to',
-            instance: this.#instances.get(instanceId) as ServiceInstance,
-            reason,
-          }
-        )
+      if (obstacle === undefined) {
+        const instance = this.#instances.get(instanceId) as ServiceInstance
+        return (session && this.#routeHome(session, question, nowMs)) ?? { kind: 'to', instance, reason }
+      }
       movedFrom ??= { instanceId, cause: obstacle }
     }
     const chosen = this.#choose(question, nowMs)
@@ -349,6 +340,7 @@ export class GatewayPolicy {
     this.admission.latency.sent()
   }
 
+  /** Records the end of an attempt's wait, for hedging, hang detection, load shedding and latency balancing. */
   settled(instanceId: string, { sentMs, outcome, tellsLatency }: SettledAttempt, nowMs: number): void {
     const latencyMs = nowMs - sentMs
     const hasReply = outcome === 'replied'
@@ -495,6 +487,7 @@ export class GatewayPolicy {
     return this.sessions.countOn(instanceId) - (sessions * weight) / weights
   }
 
+  /** Narrows the instances to those that can take the request, and lets the balancer pick one. */
   #choose(question: RouteQuestion, nowMs: number): Route {
     if (this.#instances.size === 0) return { kind: 'none', cause: 'no-instances' }
     const eligible = [...this.#instances.values()].filter(this.#hasEligible ? isEligible : isLastResort)
@@ -507,11 +500,8 @@ export class GatewayPolicy {
     const key = sessionKey(question.identity)
     const candidates = this.#candidates(notEjected.length > 0 ? notEjected : notFull, key, nowMs)
     const picked = this.#balancer.pick(candidates, key) as Candidate
-    return {
-      kind: 'to',
-      instance: this.#instances.get(picked.id) as ServiceInstance,
-      reason: notEjected.length > 0 && this.#hasEligible ? 'balanced' : 'panic',
-    }
+    const reason = notEjected.length > 0 && this.#hasEligible ? 'balanced' : 'panic'
+    return { kind: 'to', instance: this.#instances.get(picked.id) as ServiceInstance, reason }
   }
 
   /**
@@ -577,9 +567,7 @@ export class GatewayPolicy {
       requests,
       tunnels,
       sessions: this.sessions.countOn(instance.id),
-      ...(ejection === undefined
-        ? {}
-        : { ejectedForMs: ejection.untilMs - nowMs, ejectionCause: ejection.cause }),
+      ...(ejection && { ejectedForMs: ejection.untilMs - nowMs, ejectionCause: ejection.cause }),
       ...(startShare === 1 || ejection !== undefined ? {} : { startShare }),
     }
   }

@@ -38,7 +38,8 @@ export class Hedging {
   /** Records the time until a reply began. */
   replied(latencyMs: number): void {
     if (this.#after !== 'p95') return
-    this.#recentMs[this.#count++ % maxSamples] = latencyMs
+    this.#recentMs[this.#count % maxSamples] = latencyMs
+    this.#count++
     if (this.#count < minSamples || this.#count % samplesBetween !== 0) return
     const sorted = this.#recentMs.toSorted((a, b) => a - b)
     this.#p95Ms = Math.max(1, sorted[Math.floor(sorted.length * 0.95)] as number)

@@ -35,11 +35,10 @@ export class OwnerMap {
     })
     void this.#follow(prefixRange(owners), ({ kvs }) => {
       this.#instances = new Map()
-      for (const [key, { value }] of kvs)
-        this.#instances.set(
-          Number(key.slice(owners.length)),
-          objectFromBytes<{ instance: string }>(value)?.instance,
-        )
+      for (const [key, { value }] of kvs) {
+        const partition = Number(key.slice(owners.length))
+        this.#instances.set(partition, objectFromBytes<{ instance: string }>(value)?.instance)
+      }
     })
   }
 

@@ -1,5 +1,6 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
+import { grouped } from '../../../core/base/grouped.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { type LeaseId, type Store, storeLimits } from '../../../core/contracts/store.ts'
 import { pause, settledWithin } from '../../../core/contracts/waiting.ts'
@@ -74,6 +75,7 @@ export class SessionSharing {
     this.#closing.abort()
   }
 
+  /** Applies new messages in their order, and forgets expired ones. After a full reload, `changed` is undefined. */
   #onMessages({ kvs, changed }: RangeState): void {
     const nowMs = this.#options.world.clock.monotonicMs()
     const known = new Set(this.places.batches())
@@ -149,13 +151,8 @@ export class SessionSharing {
 }
 
 function encodePlaces(places: Places): Uint8Array {
-  const keysOf = new Map<string, string[]>()
-  for (const [key, instanceId] of places) {
-    const keys = keysOf.get(instanceId)
-    if (keys === undefined) keysOf.set(instanceId, [key])
-    else keys.push(key)
-  }
-  return jsonBytes(Object.fromEntries(keysOf))
+  const byInstance = Object.fromEntries(grouped(places.keys(), (key) => places.get(key)))
+  return jsonBytes(byInstance)
 }
 
 function decodePlaces(value: Uint8Array): Places | undefined {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { socketIoRequest } from '../../../core/base/socket-io-request.ts'
 import { createKeyHash } from '../../../protocols/ring/key-hash.ts'
 import { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import { parseRoutingOptions, type RoutingOptions } from '../gateway-options.ts'
@@ -17,7 +18,7 @@ function gateway(options: RoutingOptions = {}, size = 3) {
   const send = (headers: Record<string, string>, nowMs = 0, target = '/') => {
     const request = { method: 'GET', target, headers, remoteAddress: '10.0.0.1', isUpgrade: false }
     const identity = policy.identify(request, nowMs)
-    const socketIo = policy.socketIoOf(request)
+    const socketIo = socketIoRequest(request.target)
     const question = {
       identity,
       socketIo,

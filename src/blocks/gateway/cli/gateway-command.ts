@@ -4,7 +4,7 @@ import { jsonMistake } from '../../../core/base/json-mistake.ts'
 import { isLoopback } from '../../../core/contracts/address.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { ServerCertificate } from '../../../core/contracts/http.ts'
-import { type BalancerName, balancerNames } from '../../discovery/balancing-policies.ts'
+import { balancerNames } from '../../discovery/balancing-policies.ts'
 import { operations } from '../server/gateway-operations.ts'
 import { type GatewayServerOptions, startGatewayServer } from './gateway-server.ts'
 import type { ActorRouting, GatewayRule } from '../rules/gateway-rule.ts'
@@ -73,20 +73,23 @@ type Options = Typed<typeof takes>
 async function runGateway(options: Options): Promise<void> {
   const { listen, service, config, admin } = options
   const server = await serverOptions(options)
-  const {
-    gateway,
-    admin: adminAddress,
-    close,
-  } = await namingOptions({ '--listen': listen, '--admin': admin }, async () =>
+  const running = await namingOptions({ '--listen': listen, '--admin': admin }, async () =>
     startGatewayServer({ ...server, url: await targetUrl(commandWorld(), options) }),
   )
   leaveRoomForBuffers()
-  const started = { event: 'listening', address: gateway.address, service, config, admin: adminAddress }
+  const started = {
+    event: 'listening',
+    address: running.gateway.address,
+    service,
+    config,
+    admin: running.admin,
+  }
   process.stdout.write(`${JSON.stringify(started)}\n`)
   await untilStopped()
-  await close()
+  await running.close()
 }
 
+/** Validates the command's flags, and converts them to the server's options. */
 async function serverOptions(options: Options): Promise<Omit<GatewayServerOptions, 'url'>> {
   const { listen, service, routes, config, admin, data, trustedProxies, cookieSecrets, tokenKeys } = options
   const keyFiles = { cookie: cookieSecrets, token: tokenKeys }
@@ -116,7 +119,7 @@ async function serverOptions(options: Options): Promise<Omit<GatewayServerOption
     ...serviceRouting(options),
     config,
     data,
-    balancer: balancer satisfies BalancerName,
+    balancer,
     trustedProxies,
     accept: options.accept,
     graceMs: durationArgument('--grace', options.grace),
@@ -128,11 +131,8 @@ async function serverOptions(options: Options): Promise<Omit<GatewayServerOption
   }
 }
 
-function serviceRouting({
-  service,
-  actor,
-  actorId,
-}: Options): Pick<GatewayServerOptions, 'service' | 'routes'> {
+function serviceRouting(options: Options): Pick<GatewayServerOptions, 'service' | 'routes'> {
+  const { service, actor, actorId } = options
   if (actor === undefined && actorId === undefined) return { service }
   if (actor === undefined) throw refusal('invalid-argument', '--actor-id requires --actor')
   if (service === undefined)

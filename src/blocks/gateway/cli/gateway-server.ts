@@ -125,6 +125,7 @@ async function register(
   }
 }
 
+/** Returns the handle of a started gateway. Its `close` announces the shutdown, drains, and then closes everything. */
 function openGateway(
   althing: Althing,
   gateway: Gateway,
@@ -162,14 +163,7 @@ function openGateway(
     }
   }
   let ended: Promise<void> | undefined
-  return {
-    gateway,
-    admin: admin.address,
-    close: () => {
-      ended ??= end()
-      return ended
-    },
-  }
+  return { gateway, admin: admin.address, close: () => (ended ??= end()) }
 }
 
 /** Describes the services behind the gateway, for its registration. */

@@ -1,4 +1,4 @@
-import type { HttpHeaders, ProxyRequest } from '../../../core/contracts/http.ts'
+import type { ProxyRequest } from '../../../core/contracts/http.ts'
 import type { Random } from '../../../core/contracts/world.ts'
 import type { IpNetworks } from './ip-address.ts'
 
@@ -15,18 +15,10 @@ export class RequestIds {
   }
 
   /** The id that a trusted proxy has sent, or else a new one. */
-  of(request: ProxyRequest): string {
-    return this.#given(request) ?? `${this.#prefix}-${(this.#count++).toString(36)}`
+  of({ headers, remoteAddress }: ProxyRequest): string {
+    const given = headers['x-request-id']
+    const isWellFormed = typeof given === 'string' && /^[\x21-\x7e]{1,128}$/.test(given)
+    if (isWellFormed && this.#trustedProxies.hasText(remoteAddress)) return given
+    return `${this.#prefix}-${(this.#count++).toString(36)}`
   }
-
-  #given({ headers, remoteAddress }: ProxyRequest): string | undefined {
-    const id = wellFormed(headers)
-    if (id === undefined) return undefined
-    return this.#trustedProxies.hasText(remoteAddress) ? id : undefined
-  }
-}
-
-function wellFormed(headers: HttpHeaders): string | undefined {
-  const id = headers['x-request-id']
-  return typeof id === 'string' && /^[\x21-\x7e]{1,128}$/.test(id) ? id : undefined
 }

@@ -133,7 +133,7 @@ export class StickyCookie {
     return { clientId: this.#opened(clientId), instanceId: this.#instances.get(code), issuedMs }
   }
 
-  /** Encrypts a named client id. The nonce is derived from the id, so this needs no randomness. */
+  /** Encrypts a client id that holds a user's or device's id. The nonce is derived from it, so needs no randomness. */
   #sealed(clientId: string): string {
     if (!clientId.startsWith(namedMark)) return clientId
     const key = this.#keys[0] as Buffer

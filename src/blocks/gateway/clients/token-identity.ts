@@ -24,14 +24,12 @@ export interface TokenOptions {
   readonly audience?: string
 }
 
-export interface TokenConfig {
-  readonly keySet: { readonly keys: readonly object[] } | undefined
-  readonly publicKey: string | undefined
+/** The token options after validation. `keys` has become either `keySet` or `publicKey`. */
+export interface TokenConfig extends Pick<TokenOptions, 'cookie' | 'issuer' | 'audience'> {
+  readonly keySet?: { readonly keys: readonly object[] }
+  readonly publicKey?: string
   readonly secrets: readonly string[]
   readonly claim: string
-  readonly cookie: string | undefined
-  readonly issuer: string | undefined
-  readonly audience: string | undefined
 }
 
 /** Longer tokens are ignored. */
@@ -57,13 +55,13 @@ export function parseTokenOptions(options: TokenOptions): TokenConfig {
 }
 
 function keysIn(text: string | undefined): Pick<TokenConfig, 'keySet' | 'publicKey'> {
-  if (text === undefined) return { keySet: undefined, publicKey: undefined }
+  if (text === undefined) return {}
   if (typeof text === 'string' && text.includes('-----BEGIN PUBLIC KEY-----'))
-    return { keySet: undefined, publicKey: text.trim() }
+    return { publicKey: text.trim() }
   try {
     const keySet = JSON.parse(text) as JSONWebKeySet
     if (Array.isArray(keySet.keys) && keySet.keys.length > 0 && keySet.keys.every(isPublicKey))
-      return { keySet, publicKey: undefined }
+      return { keySet }
   } catch {
     // Invalid JSON is reported below.
   }

@@ -1,5 +1,6 @@
 import type { RequestEnd } from '../../../core/admission/in-flight-limit.ts'
 import type { Pass, RequestGate } from '../../../core/admission/request-gate.ts'
+import { socketIoRequest } from '../../../core/base/socket-io-request.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type {
   AttemptFailure,
@@ -54,7 +55,8 @@ const maxHandshakeMs = 5_000
 /** The step for a client that has left. It is never sent, and does not count as a refusal. */
 const abandoned = refuseStep(408, refusal('aborted', 'the client disconnected'), '')
 
-/** The decisions for one request through the gateway: whether to serve it, where each attempt goes, when to stop. */
+// The decisions for one request through the gateway: whether to serve it, where each attempt goes, and when to stop.
+// The proxy calls `next` for each step, reports `failed` or `answered` for each attempt, and at last calls `ended`.
 export class GatewayExchange implements ProxyExchange {
   readonly #context: ExchangeContext
   readonly #request: ProxyRequest
@@ -64,7 +66,7 @@ export class GatewayExchange implements ProxyExchange {
   #identity: ClientIdentity
   #admission: Admission | undefined
   readonly #begunMs: number
-  readonly #meteredMs = workStart()
+  readonly #workStartMs = workStart()
   readonly #recentNumber: number
   readonly #failedIds = new Set<string>()
   readonly #attempts: RouteAttempt[] = []
@@ -77,7 +79,7 @@ export class GatewayExchange implements ProxyExchange {
   /** The session as it was when the tunnel opened. */
   #tunnelSession: Session | undefined
   /** The request's permit from the gate, held until the reply begins. */
-  #pass: Pass | undefined
+  #permit: Pass | undefined
   /** Set while the request waits at the gate. */
   #cancelWait: (() => void) | undefined
   /** The client's deadline, if the request has waited. */
@@ -142,10 +144,11 @@ export class GatewayExchange implements ProxyExchange {
     this.#failed = { failure, instanceId: attempt.instance.id }
   }
 
+  /** The step for a second attempt at another instance, if the limit and the retry budget allow one. */
   hedge(): ForwardStep | undefined {
     const { policy, counters, config, clock } = this.#context
     if (this.#attempts.length >= config.maxAttempts) return undefined
-    if (policy.socketIoOf(this.#request) !== undefined) return undefined
+    if (socketIoRequest(this.#request.target) !== undefined) return undefined
     const nowMs = clock.monotonicMs()
     const failedIds = new Set(this.#failedIds).add((this.#attempt as InstanceAttempt).instance.id)
     const route = policy.route({ ...this.#question(), failedIds, keepSession: true }, nowMs)
@@ -158,6 +161,7 @@ export class GatewayExchange implements ProxyExchange {
     return this.#forward(route, 'hedge')
   }
 
+  /** Ends the race between the first attempt and its hedge. `which` has failed, or without `failure` was slower. */
   dropped(which: 'first' | 'hedge', failure: AttemptFailure | undefined): void {
     const loser = which === 'first' ? this.#attempt : this.#hedge
     if (failure === undefined) loser?.giveUp(which === 'first' ? 'overtaken' : 'abandoned', 'not waited for')
@@ -192,9 +196,9 @@ export class GatewayExchange implements ProxyExchange {
     if (end === 'broken') this.#span?.end('failed', 'the instance aborted its response midway')
     if (end === 'abandoned') this.#span?.end('succeeded')
     endHttp(this.#span, this.#status, { problem: this.#refusal })
-    if (this.#status !== 101 && this.#meteredMs !== undefined) {
+    if (this.#status !== 101 && this.#workStartMs !== undefined) {
       const route = `${this.#request.method} ${this.#context.service}`
-      countSince(this.#meteredMs, 'request', route, end === 'broken' || this.#status >= 500)
+      countSince(this.#workStartMs, 'request', route, end === 'broken' || this.#status >= 500)
     }
     recent.end(this.#recentNumber, end)
   }
@@ -222,7 +226,7 @@ export class GatewayExchange implements ProxyExchange {
     return {
       identity: this.#identity,
       isUpgrade: this.#request.isUpgrade,
-      socketIo: this.#context.policy.socketIoOf(this.#request),
+      socketIo: socketIoRequest(this.#request.target),
       failedIds: this.#failedIds,
       ownerId: this.#context.owners.ownerOf(this.#match.rule, this.#request, this.#identity),
       keepSession:
@@ -236,13 +240,13 @@ export class GatewayExchange implements ProxyExchange {
   #refusalUnlessAdmitted(): ProxyStep | Promise<ProxyStep> | undefined {
     const { policy, counters, clock } = this.#context
     const open = { requests: counters.requestsOpen - 1, tunnels: counters.tunnelsOpen }
-    const { priority } = this.#match.rule
+    const nowMs = clock.monotonicMs()
     const admission = policy.admission.admit(
       this.#request,
       this.#identity,
       open,
-      clock.monotonicMs(),
-      priority,
+      nowMs,
+      this.#match.rule.priority,
     )
     this.#admission = admission
     if (admission.kind === 'admitted') return this.#enterGate(admission.priority)
@@ -256,8 +260,8 @@ export class GatewayExchange implements ProxyExchange {
     const { gate, config } = this.#context
     if (gate === undefined || priority === 'critical' || config.admission.latencyTargetMs !== undefined)
       return undefined
-    this.#pass = gate.tryEnter()
-    return this.#pass === undefined ? this.#wait(gate, priority) : undefined
+    this.#permit = gate.tryEnter()
+    return this.#permit === undefined ? this.#wait(gate, priority) : undefined
   }
 
   async #wait(gate: RequestGate, priority: Priority): Promise<ProxyStep> {
@@ -271,28 +275,33 @@ export class GatewayExchange implements ProxyExchange {
         this.#cancelWait = cancel
       },
     })
-    if (typeof pass === 'number') {
-      this.#pass = pass
-      if (this.#cancelWait !== undefined) return this.#route()
-      this.#leaveGate('abandoned')
-    } else if (pass.code !== 'aborted') return this.#refuse(pass.code === 'timeout' ? 504 : 503, pass)
+    // The gate answers with a permit, which is a number, or with the reason for its refusal.
+    if (typeof pass !== 'number')
+      return pass.code === 'aborted' ? abandoned : this.#refuse(pass.code === 'timeout' ? 504 : 503, pass)
+    this.#permit = pass
+    // `ended` clears `#cancelWait` if the client has left in the meantime.
+    if (this.#cancelWait !== undefined) return this.#route()
+    this.#leaveGate('abandoned')
     return abandoned
   }
 
   #leaveGate(end: RequestEnd): void {
-    if (this.#pass !== undefined) this.#context.gate?.leave(this.#pass, end)
-    this.#pass = undefined
+    if (this.#permit !== undefined) this.#context.gate?.leave(this.#permit, end)
+    this.#permit = undefined
   }
 
-  #refusalUnlessRetry({ failure, instanceId }: Failed): ProxyStep | undefined {
+  #refusalUnlessRetry(failed: Failed): ProxyStep | undefined {
     const { policy, counters, config, clock } = this.#context
-    const { status, error } = refusalAfter(this.#request.method, failure, instanceId)
     const isLast = this.#attempts.length >= config.maxAttempts
-    const isSafe =
-      isRetrySafe(this.#request.method, failure) || this.#isHungHandshake({ failure, instanceId })
-    if (isLast || !isSafe) return this.#refuse(status, error)
+    const isSafe = isRetrySafe(this.#request.method, failed.failure) || this.#isHungHandshake(failed)
+    if (isLast || !isSafe) return this.#refuseAfter(failed)
     if (policy.retries.tryWithdraw(clock.monotonicMs())) return undefined
     counters.count('retriesDenied')
+    return this.#refuseAfter(failed)
+  }
+
+  #refuseAfter({ failure, instanceId }: Failed): ProxyStep {
+    const { status, error } = refusalAfter(this.#request.method, failure, instanceId)
     return this.#refuse(status, error)
   }
 
@@ -302,14 +311,7 @@ export class GatewayExchange implements ProxyExchange {
   }
 
   #refuseUnrouted(route: Extract<Route, { kind: 'none' }>): ProxyStep {
-    if (this.#failed !== undefined) {
-      const { status, error } = refusalAfter(
-        this.#request.method,
-        this.#failed.failure,
-        this.#failed.instanceId,
-      )
-      return this.#refuse(status, error)
-    }
+    if (this.#failed !== undefined) return this.#refuseAfter(this.#failed)
     const { service, config } = this.#context
     if (route.cause === 'all-full') {
       const max = config.maxRequestsPerInstance

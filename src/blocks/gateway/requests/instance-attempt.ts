@@ -107,12 +107,8 @@ export class InstanceAttempt {
     nowMs = this.#context.clock.monotonicMs(),
     isCutShort = false,
   ): number {
-    const attempt = {
-      sentMs: this.#sentMs,
-      outcome,
-      tellsLatency: !isCutShort && hasSmallBody(this.#request),
-    }
-    this.#context.policy.settled(this.instance.id, attempt, nowMs)
+    const tellsLatency = !isCutShort && hasSmallBody(this.#request)
+    this.#context.policy.settled(this.instance.id, { sentMs: this.#sentMs, outcome, tellsLatency }, nowMs)
     return nowMs - this.#sentMs
   }
 

@@ -1,6 +1,7 @@
 // Decides whether the gateway may retry a failed attempt, and what it replies if not.
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { AttemptFailure } from '../../../core/contracts/http.ts'
+import type { Refusal } from './unrouted-exchange.ts'
 
 /** The safe methods (RFC 9110, 9.2.1), which a proxy may repeat. Others are retried only if nothing was sent. */
 const safeMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
@@ -23,11 +24,7 @@ export function isRetrySafe(method: string, failure: AttemptFailure): boolean {
 }
 
 /** The error reply for the client when no attempt is left. */
-export function refusalAfter(
-  method: string,
-  failure: AttemptFailure,
-  instanceId: string,
-): { readonly status: number; readonly error: AlthingError } {
+export function refusalAfter(method: string, failure: AttemptFailure, instanceId: string): Refusal {
   const isUnknown = failure.phase === 'reply' && !isSafeMethod(method)
   const outcome = isUnknown ? 'unknown' : 'none'
   if (failure.kind === 'too-large') {
@@ -41,11 +38,10 @@ export function refusalAfter(
     failure.phase === 'connect'
       ? `could not be reached (${failure.hasBadAddress ? failure.message : failure.kind})`
       : `did not reply (${failure.message})`
-  return {
-    status: isTimeout ? 504 : 502,
-    error: new AlthingError(isTimeout ? 'timeout' : 'unavailable', `the instance ${instanceId} ${what}`, {
-      outcome,
-      retryable: !isUnknown,
-    }),
-  }
+  const message = `the instance ${instanceId} ${what}`
+  const error = new AlthingError(isTimeout ? 'timeout' : 'unavailable', message, {
+    outcome,
+    retryable: !isUnknown,
+  })
+  return { status: isTimeout ? 504 : 502, error }
 }

@@ -1,7 +1,9 @@
+import { z } from 'zod'
 import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { balancerNames } from '../../discovery/balancing-policies.ts'
 import { registryName } from '../../discovery/instance-entry.ts'
 import { parseRoutingOptions, type RoutingConfig, type RoutingOptions } from '../gateway-options.ts'
-import type { GatewayRule } from './gateway-rule.ts'
+import type { GatewayRule, ServiceRouting } from './gateway-rule.ts'
 import { RuleTable } from './rule-table.ts'
 import { cookieOfService } from '../clients/sticky-cookie.ts'
 
@@ -12,22 +14,38 @@ export interface GatewayPlan {
   readonly actorTypes: ReadonlySet<string>
 }
 
-/** The fields that belong to a rule itself. All its other fields are options of its service. */
-const ruleFields: ReadonlySet<string> = new Set([
-  'service',
-  'name',
-  'host',
-  'path',
-  'exact',
-  'methods',
-  'ifHeaders',
-  'stripPrefix',
-  'setRequestHeaders',
-  'setReplyHeaders',
-  'replyTimeout',
-  'priority',
-  'actor',
-])
+export const duration = z.union([z.number(), z.string().max(64)])
+
+/** The options that a rule can set for its whole service. Its other fields apply only to the rule itself. */
+export const serviceFields = {
+  balancer: z.enum(balancerNames),
+  sticky: z.boolean(),
+  loadFactor: z.number(),
+  userHeader: z.string(),
+  deviceHeader: z.string(),
+  maxAttempts: z.number(),
+  retryRatio: z.number(),
+  retriesPerSecondMin: z.number(),
+  maxFailures: z.number(),
+  ejectFor: duration,
+  maxEjectFor: duration,
+  maxEjectShare: z.number(),
+  maxSessions: z.number(),
+  sessionIdle: duration,
+  maxRequests: z.number(),
+  maxRequestsPerInstance: z.number(),
+  maxTunnels: z.number(),
+  slowStart: duration,
+  hangAfter: duration,
+  hedgeAfter: duration,
+  priorityHeader: z.string(),
+  latencyTarget: duration,
+  maxClientRequests: z.number(),
+  clientRequestsPerSecond: z.number(),
+  clientBurst: z.number(),
+  maxClientTunnels: z.number(),
+  routeHeaders: z.enum(['none', 'node', 'route']),
+} satisfies Record<keyof ServiceRouting, z.ZodType>
 
 /** Validates the rules, which override the `shared` options. Throws `invalid-argument`, naming the rule. */
 export function gatewayPlan(rules: readonly GatewayRule[], shared: RoutingOptions): GatewayPlan {
@@ -37,7 +55,7 @@ export function gatewayPlan(rules: readonly GatewayRule[], shared: RoutingOption
     const options = optionsByService.get(service) ?? {}
     optionsByService.set(service, options)
     for (const [name, value] of Object.entries(rule)) {
-      if (ruleFields.has(name) || value === undefined) continue
+      if (!Object.hasOwn(serviceFields, name) || value === undefined) continue
       if (name in options && JSON.stringify(options[name]) !== JSON.stringify(value))
         throw invalidArgument(
           `routes[${i}].${name}`,

@@ -1,49 +1,14 @@
 // The schemas that validate a gateway's routing rules.
 import { z } from 'zod'
 import { errorText } from '../../../core/base/error-text.ts'
-import { balancerNames } from '../../discovery/balancing-policies.ts'
 import { checkedDocument } from '../../../core/block/checked-document.ts'
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
-import { gatewayPlan } from './gateway-plan.ts'
-import type { GatewayRule, ServiceRouting } from './gateway-rule.ts'
+import { duration, gatewayPlan, serviceFields } from './gateway-plan.ts'
+import type { GatewayRule } from './gateway-rule.ts'
 import { priorities } from '../admission/load-shedding.ts'
 import { currentNames, withCurrentRuleNames } from '../migrations/rule-names.ts'
 
-const duration = z.union([z.number(), z.string().max(64)])
 const changes = z.record(z.string().max(256), z.string().max(4_096).nullable())
-
-const serviceFields = {
-  balancer: z.enum(balancerNames),
-  sticky: z.boolean(),
-  loadFactor: z.number(),
-  userHeader: z.string(),
-  deviceHeader: z.string(),
-  maxAttempts: z.number(),
-  retryRatio: z.number(),
-  retriesPerSecondMin: z.number(),
-  maxFailures: z.number(),
-  ejectFor: duration,
-  maxEjectFor: duration,
-  maxEjectShare: z.number(),
-  maxSessions: z.number(),
-  sessionIdle: duration,
-  maxRequests: z.number(),
-  maxRequestsPerInstance: z.number(),
-  maxTunnels: z.number(),
-  slowStart: duration,
-  hangAfter: duration,
-  hedgeAfter: duration,
-  priorityHeader: z.string(),
-  latencyTarget: duration,
-  maxClientRequests: z.number(),
-  clientRequestsPerSecond: z.number(),
-  clientBurst: z.number(),
-  maxClientTunnels: z.number(),
-  routeHeaders: z.enum(['none', 'node', 'route']),
-} satisfies Record<keyof ServiceRouting, z.ZodType>
-
-/** The options that a rule can set for its service. */
-export const serviceOptionNames: readonly string[] = Object.keys(serviceFields)
 
 const rule = z.strictObject({
   service: z.string().min(1).max(128),

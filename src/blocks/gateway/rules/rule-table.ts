@@ -47,13 +47,14 @@ const anyHost = ''
 export class RuleTable {
   /** The rules by host. A name that starts with a dot matches all its subdomains. */
   readonly #hosts = new Map<string, PathRules>()
+  /** The rule, if there is only one and it matches every request. */
   readonly #only: Rule | undefined
 
   /** Throws `invalid-argument` for an invalid rule, or for two that are equally specific for some request. */
   constructor(rules: readonly GatewayRule[]) {
     rules.forEach((given, i) => this.#add(given, `routes[${i}]`))
     const [first] = rules
-    const isForAll = rules.length === 1 && first !== undefined && fitsAll(first)
+    const isForAll = rules.length === 1 && first !== undefined && matchesEverything(first)
     this.#only = isForAll ? this.#hosts.get(anyHost)?.prefixes.get('')?.[0]?.rule : undefined
   }
 
@@ -93,12 +94,13 @@ export class RuleTable {
   }
 }
 
+/** Finds the rule for an exact path, or else for the longest prefix, by dropping one segment at a time. */
 function find(
   paths: PathRules,
   key: string,
   request: Pick<ProxyRequest, 'method' | 'headers'>,
 ): Entry | undefined {
-  const fits = (entry: Entry): boolean => isFor(entry, request)
+  const fits = (entry: Entry): boolean => matchesRequest(entry, request)
   const exact = paths.exact.get(key)?.find(fits)
   if (exact !== undefined) return exact
   let end = endOfSegments(key, paths.maxSegments)
@@ -109,7 +111,7 @@ function find(
   }
 }
 
-function isFor(
+function matchesRequest(
   { methods, fields }: Entry,
   { method, headers }: Pick<ProxyRequest, 'method' | 'headers'>,
 ): boolean {
@@ -148,7 +150,14 @@ function endOfSegments(path: string, count: number): number {
   return end
 }
 
-function fitsAll({ host, path = '/', exact, methods, ifHeaders, stripPrefix }: GatewayRule): boolean {
+function matchesEverything({
+  host,
+  path = '/',
+  exact,
+  methods,
+  ifHeaders,
+  stripPrefix,
+}: GatewayRule): boolean {
   const isNarrow = [host, methods, ifHeaders].some((each) => each !== undefined) || exact === true
   return !isNarrow && path === '/' && stripPrefix !== true
 }

@@ -66,13 +66,8 @@ function attemptText(attempt: Sent<Attempt>): string {
   return `${instanceId}: ${reasonText(attempt)}; ${time}`
 }
 
-function reasonText({
-  reason = '',
-  movedFrom,
-}: Pick<Sent<Attempt>, 'movedFrom'> & { readonly reason?: string }): string {
-  const from =
-    movedFrom === undefined
-      ? ''
-      : `, as ${movedFrom.instanceId} ${causes[movedFrom.cause] ?? movedFrom.cause}`
+function reasonText({ reason = '', movedFrom }: Partial<Sent<Attempt>>): string {
+  const cause = movedFrom && (causes[movedFrom.cause] ?? movedFrom.cause)
+  const from = movedFrom === undefined ? '' : `, as ${movedFrom.instanceId} ${cause}`
   return `${reasons[reason] ?? reason}${from}`
 }

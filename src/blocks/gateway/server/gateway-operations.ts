@@ -11,6 +11,7 @@ import { formatNextRoutes, formatWhy } from './format-why.ts'
 import { askGateway } from './gateway-admin.ts'
 import { gatewayService } from './gateway-service.ts'
 
+// The operations behind `althing gateway why` and `next`. They ask each gateway's admin endpoint.
 export const about = 'inspect the routing decisions of the gateways on this machine'
 export const tag = 'live'
 
@@ -70,7 +71,7 @@ const nextRoute = z
 
 export type NextRoute = z.output<typeof nextRoute>
 
-const { read } = operationsOn(({ store }) => new GatewayQuestions(store))
+const { read } = operationsOn(({ store }) => store)
 
 export const operations = {
   why: read({
@@ -79,7 +80,7 @@ export const operations = {
       'Gateways remember only recent requests. Only gateways on the same machine as the node are queried.',
     input: { request: text(128).describe('id of the request, from the `x-request-id` response header') },
     answer: whyAnswer,
-    run: (gateways, { request }, call) => gateways.why(request, call),
+    run: (store, { request }, call) => explainRequest(store, request, call),
     show: formatWhy,
   }),
   next: read({
@@ -97,52 +98,53 @@ export const operations = {
       path: text(1_024).default('/').describe('URL path of the hypothetical request, such as /orders'),
     },
     answer: z.array(nextRoute),
-    run: (gateways, client, call) => gateways.next(client, call),
+    run: (store, client, call) => explainNextRequest(store, client, call),
     show: formatNextRoutes,
   }),
 }
 
+async function explainRequest(store: Store, request: string, call: CallOptions): Promise<WhyAnswer> {
+  const query = new URLSearchParams({ request })
+  const { answers, problems } = await askAll(store, `/why?${query}`, z.object(explained), call)
+  const [newest] = answers.toSorted((a, b) => b.atMs - a.atMs)
+  if (newest !== undefined) return newest
+  const silent = problems.length === 0 ? '' : ` (not asked: ${problems.join('; ')})`
+  throw refusal('not-found', `no gateway on this machine has a record of the request ${request}${silent}`)
+}
+
+async function explainNextRequest(
+  store: Store,
+  client: Readonly<Record<string, string | undefined>>,
+  call: CallOptions,
+): Promise<NextRoute[]> {
+  const given = Object.entries(client).filter((entry): entry is [string, string] => entry[1] !== undefined)
+  const query = new URLSearchParams(given)
+  const { answers, problems } = await askAll(store, `/why?${query}`, nextRoute.omit({ gateway: true }), call)
+  if (answers.length > 0 || problems.length === 0) return answers
+  throw new AlthingError('unavailable', `no gateway answers: ${problems.join('; ')}`)
+}
+
 /** Sends a query to every registered gateway on this machine. */
-class GatewayQuestions {
-  readonly #store: Store
-
-  constructor(store: Store) {
-    this.#store = store
-  }
-
-  async why(request: string, call: CallOptions): Promise<WhyAnswer> {
-    const query = new URLSearchParams({ request })
-    const { answers, problems } = await this.#ask(`/why?${query}`, z.object(explained), call)
-    const [newest] = answers.toSorted((a, b) => b.atMs - a.atMs)
-    if (newest !== undefined) return newest
-    const silent = problems.length === 0 ? '' : ` (not asked: ${problems.join('; ')})`
-    throw refusal('not-found', `no gateway on this machine has a record of the request ${request}${silent}`)
-  }
-
-  async next(client: Readonly<Record<string, string | undefined>>, call: CallOptions): Promise<NextRoute[]> {
-    const given = Object.entries(client).filter((entry): entry is [string, string] => entry[1] !== undefined)
-    const query = new URLSearchParams(given)
-    const { answers, problems } = await this.#ask(`/why?${query}`, nextRoute.omit({ gateway: true }), call)
-    if (answers.length > 0 || problems.length === 0) return answers
-    throw new AlthingError('unavailable', `no gateway answers: ${problems.join('; ')}`)
-  }
-
-  async #ask<T extends object>(target: string, schema: z.ZodType<T>, { signal, timeoutMs }: CallOptions) {
-    const range = serviceRange(gatewayService)
-    const { kvs } = await readWholeRange(this.#store, range, { signal, timeoutMs })
-    const instances = kvs.flatMap((kv) => decodeInstance(kv) ?? [])
-    if (instances.length === 0) throw refusal('not-found', 'no gateway is registered')
-    const answers: (T & { gateway: string })[] = []
-    const problems: string[] = []
-    const ask = async (instance: ServiceInstance): Promise<void> => {
-      try {
-        const answer = await askGateway(instance, target)
-        if (answer !== undefined) answers.push({ ...schema.parse(answer), gateway: instance.id })
-      } catch (error) {
-        problems.push(`${instance.id}: ${errorText(error)}`)
-      }
+async function askAll<T extends object>(
+  store: Store,
+  target: string,
+  schema: z.ZodType<T>,
+  { signal, timeoutMs }: CallOptions,
+) {
+  const range = serviceRange(gatewayService)
+  const { kvs } = await readWholeRange(store, range, { signal, timeoutMs })
+  const instances = kvs.flatMap((kv) => decodeInstance(kv) ?? [])
+  if (instances.length === 0) throw refusal('not-found', 'no gateway is registered')
+  const answers: (T & { gateway: string })[] = []
+  const problems: string[] = []
+  const ask = async (instance: ServiceInstance): Promise<void> => {
+    try {
+      const answer = await askGateway(instance, target)
+      if (answer !== undefined) answers.push({ ...schema.parse(answer), gateway: instance.id })
+    } catch (error) {
+      problems.push(`${instance.id}: ${errorText(error)}`)
     }
-    await Promise.all(instances.map(ask))
-    return { answers, problems }
   }
+  await Promise.all(instances.map(ask))
+  return { answers, problems }
 }

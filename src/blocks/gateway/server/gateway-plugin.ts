@@ -24,11 +24,8 @@ export const plugin: HttpPlugin = {
       summary: 'List every registered gateway with its statistics',
       answer: { json: gatewayAnswer.array() },
       handle: async ({ signal }) => {
-        const { instances } = await readRegistry(
-          http.store,
-          serviceRange(gatewayService),
-          callOptions(signal),
-        )
+        const range = serviceRange(gatewayService)
+        const { instances } = await readRegistry(http.store, range, callOptions(signal))
         return gatewayViews(instances)
       },
     }),

@@ -11,7 +11,9 @@ type Parts = Pick<World, 'disk' | 'logger'>
 
 const fileName = 'instances.json'
 
-/** Caches each service's instances in a file, and serves them until the store has answered. */
+/**
+ * Wraps service discovery for a gateway. It caches the instances in a file, and serves them until the store answers.
+ */
 export class RememberedDirectory implements Pick<ServiceDirectory, 'watch'> {
   readonly #directory: Pick<ServiceDirectory, 'watch'>
   readonly #world: Parts

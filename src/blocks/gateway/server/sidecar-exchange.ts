@@ -20,7 +20,8 @@ const codes: Partial<Record<AttemptFailure['kind'], ErrorCode>> = {
   'too-large': 'too-large',
 }
 
-/** One request through the sidecar. The service's resilience policy picks each attempt, and the proxy sends it. */
+// One request through the sidecar. It joins two loops: the service's resilience policy calls `#forward` for each
+// attempt, and the proxy takes that as its `next` step. The proxy's outcome then settles the policy's attempt.
 export class SidecarExchange implements ProxyExchange {
   readonly #client: ServiceClient
   readonly #request: ProxyRequest
@@ -56,13 +57,9 @@ export class SidecarExchange implements ProxyExchange {
   answered(status: number): void {
     // The reply is already being forwarded, so no retry is possible, whatever its status.
     this.#scope.retriesLeft = 0
-    if (busyStatuses.includes(status))
-      this.#fail(
-        new AlthingError('unavailable', `the instance responded with status ${status}`, {
-          outcome: 'unknown',
-        }),
-      )
-    else this.#attempt?.resolve()
+    if (!busyStatuses.includes(status)) return this.#attempt?.resolve()
+    const message = `the instance responded with status ${status}`
+    this.#fail(new AlthingError('unavailable', message, { outcome: 'unknown' }))
   }
 
   ended(_end: ExchangeEnd): void {
@@ -91,14 +88,8 @@ export class SidecarExchange implements ProxyExchange {
     this.#attempt = attempt
     const host = this.#request.headers['host'] === undefined ? {} : { host: address }
     const requestHeaders = { ...headers, ...host }
-    this.#step.resolve({
-      kind: 'forward',
-      address,
-      target: this.#target,
-      signal,
-      requestHeaders,
-      replyHeaders: {},
-    })
+    const target = this.#target
+    this.#step.resolve({ kind: 'forward', address, target, signal, requestHeaders, replyHeaders: {} })
     return attempt.promise
   }
 

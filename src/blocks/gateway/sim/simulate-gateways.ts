@@ -60,7 +60,7 @@ const requestsPerStep = 12
 const usersPerInstance = 12
 const replyMs: Readonly<Record<Condition, number>> = { well: 10, crash: 1, hang: 1_000, fail: 10, slow: 400 }
 const maxAttempts = 3
-const maxNewsMs = 300
+const maxDiscoveryDelayMs = 300
 /** A crashed instance stays in discovery for this long. */
 const ttlMs = 5_000
 /** The share of the instances that may be unwell at once. */
@@ -68,7 +68,7 @@ const maxUnwell = 0.25
 /** Gateways may disagree about a session for this long after it has moved. */
 const agreeMs = 700
 /** The longest time until every gateway places sessions on a new instance. */
-const maxJoinMs = maxNewsMs + 2_000 + agreeMs
+const maxJoinMs = maxDiscoveryDelayMs + 2_000 + agreeMs
 /** An instance may have `factor` times its fair share of sessions, plus `more`. */
 const loadBound = { factor: 2, more: 8 } as const
 const ejectMs = 5_000
@@ -93,7 +93,7 @@ class GatewaySimulation {
   readonly #gateways: readonly Gateway[]
   readonly #instances = new Map<string, Instance>()
   /** The scheduled events, by their time. */
-  readonly #plan = new Map<number, (() => void)[]>()
+  readonly #events = new Map<number, (() => void)[]>()
   /** Each user's instance, as of that user's last request. */
   readonly #places = new Map<number, Place>()
   #nowMs = 0
@@ -121,13 +121,8 @@ class GatewaySimulation {
     this.#gateways = Array.from({ length: this.#random.integer(2, 4) }, (_, item) => {
       const places = new SharedPlaces({ maxPlaces: 100_000, renewMs: 300_000 }, () => {})
       const random = this.#random.fork(`gateway ${item}`)
-      return {
-        name: `g${item}`,
-        places,
-        policy: new GatewayPolicy(config, { hash, random, nowMs: 0, places }),
-        failures: new Map(),
-        batches: 0,
-      }
+      const policy = new GatewayPolicy(config, { hash, random, nowMs: 0, places })
+      return { name: `g${item}`, places, policy, failures: new Map(), batches: 0 }
     })
   }
 
@@ -135,8 +130,8 @@ class GatewaySimulation {
     for (let i = 0; i < this.#size; i++) this.#join()
     this.#notifyGateways(0)
     for (; this.#nowMs < this.#endMs && this.#violation === undefined; this.#nowMs += stepMs) {
-      for (const happen of this.#plan.get(this.#nowMs) ?? []) happen()
-      this.#plan.delete(this.#nowMs)
+      for (const happen of this.#events.get(this.#nowMs) ?? []) happen()
+      this.#events.delete(this.#nowMs)
       if (this.#faults.length > 0 && this.#random.chance(0.02)) this.#disturb(this.#random.pick(this.#faults))
       for (const gateway of this.#gateways) this.#share(gateway)
       for (let i = 0; i < requestsPerStep; i++) this.#request()
@@ -156,7 +151,7 @@ class GatewaySimulation {
 
   #after(delayMs: number, happen: () => void): void {
     const atMs = this.#nowMs + Math.max(stepMs, Math.ceil(delayMs / stepMs) * stepMs)
-    this.#plan.set(atMs, [...(this.#plan.get(atMs) ?? []), happen])
+    this.#events.set(atMs, [...(this.#events.get(atMs) ?? []), happen])
   }
 
   #violate(rule: string): void {
@@ -184,26 +179,19 @@ class GatewaySimulation {
 
   /** Gives each gateway the current instances, after a random delay of its own. */
   #notifyGateways(maxDelayMs: number): void {
-    const entries = [...this.#instances.values()].map(({ entry }) => entry)
+    // The list is read on delivery, since a watch never delivers an older one after a newer one.
+    const entries = () => [...this.#instances.values()].map(({ entry }) => entry)
     for (const { policy } of this.#gateways) {
-      if (maxDelayMs === 0) policy.setInstances(entries, this.#nowMs)
-      else {
-        // Read the list on delivery, since a watch never delivers an older one after a newer one.
-        const delayMs = this.#random.integer(0, maxDelayMs)
-        this.#after(delayMs, () =>
-          policy.setInstances(
-            [...this.#instances.values()].map(({ entry }) => entry),
-            this.#nowMs,
-          ),
-        )
-      }
+      const deliver = () => policy.setInstances(entries(), this.#nowMs)
+      if (maxDelayMs === 0) deliver()
+      else this.#after(this.#random.integer(0, maxDelayMs), deliver)
     }
   }
 
   #disturb(fault: GatewayFault): void {
     if (fault === 'join') {
       this.#join()
-      this.#notifyGateways(maxNewsMs)
+      this.#notifyGateways(maxDiscoveryDelayMs)
       return
     }
     const well = [...this.#instances.values()].filter(({ condition }) => condition === 'well')
@@ -219,7 +207,7 @@ class GatewaySimulation {
 
   #remove({ entry }: Instance): void {
     this.#instances.delete(entry.id)
-    this.#notifyGateways(maxNewsMs)
+    this.#notifyGateways(maxDiscoveryDelayMs)
   }
 
   #setCondition(instance: Instance, condition: Condition): void {
@@ -247,14 +235,11 @@ class GatewaySimulation {
     const user = this.#random.integer(0, this.#size * usersPerInstance - 1)
     this.#requests += 1
     const identity = { kind: 'user', key: `user:${user}`, address: '' } as const
-    this.#attempt(this.#random.pick(this.#gateways), user, {
-      identity,
-      isUpgrade: false,
-      failedIds: new Set(),
-      keepSession: false,
-    })
+    const question = { identity, isUpgrade: false, failedIds: new Set<string>(), keepSession: false }
+    this.#attempt(this.#random.pick(this.#gateways), user, question)
   }
 
+  /** Routes one attempt, and schedules its outcome by the instance's condition. A failure is retried elsewhere. */
   #attempt(gateway: Gateway, user: number, question: RouteQuestion): void {
     const { policy } = gateway
     const sentMs = this.#nowMs
@@ -271,11 +256,8 @@ class GatewaySimulation {
     this.#after(replyMs[condition], () => {
       const hasReply = replies(condition)
       policy.count(id, 'requests', -1)
-      policy.settled(
-        id,
-        { sentMs, outcome: hasReply ? 'replied' : 'failed', tellsLatency: true },
-        this.#nowMs,
-      )
+      const attempt = { sentMs, outcome: hasReply ? 'replied' : 'failed', tellsLatency: true } as const
+      policy.settled(id, attempt, this.#nowMs)
       const failure = condition === 'crash' ? 'refused' : 'failure'
       const outcome = hasReply ? 'success' : failure
       const scope = policy.scopeOf({ target }, question.identity)
@@ -293,10 +275,8 @@ class GatewaySimulation {
   #failRoute(gateway: Gateway, id: string): void {
     const { policy } = gateway
     for (let user = 0; user < maxFailures; user++) {
-      const scope = policy.scopeOf(
-        { target: `/pay/${user}` },
-        { kind: 'user', key: `user:${user}`, address: '' },
-      )
+      const identity = { kind: 'user', key: `user:${user}`, address: '' } as const
+      const scope = policy.scopeOf({ target: `/pay/${user}` }, identity)
       if (policy.record(id, 'failure', 'status 502', this.#nowMs, scope)) this.#ejected(gateway, id)
     }
   }
@@ -331,6 +311,7 @@ class GatewaySimulation {
       this.#violate(`${gateway.name} has ejected ${id} ${count} times within ${unwellMs} ms, not ${maxCount}`)
   }
 
+  /** Checks that a settled session moves only if its instance is unusable, or a newer one needs its share. */
   #checkPlace(
     gateway: Gateway,
     user: number,
@@ -390,9 +371,5 @@ export const machine: MachineSim = {
   faults: gatewayFaults,
   nodes: [20, 500],
   run: (options: MachineRun<GatewayFault>, { key }) =>
-    simulateGateways({
-      ...options,
-      hash: key,
-      hasFailingRoute: options.seed % 2 === 0,
-    }),
+    simulateGateways({ ...options, hash: key, hasFailingRoute: options.seed % 2 === 0 }),
 }
