@@ -5,7 +5,7 @@ import type { CallOptions, Store, WriteOptions } from '../../core/contracts/stor
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { registryName } from '../discovery/instance-entry.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
-import { deleteKey } from '../../core/block/key-operations.ts'
+import { deleteKey, hasDeleted } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { Service, serviceOptionNames, type ServiceOptions, withoutParts } from '../../core/block/service.ts'
@@ -21,7 +21,6 @@ import {
   decodeRecord,
   emptyVersion,
   globalScope,
-  type HistoryEntry,
   historyKey,
   historyRange,
   instancesRange,
@@ -98,6 +97,7 @@ const changeNames = [
   ...writeNames,
 ]
 const revealNames = ['reveal', ...callNames]
+const emptyRecord: ConfigRecord = { lineage: '', latest: 0, stable: emptyVersion }
 
 export interface ConfigServiceOptions extends ServiceOptions {
   /** The master keys that encrypt and decrypt secrets. Without them, this process cannot read or write secrets. */
@@ -334,11 +334,7 @@ export class ConfigService extends Service {
       options,
       async (call) => {
         const record = await readRecord(this.#openStore, scope, call)
-        return shownDocument(
-          scope,
-          record ?? { lineage: '', latest: 0, stable: emptyVersion },
-          this.#boxIfRevealing(options),
-        )
+        return shownDocument(scope, record ?? emptyRecord, this.#boxIfRevealing(options))
       },
       ({ latest }) => latest > 0,
     )
@@ -473,10 +469,11 @@ export class ConfigService extends Service {
       )
     const scopes =
       scope === undefined ? (await this.#scopes(call)).map((each) => each.scope) : [checkedScope(scope)]
-    let total: Rotation = { resealed: 0, unchanged: 0 }
+    const total = { resealed: 0, unchanged: 0 }
     for (const each of scopes) {
       const { resealed, unchanged } = await rotateScope(this.#openStore, this.#parts.box, each, call)
-      total = { resealed: total.resealed + resealed, unchanged: total.unchanged + unchanged }
+      total.resealed += resealed
+      total.unchanged += unchanged
     }
     return total
   }
@@ -488,9 +485,7 @@ export class ConfigService extends Service {
   async remove(scope: string, options: WriteOptions = {}): Promise<boolean> {
     options = callOptions(options, writeNames)
     const then = [deleteKey(currentKey(scope)), { op: 'delete', ...historyRange(scope) } as const]
-    const reply = await writeTxn(this.#openStore, { then }, options)
-    const [current] = reply.replies
-    return current?.op === 'delete' && current.deleted > 0
+    return hasDeleted(await writeTxn(this.#openStore, { then }, options))
   }
 
   get #openStore(): Store {
@@ -505,11 +500,7 @@ export class ConfigService extends Service {
     return shownDocument(scope, await writeConfig(this.#parts, checkedScope(scope), options, step))
   }
 
-  async #version(
-    scope: string,
-    version: number,
-    options: CallOptions,
-  ): Promise<HistoryEntry | StoredVersion> {
+  async #version(scope: string, version: number, options: CallOptions): Promise<StoredVersion> {
     if (version === 0) return emptyVersion
     const key = historyKey(scope, wholeNumber('version', version, 0))
     const { signal, timeoutMs } = options

@@ -1,4 +1,5 @@
 // Converts stored configuration records to the objects that the API returns.
+import { mapValues } from '../../core/base/map-values.ts'
 import { differences, type SecretPlace } from './config-document.ts'
 import type { ConfigRecord, HistoryEntry, StoredValue, StoredValues, StoredVersion } from './config-record.ts'
 import type {
@@ -30,18 +31,11 @@ function shownValues(values: StoredValues, place: Omit<SecretPlace, 'key'>, box?
 
 export function shownVersion(scope: string, stored: StoredVersion, box?: SecretBox): ConfigVersion {
   const { version, cause, author, message, atMs } = stored
-  const instances = Object.entries(stored.instances).map(
-    ([instance, values]) => [instance, shownValues(values, { scope, instance }, box)] as const,
+  const values = shownValues(stored.values, { scope }, box)
+  const instances = mapValues(stored.instances, (each, instance) =>
+    shownValues(each, { scope, instance }, box),
   )
-  return {
-    version,
-    cause,
-    author,
-    message,
-    atMs,
-    values: shownValues(stored.values, { scope }, box),
-    instances: Object.fromEntries(instances),
-  }
+  return { version, cause, author, message, atMs, values, instances }
 }
 
 export function shownDocument(scope: string, record: ConfigRecord, box?: SecretBox): ConfigDocument {
@@ -50,10 +44,11 @@ export function shownDocument(scope: string, record: ConfigRecord, box?: SecretB
     scope,
     latest,
     stable: shownVersion(scope, stable, box),
-    staged:
-      staged === undefined
-        ? undefined
-        : { version: shownVersion(scope, staged.version, box), ...staged.rule, steps: staged.steps },
+    staged: staged && {
+      version: shownVersion(scope, staged.version, box),
+      ...staged.rule,
+      steps: staged.steps,
+    },
     schema,
   }
 }

@@ -32,10 +32,7 @@ export function versionFor(scope: string, record: ConfigRecord, identity: Instan
 }
 
 /** Validates a release rule, or throws `invalid-argument`. */
-export function checkedRule(rule: {
-  readonly share?: number
-  readonly match?: Readonly<Record<string, string>>
-}): ReleaseRule {
+export function checkedRule(rule: Partial<ReleaseRule>): ReleaseRule {
   const { share = 0, match } = rule
   if (typeof share !== 'number' || !(share >= 0 && share <= 100))
     throw invalidArgument('release.share', share, 'a percentage from 0 to 100')
@@ -63,10 +60,7 @@ export function checkedLabels(
 }
 
 /** Widens a release rule. Throws `invalid-argument` if an instance that has the version would lose it. */
-export function widenedRule(
-  before: ReleaseRule,
-  step: { readonly share?: number; readonly match?: Readonly<Record<string, string>> },
-): ReleaseRule {
+export function widenedRule(before: ReleaseRule, step: Partial<ReleaseRule>): ReleaseRule {
   const share = step.share ?? before.share
   const match = step.match ?? before.match
   const next = checkedRule({ share, match })
@@ -76,8 +70,8 @@ export function widenedRule(
       share,
       `${before.share} or more: a staged rollout cannot shrink; abort it to start again`,
     )
-  const isKept = before.match === undefined || isWider(next.match ?? {}, before.match)
-  if (!isKept)
+  const keepsAllInstances = before.match === undefined || isWider(next.match ?? {}, before.match)
+  if (!keepsAllInstances)
     throw invalidArgument(
       'release.match',
       step.match,

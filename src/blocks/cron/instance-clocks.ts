@@ -123,10 +123,10 @@ export class AgreedClock {
 
   /** This instance's position, from 0, in the order in which instances try an occurrence. Each has its own order. */
   rankFor(occurrence: string): number {
-    const own = mixedHash(this.#ownKey + occurrence)
-    let before = 0
-    for (const key of this.#samples.keys()) if (mixedHash(key + occurrence) < own) before += 1
-    return before
+    // The hash mixes well, so the order changes even between occurrences that differ only in their last digits.
+    const orderOf = (key: ByteString): number => hashOf(key + occurrence) >>> 0
+    const ownOrder = orderOf(this.#ownKey)
+    return [...this.#samples.keys()].filter((key) => orderOf(key) < ownOrder).length
   }
 }
 
@@ -183,9 +183,4 @@ function sampleOf(kv: KeyValue, seenMs: number, isFromRead: boolean): Sample | u
   const { wallMs } = objectFromBytes<ClockEntry>(kv.value) ?? {}
   if (typeof wallMs !== 'number') return undefined
   return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs, isFromRead }
-}
-
-/** A well-mixed hash, so that the order changes even between occurrences that differ only in their last digits. */
-function mixedHash(text: string): number {
-  return hashOf(text) >>> 0
 }

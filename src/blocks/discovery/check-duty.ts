@@ -1,3 +1,4 @@
+import { Slots } from '../../core/admission/slots.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
@@ -46,7 +47,7 @@ export class CheckDuty {
   readonly #elections: ElectionService
   readonly #closing = new AbortController()
   readonly #checked = new Map<ByteString, CheckedInstance>()
-  readonly #slots = new ProbeSlots(maxProbes)
+  readonly #slots = new Slots(maxProbes)
   readonly #running: Promise<void>
   #leadership: Leadership | undefined
 
@@ -157,29 +158,8 @@ export class CheckDuty {
       dutyEnded,
       instance,
       refusal: isForbidden ? 'script checks are not enabled on the node that checks' : undefined,
-      take: () => this.#slots.take(),
+      slots: this.#slots,
     })
     this.#checked.set(key, checked)
-  }
-}
-
-/** A first-in, first-out semaphore that bounds the probes in flight. */
-class ProbeSlots {
-  readonly #waiting: (() => void)[] = []
-  #free: number
-
-  constructor(free: number) {
-    this.#free = free
-  }
-
-  /** Waits for a slot, and resolves to the function that releases it. */
-  async take(): Promise<() => void> {
-    if (this.#free > 0) this.#free--
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    return () => {
-      const next = this.#waiting.shift()
-      if (next === undefined) this.#free++
-      else next()
-    }
   }
 }

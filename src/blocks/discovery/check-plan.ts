@@ -3,7 +3,7 @@ import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { httpUrlArgument, parseHostPort } from '../../core/contracts/address.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
+import { invalidArgument, refusal, type AlthingError } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { ActiveCheck, CheckSchedule, CheckSpec, CheckTiming, HealthCheck } from './check-types.ts'
 
@@ -110,6 +110,12 @@ function statusRange(given: number | readonly [number, number] = [200, 299]): re
   const isStatus = (status: number): boolean => Number.isInteger(status) && status >= 100 && status <= 599
   if (isStatus(first) && isStatus(last) && first <= last) return [first, last]
   throw invalidArgument('check.expectStatus', given, 'a status from 100 to 599, or a range [first, last]')
+}
+
+/** The error for a health report of an instance that the cluster checks. */
+export function checkedByCluster(): AlthingError {
+  const problem = 'the cluster checks this instance, so it cannot report its own health'
+  return refusal('conflict', `${problem}; register it without a cluster health check to do so`)
 }
 
 function count(field: string, value: number): number {

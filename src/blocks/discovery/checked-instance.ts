@@ -1,3 +1,4 @@
+import type { Slots } from '../../core/admission/slots.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { isAsRead } from '../../core/block/key-operations.ts'
@@ -26,8 +27,8 @@ export interface CheckedInstanceOptions extends StoreParts {
   }
   /** If set, the check is not allowed to run, and every run fails with this message. */
   readonly refusal: string | undefined
-  /** Waits for a probe slot, and resolves to the function that releases it. */
-  take(): Promise<() => void>
+  /** Limits the probes in flight, over all instances. */
+  readonly slots: Slots
 }
 
 const retryMs = 500
@@ -55,7 +56,7 @@ export class CheckedInstance {
       run: (ended) => this.#runOnce(ended),
       signal,
       isRemote: true,
-      takeTurn: () => options.take(),
+      slots: options.slots,
       hasVerdict: () => this.#tracker.health.state !== 'unknown',
       onResult: (ok, note) => this.#onResult(ok, note?.slice(0, 256)),
     })

@@ -127,14 +127,9 @@ export class Discovery extends Service implements ServiceDirectory {
     return listing(async () => {
       options = callOptions(options)
       this.assertOpen()
-      return await readOrLastKnown(
-        options,
-        async (call) => {
-          const { kvs } = await readWholeRange(this.store, serviceRange(service), call)
-          return instancesIn(kvs)
-        },
-        ({ length }) => length > 0,
-      )
+      const read = async (call: CallOptions) =>
+        instancesIn((await readWholeRange(this.store, serviceRange(service), call)).kvs)
+      return await readOrLastKnown(options, read, ({ length }) => length > 0)
     })
   }
 

@@ -1,3 +1,4 @@
+import type { Slots } from '../../core/admission/slots.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
@@ -16,8 +17,8 @@ export interface HealthCheckerOptions {
   /** Runs the check once. If it returns a string, that becomes the note of the passing result. */
   readonly run: (signal: AbortSignal) => unknown
   readonly signal: AbortSignal
-  /** Waits for a slot, and resolves to the function that releases it. The wait does not count towards the timeout. */
-  readonly takeTurn?: () => Promise<() => void>
+  /** Each run waits for one of these slots. The wait does not count towards the timeout. */
+  readonly slots?: Slots
   /** True if the instance is another process. Running out of file descriptors here then is not its failure. */
   readonly isRemote?: boolean
   readonly hasVerdict: () => boolean
@@ -30,12 +31,12 @@ export function runHealthChecks(options: HealthCheckerOptions): Promise<void> {
 }
 
 async function keepChecking(options: HealthCheckerOptions): Promise<void> {
-  const { world, timing, signal } = options
+  const { world, timing, signal, slots } = options
   while (!signal.aborted) {
-    const releaseSlot = await options.takeTurn?.()
-    if (signal.aborted) return releaseSlot?.()
+    await slots?.enter()
+    if (signal.aborted) return slots?.leave()
     const { ok, note } = await runOnce(options)
-    releaseSlot?.()
+    slots?.leave()
     if (signal.aborted) return
     if (ok === undefined)
       world.logger.log(

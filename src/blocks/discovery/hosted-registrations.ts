@@ -5,7 +5,7 @@ import type { CallOptions, KeyValue, LeaseId, Store } from '../../core/contracts
 import type { World } from '../../core/contracts/world.ts'
 import { fenceCompare } from '../../core/block/fencing.ts'
 import { leaseTtlMs, shortText } from '../../core/block/names.ts'
-import { checkSpec } from './check-plan.ts'
+import { checkSpec, checkedByCluster } from './check-plan.ts'
 import type { ActiveCheck } from './check-types.ts'
 import type { RegisterOptions, ServiceInstance } from './discovery-types.ts'
 import {
@@ -16,6 +16,7 @@ import {
   instanceKey,
   instanceOf,
   serviceRange,
+  descriptionFields,
 } from './instance-entry.ts'
 import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
@@ -57,27 +58,15 @@ export class HostedRegistrations {
    * @throws `conflict` if a process has registered the id itself and `takeOver` is not set.
    */
   async register(options: HostOptions, call: CallOptions = {}): Promise<ServiceInstance> {
-    assertKnownOptions(options, [
-      'service',
-      'id',
-      'address',
-      'zone',
-      'version',
-      'weight',
-      'metadata',
-      'takeOver',
-      'ttl',
-      'check',
-    ])
+    assertKnownOptions(options, ['service', 'id', ...descriptionFields, 'takeOver', 'ttl', 'check'])
     call = callOptions(call)
     const { ttl, check } = options
-    if (ttl === undefined && check === undefined) {
+    if (ttl === undefined && check === undefined)
       throw invalidArgument(
         'ttl',
         ttl,
         'set unless there is a check, so that a dead instance can be detected',
       )
-    }
     const ttlMs = ttl === undefined ? undefined : leaseTtlMs('ttl', ttl)
     const spec = check === undefined ? undefined : checkSpec({ ...check, by: 'cluster' })
     const described = describeInstance(options)
@@ -126,12 +115,7 @@ export class HostedRegistrations {
     call = callOptions(call)
     const text = shortText('note', note, 256)
     await this.#change(place, call, (entry) => {
-      if (entry.check !== undefined) {
-        throw refusal(
-          'conflict',
-          'the cluster checks this instance, so it cannot report its own health; register it without a cluster health check to do so',
-        )
-      }
+      if (entry.check !== undefined) throw checkedByCluster()
       const result = { ok, atMs: this.#world.clock.wallMs(), note: text }
       const results = [result, ...entry.health.results].slice(0, 8)
       return { ...entry, health: { state: ok ? 'healthy' : 'unhealthy', flapping: false, results } }

@@ -24,6 +24,10 @@ export interface InstanceEntry
 
 export const instanceDefaults = { zone: '', version: '', weight: 100, ttl: '15s' } as const
 
+/** The options that describe an instance, and that an update may change. */
+export const descriptionFields = ['address', 'zone', 'version', 'weight', 'metadata'] as const
+type Description = (typeof descriptionFields)[number]
+
 const namePattern = /^[A-Za-z0-9._-]{1,128}$/
 /** The longest DNS name. */
 const maxHostChars = 253
@@ -49,8 +53,8 @@ export function serviceOfKey(key: ByteString): string {
 
 /** Validates the descriptive fields of an entry, and applies their defaults. */
 export function describeInstance(
-  given: Pick<RegisterOptions, 'address' | 'zone' | 'version' | 'weight' | 'metadata'>,
-): Pick<InstanceEntry, 'address' | 'zone' | 'version' | 'weight' | 'metadata'> {
+  given: Pick<RegisterOptions, Description>,
+): Pick<InstanceEntry, Description> {
   const { address, zone = instanceDefaults.zone, version = instanceDefaults.version, metadata = {} } = given
   const weight = given.weight ?? instanceDefaults.weight
   checkAddress(address)

@@ -1,3 +1,4 @@
+import { InOrder } from '../../core/base/in-order.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
@@ -21,7 +22,7 @@ export class OwnEntry {
   #healthByCluster: InstanceHealth | undefined
   #hold: ExclusiveHold | undefined
   #revision = 0
-  #writing: Promise<void> = Promise.resolve()
+  readonly #writes = new InOrder()
   #isRetrying = false
 
   constructor(parts: RegistryDependencies, entry: InstanceEntry) {
@@ -52,9 +53,7 @@ export class OwnEntry {
 
   /** Writes `wanted`, unless the store already has it. */
   sync(): Promise<void> {
-    const written = this.#writing.then(() => this.#write())
-    this.#writing = written.catch(() => {})
-    return written
+    return this.#writes.run(() => this.#write())
   }
 
   /** Retries `sync` in the background, for changes that no caller awaits. Never rejects. */
@@ -80,7 +79,7 @@ export class OwnEntry {
   }
 
   async leave(): Promise<void> {
-    await this.#writing
+    await this.#writes.idle
     await this.#hold?.release()
   }
 

@@ -7,12 +7,12 @@ import { AlthingError, isAlthingError, refusal } from '../../core/contracts/erro
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { abortedError, pause } from '../../core/contracts/waiting.ts'
 import { runActiveCheck } from './active-check.ts'
-import { checkTiming } from './check-plan.ts'
+import { checkTiming, checkedByCluster } from './check-plan.ts'
 import type { FunctionCheck } from './check-types.ts'
 import type { InstanceUpdate, Registration, ServiceInstance } from './discovery-types.ts'
 import { runHealthChecks } from './health-checker.ts'
 import type { HealthTracker } from './health-tracker.ts'
-import { changeInstance, type InstanceEntry } from './instance-entry.ts'
+import { changeInstance, type InstanceEntry, descriptionFields } from './instance-entry.ts'
 import { shortText } from '../../core/block/names.ts'
 import { OwnEntry } from './own-entry.ts'
 import type { RegistryDependencies } from './registry-entry.ts'
@@ -113,19 +113,14 @@ export class RegistrationHandle implements Registration {
 
   async update(changes: InstanceUpdate): Promise<void> {
     this.#assertOpen()
-    assertKnownOptions(changes, ['address', 'zone', 'version', 'weight', 'metadata'])
+    assertKnownOptions(changes, descriptionFields)
     this.#entry.wanted = changeInstance(this.#entry.wanted, changes)
     await this.#entry.sync()
   }
 
   async reportHealth(ok: boolean, note?: string): Promise<void> {
     this.#assertOpen()
-    if (this.#entry.wanted.check?.by === 'cluster') {
-      throw refusal(
-        'conflict',
-        'the cluster checks this instance, so it cannot report its own health; register it without a cluster health check to do so',
-      )
-    }
+    if (this.#entry.wanted.check?.by === 'cluster') throw checkedByCluster()
     this.#recordHealth(ok, shortText('note', note, 256))
     await this.#entry.sync()
   }

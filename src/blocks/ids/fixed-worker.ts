@@ -30,7 +30,7 @@ export class FixedWorker implements TenureSource {
     if (directory === undefined) {
       // Without a mark, continue after the last used timestamp, unless the clock has stepped far back from it.
       const from = Math.max(now, after + 1, beforeRenewal - now <= lateMs ? beforeRenewal + 1 : 0)
-      return new FixedTenure(this.#worker, { from, until: Number.MAX_SAFE_INTEGER })
+      return fixedTenure(this.#worker, { from, until: Number.MAX_SAFE_INTEGER })
     }
     const { disk } = this.#world
     await disk.makeDirectory(directory)
@@ -50,7 +50,7 @@ export class FixedWorker implements TenureSource {
     const from = Math.max(now, after + 1, mark)
     const window = { from, until: from + reserveMs }
     await this.#write(directory, window.until)
-    return new FixedTenure(this.#worker, window, (until) => this.#write(directory, until))
+    return fixedTenure(this.#worker, window, (until) => this.#write(directory, until))
   }
 
   async close(): Promise<void> {
@@ -73,31 +73,20 @@ export class FixedWorker implements TenureSource {
   }
 }
 
-class FixedTenure implements Tenure {
-  readonly token = 0
-  readonly lost: AbortSignal = new AbortController().signal
-  readonly worker: number
-  readonly window: IdWindow
-  readonly #write: ((until: number) => Promise<void>) | undefined
-  #isOver = false
-
-  constructor(worker: number, window: IdWindow, write?: (until: number) => Promise<void>) {
-    this.worker = worker
-    this.window = window
-    this.#write = write
+/** A tenure that cannot be lost. `writeMark` saves the high-water mark, if there is a file for it. */
+function fixedTenure(worker: number, window: IdWindow, writeMark?: (until: number) => Promise<void>): Tenure {
+  const tenure = {
+    worker,
+    window,
+    token: 0,
+    isHeld: true,
+    lost: new AbortController().signal,
+    extend: async (until: number) => await writeMark?.(until),
+    async release(usedUntil: number) {
+      if (!tenure.isHeld) return
+      tenure.isHeld = false
+      await writeMark?.(usedUntil)
+    },
   }
-
-  get isHeld(): boolean {
-    return !this.#isOver
-  }
-
-  async extend(until: number): Promise<void> {
-    await this.#write?.(until)
-  }
-
-  async release(usedUntil: number): Promise<void> {
-    if (this.#isOver) return
-    this.#isOver = true
-    await this.#write?.(usedUntil)
-  }
+  return tenure
 }

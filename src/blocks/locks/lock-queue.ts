@@ -99,7 +99,7 @@ export class LockQueue {
     }
   }
 
-  /** Only the keeper watches the signal. If this method gave up by itself, the lease would be renewed forever. */
+  /** Gets a lease. Only the keeper watches the signal: a lease arriving after we gave up would be renewed forever. */
   async #keepLease(ttlMs: number, signal: AbortSignal | undefined, limit: WaitLimit): Promise<KeptLease> {
     try {
       return await this.#options.keeper.keep(ttlMs, { signal })
@@ -108,7 +108,7 @@ export class LockQueue {
     }
   }
 
-  /** Joins the queues, and takes the turn at once if it is free. Otherwise it waits. */
+  /** Joins the queues, and takes the turn if it is free, or else waits. `signal` ends the join, `limit` the wait. */
   async #waitFor(
     request: TurnRequest,
     lease: KeptLease,
@@ -152,19 +152,20 @@ export class LockQueue {
       lease,
       sharesLease,
       what: queue.what,
-      takenAway: (value) => forcedReason(value),
+      takenAway: forcedReason,
     })
   }
 
+  /** Joins the queues. If many callers of this process join one semaphore at once, the surplus joins as a burst. */
   async #enqueue(request: TurnRequest, lease: KeptLease): Promise<readonly Place[]> {
     const [queue] = request.queues
     if (queue?.expectedLimit === undefined) return await this.#enter(request, lease, { isInBurst: false })
     const { key } = queue.span
-    const others = this.#entering.get(key) ?? 0
-    this.#entering.set(key, others + 1)
+    const joiningCount = this.#entering.get(key) ?? 0
+    this.#entering.set(key, joiningCount + 1)
     try {
       return await this.#enter(request, lease, {
-        isInBurst: others > queue.expectedLimit && others < maxBurst,
+        isInBurst: joiningCount > queue.expectedLimit && joiningCount < maxBurst,
       })
     } finally {
       const left = (this.#entering.get(key) as number) - 1

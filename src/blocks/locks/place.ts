@@ -50,6 +50,7 @@ export class Place {
   readonly #store: Store
   /** The key ranges that contain all earlier parties. */
   readonly #earlierSpans: readonly KeySpan[]
+  /** How many keys each of the queue's `ahead` ranges had when this party arrived. */
   readonly #counts: readonly number[]
   /** How many keys the queue had when this party arrived. */
   readonly #queueLength: number
@@ -81,10 +82,10 @@ export class Place {
   ): Promise<Place> {
     const whole = shared ?? (await readQueue(store, queue))
     const count = countBefore(whole, fence)
-    let last: KeyValue | undefined
-    for (const kv of whole.kvs.slice(0, count)) if (last === undefined || kv.key > last.key) last = kv
+    let lastKv: KeyValue | undefined
+    for (const kv of whole.kvs.slice(0, count)) if (lastKv === undefined || kv.key > lastKv.key) lastKv = kv
     // Stands in for the reply that `joinReads` would have had.
-    const reply = { op: 'range', kvs: last ? [last] : [], count, more: false } as const
+    const reply = { op: 'range', kvs: lastKv ? [lastKv] : [], count, more: false } as const
     const place = new Place(store, queue, fence, [reply])
     const before = whole.kvs.slice(0, Math.min(count, 1))
     const { storedLimit } = whole
@@ -94,13 +95,13 @@ export class Place {
   }
 
   private constructor(store: Store, queue: WaitQueue, fence: Fence, ranges: readonly RangeReply[]) {
-    const last = queue.ahead.map((_, i) => ranges[i]?.kvs[0]?.key)
+    const lastKeys = queue.ahead.map((_, i) => ranges[i]?.kvs[0]?.key)
     this.queue = queue
     this.fence = fence
-    this.lastKeyOnArrival = last.find((key) => key !== undefined)
+    this.lastKeyOnArrival = lastKeys.find((key) => key !== undefined)
     this.#store = store
     this.#earlierSpans = queue.ahead.flatMap(({ key }, i) =>
-      last[i] === undefined ? [] : [{ key, end: `${last[i]}\u0000` }],
+      lastKeys[i] === undefined ? [] : [{ key, end: `${lastKeys[i]}\u0000` }],
     )
     this.#counts = ranges.slice(0, queue.ahead.length).map(({ count }) => count)
     this.#queueLength = ranges.reduce((sum, { count }) => sum + count, 0)

@@ -1,6 +1,6 @@
 import { isLoopback, parseHostPort } from '../../core/contracts/address.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import type { Datagrams, DatagramSocket, Random } from '../../core/contracts/world.ts'
+import type { Datagrams, Random } from '../../core/contracts/world.ts'
 import { type DatagramSeal, OpenDatagrams, SealedDatagrams } from './datagram-seal.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
@@ -51,7 +51,23 @@ export async function openDatagramTransport(
   assertKnownOptions(options, ['listen', 'advertise', 'group', 'secret', 'isInsecure'])
   const seal = createSeal(random, options)
   const socket = await datagrams.bind(options.listen)
-  return new DatagramTransport(socket, seal, options.advertise)
+  const isAddress = (text: string): boolean => (parseHostPort(text)?.port ?? 0) > 0
+  return {
+    address: options.advertise ?? socket.address,
+    messageBytesMax: maxPacketBytes - seal.overheadBytes,
+    isAddress,
+    handle(handler) {
+      socket.handle((packet, from) => {
+        const message = seal.open(packet)
+        if (message !== undefined) handler(message, from)
+      })
+    },
+    send(message, to) {
+      // The socket would throw on a malformed address, and another member may have advertised one.
+      if (isAddress(to)) socket.send(seal.seal(message), to)
+    },
+    close: () => socket.close(),
+  }
 }
 
 /** Chooses between encrypted and plain packets. Throws `invalid-argument` if a reachable port would have no secret. */
@@ -64,38 +80,4 @@ export function createSeal(random: Random, options: DatagramTransportOptions): D
       `set when listening on ${listen}, unless you pass isInsecure: true`,
     )
   return secret === undefined ? new OpenDatagrams(group) : new SealedDatagrams(secret, group, random)
-}
-
-class DatagramTransport implements MembershipTransport {
-  readonly address: string
-  readonly messageBytesMax: number
-  readonly #socket: DatagramSocket
-  readonly #seal: DatagramSeal
-
-  constructor(socket: DatagramSocket, seal: DatagramSeal, advertise: string | undefined) {
-    this.#socket = socket
-    this.#seal = seal
-    this.address = advertise ?? socket.address
-    this.messageBytesMax = maxPacketBytes - seal.overheadBytes
-  }
-
-  isAddress(text: string): boolean {
-    return (parseHostPort(text)?.port ?? 0) > 0
-  }
-
-  handle(handler: (message: Uint8Array, from: string) => void): void {
-    this.#socket.handle((packet, from) => {
-      const message = this.#seal.open(packet)
-      if (message !== undefined) handler(message, from)
-    })
-  }
-
-  send(message: Uint8Array, to: string): void {
-    // The socket would throw on a malformed address, and another member may have advertised one.
-    if (this.isAddress(to)) this.#socket.send(this.#seal.seal(message), to)
-  }
-
-  close(): Promise<void> {
-    return this.#socket.close()
-  }
 }

@@ -1,6 +1,7 @@
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { Block } from '../declaration.ts'
 import type { ServerModule } from '../late-parts.ts'
-import { sessionInventory } from './session-inventory.ts'
 import { sessionRequirements, SessionService } from './session-service.ts'
 
 /** Declares the sessions block: its service, permissions, stored data, operations and metrics. */
@@ -13,7 +14,22 @@ export const sessions = {
     },
   },
   permissions: { sessions: { write: ['sessions/'] } },
-  data: { sessions: () => sessionInventory },
+  data: {
+    sessions: (): BlockData => ({
+      plain: {
+        prefix: 'live/',
+        storePrefix: '/althing/sessions/',
+        untilMs: (value) => objectFromBytes<{ untilMs: number }>(value)?.untilMs ?? 0,
+      },
+      toFree: 'end sessions, or wait until they expire',
+      workers: [{ kind: 'sessions', prefix: '/althing/sessions/owners/*/' }],
+      keys: [
+        { prefix: '/althing/sessions/', lifetime: 'expiring' },
+        { prefix: '/althing/sessions/owners/', lifetime: 'process' },
+        { prefix: '/althing/sessions/requests/', lifetime: 'process' },
+      ],
+    }),
+  },
   reserve: { sessions: { start: ['sessions/ended/'] } },
   operations: { sessions: () => import('./session-operations.ts') },
   workloads: { sessions: () => import('./sim/sessions.ts') },

@@ -257,7 +257,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       if (this.#isDraining) return link.close('moved', 'this worker is about to stop')
       if (this.#isFull) return link.close('busy', 'this worker is full')
       const secret = Buffer.from(this.world.random.bytes(32)).toString('base64url')
-      const begun = await this.#shareArrival(secret, () => this.#begin(secret, user))
+      const begun = await shared(this.#arriving, secret, () => this.#begin(secret, user))
       if (link.isClosed) begun.end()
       else begun.connect(link, 0, true)
     } catch (error) {
@@ -267,20 +267,6 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
           error,
         )
       link.close('busy', 'the session cannot be opened now')
-    }
-  }
-
-  /** Runs `find`, unless another connection is already waiting for the same session, and then shares its result. */
-  async #shareArrival<Found extends LiveSession<State> | undefined>(
-    key: string,
-    find: () => Promise<Found>,
-  ): Promise<Found> {
-    const arriving = (this.#arriving.get(key) as Promise<Found> | undefined) ?? find()
-    this.#arriving.set(key, arriving)
-    try {
-      return await arriving
-    } finally {
-      this.#arriving.delete(key)
     }
   }
 
@@ -297,7 +283,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     const local = this.#live.get(id)
     if (local !== undefined) return local.user === user ? local : undefined
     if (this.#isDraining) return undefined
-    return await this.#shareArrival(JSON.stringify([id, user]), () => this.#takeOver(secret, id, user))
+    return await shared(this.#arriving, JSON.stringify([id, user]), () => this.#takeOver(secret, id, user))
   }
 
   /** Takes a session over from its saved record. If a worker still owns it, that one is first asked to release it. */
@@ -410,14 +396,8 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   }
 
   /** Resolves with whether the next owner can take the session. */
-  async #handOver(session: LiveSession<State>): Promise<boolean> {
-    const leaving = this.#leaving.get(session) ?? this.#release(session)
-    this.#leaving.set(session, leaving)
-    try {
-      return await leaving
-    } finally {
-      this.#leaving.delete(session)
-    }
+  #handOver(session: LiveSession<State>): Promise<boolean> {
+    return shared(this.#leaving, session, () => this.#release(session))
   }
 
   /** Waits for the session's handler and for its ownership, saves it, gives it up, and makes its client reconnect. */
@@ -494,4 +474,15 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     if (error === undefined) this.world.logger.log('warn', message, { name, session })
     else logUserError(this.world, 'warn', message, error, { name, session })
   }
+}
+
+/** Runs `work`, unless a call with the same key is in flight. Then it shares that call's result. */
+async function shared<Key, Result>(
+  inFlight: Map<Key, Promise<unknown>>,
+  key: Key,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const result = (inFlight.get(key) as Promise<Result> | undefined) ?? work()
+  inFlight.set(key, result)
+  return await result.finally(() => inFlight.delete(key))
 }

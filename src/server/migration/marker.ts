@@ -1,7 +1,7 @@
 import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { migrationKey } from '../../core/contracts/seals.ts'
-import type { KeyRange } from '../../core/contracts/store.ts'
+import { type KeyRange, type Compare } from '../../core/contracts/store.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 
 /** The key under which a migration records its progress, the "marker", in both stores. It is never migrated. */
@@ -40,6 +40,11 @@ export type Marker = TargetMarker | SourceMarker
 
 export function encodeMarker(marker: Marker): Uint8Array {
   return jsonBytes(marker)
+}
+
+/** The condition that a store still has this marker. */
+export function markerIs(marker: Marker): Compare {
+  return { target: 'value', key: markerKey, op: '=', value: encodeMarker(marker) }
 }
 
 /** Throws `corrupt` if the bytes are not a marker. */

@@ -1,8 +1,8 @@
 // Lets one run of a migration claim the target store through its marker, which fences off all earlier runs.
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Store } from '../../core/contracts/store.ts'
+import { type Store, type Compare } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { decodeMarker, encodeMarker, type Marker, markerKey, type TargetMarker } from './marker.ts'
+import { decodeMarker, encodeMarker, type Marker, markerKey, type TargetMarker, markerIs } from './marker.ts'
 import { patiently } from './patiently.ts'
 
 export interface MigrationTarget {
@@ -25,10 +25,8 @@ export async function takeOver(
   next: TargetMarker,
 ): Promise<void> {
   const { to, world } = options
-  const compare =
-    found === undefined
-      ? { target: 'version' as const, key: markerKey, op: '=' as const, value: 0 }
-      : { target: 'value' as const, key: markerKey, op: '=' as const, value: encodeMarker(found) }
+  const compare: Compare =
+    found === undefined ? { target: 'version', key: markerKey, op: '=', value: 0 } : markerIs(found)
   const isTaken = await patiently(world, undefined, async () => {
     const reply = await to.txn({
       compare: [compare],

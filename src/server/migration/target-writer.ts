@@ -1,9 +1,10 @@
+import { kvsOf } from '../../core/block/key-operations.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Operation, Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { equalBytes } from '../../core/base/bytes.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
-import { decodeMarker, encodeMarker, markerKey, type TargetMarker } from './marker.ts'
+import { decodeMarker, encodeMarker, markerKey, type TargetMarker, markerIs } from './marker.ts'
 import { patiently } from './patiently.ts'
 
 export type Change = Extract<Operation, { op: 'put' | 'delete' }>
@@ -49,29 +50,24 @@ export class TargetWriter {
 
   /** Ends the migration by removing the marker. */
   async end(): Promise<void> {
-    const before = encodeMarker(this.#marker)
-    await patiently(this.#options.world, this.#options.signal, () =>
-      this.#options.store.txn({
-        compare: [{ target: 'value', key: markerKey, op: '=', value: before }],
-        then: [{ op: 'delete', key: markerKey }],
-      }),
-    )
+    const { store, world, signal } = this.#options
+    const compare = [markerIs(this.#marker)]
+    await patiently(world, signal, () => store.txn({ compare, then: [{ op: 'delete', key: markerKey }] }))
   }
 
   async #transact(changes: readonly Change[], progress: Partial<TargetMarker>): Promise<void> {
     const { store, world, signal } = this.#options
     const next = { ...this.#marker, ...progress, sequence: this.#marker.sequence + 1 }
-    const before = encodeMarker(this.#marker)
+    const compare = [markerIs(this.#marker)]
     const after = encodeMarker(next)
     await patiently(world, signal, async () => {
       const reply = await commit(store, {
-        compare: [{ target: 'value', key: markerKey, op: '=', value: before }],
+        compare,
         then: [...changes, { op: 'put', key: markerKey, value: after }],
         else: [{ op: 'range', key: markerKey }],
       })
       if (reply.succeeded) return
-      const [found] = reply.replies
-      const value = found?.op === 'range' ? found.kvs[0]?.value : undefined
+      const value = kvsOf(reply)[0]?.value
       // An earlier attempt has already been applied.
       if (value !== undefined && equalBytes(value, after)) return
       throw takenOver(value)

@@ -50,6 +50,7 @@ class ConfigWorkload extends Workload<ConfigReader> {
   readonly counts = { written: 0, staged: 0, ended: 0, fromCopies: 0, stale: 0 }
   #writeCount = 0
 
+  /** For the takeover test: lists an instance. Its process is killed, and `takeOver` waits until it is gone. */
   async take(user: User): Promise<void> {
     new ConfigService(partsOf(user)).open('succession', { instance: 'mortal' })
     while (!(await isListed(user))) await pause(user.world, 50)

@@ -27,6 +27,7 @@ class CronWorkload extends Workload {
   readonly #hasDefaults = this.stage.random('defaults').chance(0.5)
   readonly counts = { begun: 0, ended: 0, missed: 0, again: 0 }
 
+  /** For the takeover test: starts a run that never ends. `takeOver` waits for its second attempt. */
   take(user: User): Promise<void> {
     return this.#heldRun(user, 1)
   }
@@ -100,14 +101,13 @@ class CronWorkload extends Workload {
     this.#startedAttempts.add(what)
     if (kind === 'missed') this.counts.missed++
     if (attempt > 1) this.counts.again++
-    const isHeld = (): boolean => run.isHeld
     user.observations.acquired(user, {
       name,
       token,
       fence,
       lost,
       get isHeld() {
-        return isHeld()
+        return run.isHeld
       },
     })
     return observed

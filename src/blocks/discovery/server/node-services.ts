@@ -66,11 +66,6 @@ export class NodeServices {
     return this.#catalogue.freshness
   }
 
-  /** Whether this node runs the cluster's health checks now, and how many. */
-  get duty(): { readonly isOnDuty: boolean; readonly checks: number } {
-    return { isOnDuty: this.#duty?.isOnDuty === true, checks: this.#duty?.size ?? 0 }
-  }
-
   get allowsScripts(): boolean {
     return this.#options.checks === 'all'
   }

@@ -28,6 +28,7 @@ class DiscoveryWorkload extends Workload<LiveSet> {
   readonly counts = { registered: 0, tookOver: 0, reregistered: 0, changed: 0, stale: 0 }
   readonly #observed: ObservedSet[] = []
 
+  /** For the takeover test: registers an instance. Its process is killed, and `takeOver` waits until it is gone. */
   async take(user: User): Promise<void> {
     const discovery = new Discovery(user)
     const { ttlMs: ttl } = user.configuration

@@ -12,20 +12,16 @@ export interface MachineTermParts {
 
 /** The handle of one term of leadership that a `MachineElector` has won. */
 export class MachineTerm implements ElectedTerm {
+  readonly node: string
+  readonly term: number
   readonly #parts: MachineTermParts
   readonly #lost = new AbortController()
   #isOver = false
 
   constructor(parts: MachineTermParts) {
+    this.node = parts.node
+    this.term = parts.term
     this.#parts = parts
-  }
-
-  get node(): string {
-    return this.#parts.node
-  }
-
-  get term(): number {
-    return this.#parts.term
   }
 
   get isLeader(): boolean {

@@ -46,6 +46,7 @@ class ElectionWorkload extends Workload<Followed> {
   }
   readonly #observed: ObservedLeader[] = []
 
+  /** For the takeover test: becomes the leader, which the next user can only after this one is killed. */
   async take(user: User): Promise<void> {
     const service = new ElectionService(user)
     const { ttlMs: ttl } = user.configuration

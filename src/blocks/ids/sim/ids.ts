@@ -24,11 +24,11 @@ class IdWorkload extends Workload {
   readonly #given = new Map<string, bigint[]>()
   readonly counts = { generators: 0, ids: 0, segmentIds: 0, refused: 0, clockBack: 0 }
 
+  /** For the takeover test: holds the only worker ID, which the next user gets only after this one is killed. */
   async take(user: User): Promise<void> {
     const service = new IdService(partsOf(user))
-    // This layout has a single worker ID.
-    const only = { layout: { workerBits: 0 }, ttl: user.configuration.ttlMs, reserve: '100ms' } as const
-    const generator = await insisted(user, () => service.snowflake('succession', only))
+    const oneWorker = { layout: { workerBits: 0 }, ttl: user.configuration.ttlMs, reserve: '100ms' } as const
+    const generator = await insisted(user, () => service.snowflake('succession', oneWorker))
     this.#note('succession', await insisted(user, () => generator.nextAsync()))
   }
 

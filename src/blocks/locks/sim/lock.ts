@@ -25,6 +25,7 @@ class LockWorkload extends Workload<Lock> {
   readonly leavesNothingUnder = ['/althing/locks/']
   readonly counts = { extended: 0, reentered: 0, staleRefused: 0, gaveUpWaiting: 0, waited: 0 }
 
+  /** For the takeover test: acquires a lock, which the next user gets only after this one is killed. */
   async take(user: User): Promise<void> {
     const service = new LockService(partsOf(user))
     const wait = { ttl: user.configuration.ttlMs, waitTimeout: '1m' } as const

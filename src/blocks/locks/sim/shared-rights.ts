@@ -53,6 +53,7 @@ export class SharedRightsWorkload extends Workload<Holding> {
     this.leavesNothingUnder = [kind.prefix]
   }
 
+  /** For the takeover test: acquires all parts, which the next user gets only after this one is killed. */
   async take(user: User): Promise<void> {
     const client = this.#kind.open(user)
     this.#recordHolding(user, await insisted(user, () => client.takeAll('1m')))

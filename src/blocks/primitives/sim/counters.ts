@@ -23,6 +23,7 @@ class CounterWorkload extends Workload {
   readonly counts = { latchesOpened: 0 }
   readonly #last = { count: 0n, value: 0 }
 
+  /** Reads the final values for `judge`. Counters have no holder, so there is nothing to take over. */
   async take(user: User): Promise<void> {
     const counters = new Counters(user)
     const value = valueOf(user)

@@ -14,20 +14,12 @@ type Listener = (event: never) => void
 /** One end of a simulated WebSocket. */
 class SocketEnd {
   readonly #listeners = new Map<string, Listener[]>()
-  readonly #send: (text: string) => void
-  readonly #close: (code: number, reason: string) => void
+  readonly send: (text: string) => void
+  readonly close: (code?: number, reason?: string) => void
 
   constructor(send: (text: string) => void, close: (code: number, reason: string) => void) {
-    this.#send = send
-    this.#close = close
-  }
-
-  send(text: string): void {
-    this.#send(text)
-  }
-
-  close(code = 1005, reason = ''): void {
-    this.#close(code, reason)
+    this.send = send
+    this.close = (code = 1005, reason = '') => close(code, reason)
   }
 
   addEventListener(type: string, listener: Listener): void {

@@ -20,14 +20,14 @@ export async function connectShards(
   adapters: EngineAdapters,
 ): Promise<Store> {
   checkShardsName(shards.name)
-  const home = connectCluster(world, options, { ...adapters, shardLink })
+  const defaultStore = connectCluster(world, options, { ...adapters, shardLink })
   try {
-    const link = await home.openShardLink()
+    const link = await defaultStore.openShardLink()
     const router = new ShardRouter(link, await mapOf(link, shards, mustExist))
-    if (isConvergent(router.settings.replication)) return new ConvergentStore(world, router, home)
-    return new ShardedStore(world, router, home)
+    if (isConvergent(router.settings.replication)) return new ConvergentStore(world, router, defaultStore)
+    return new ShardedStore(world, router, defaultStore)
   } catch (error) {
-    await home.close()
+    await defaultStore.close()
     throw error
   }
 }

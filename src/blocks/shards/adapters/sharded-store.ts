@@ -65,7 +65,7 @@ const maxGates = 1_000
 /** A listing (a range read) locks its range on each shard. Thousands at once would hold the locks until they expire. */
 const maxListings = 512
 
-/** A {@link Store} over shards whose writes are ordered. Leases live in the cluster's default store, `home`. */
+/** A {@link Store} over shards whose writes are ordered. Leases live in the cluster's default store. */
 export class ShardedStore implements Store {
   readonly capabilities = shardedCapabilities
   readonly hasRole: boolean
@@ -75,27 +75,27 @@ export class ShardedStore implements Store {
   readonly control: Store['control'] = { skipTo: async (revision) => this.#txns.saw(revision) }
   readonly #world: World
   readonly #router: ShardRouter
-  readonly #home: ClusterStore
+  readonly #defaultStore: ClusterStore
   readonly #commands: ShardCommands
   readonly #txns: ShardTxns
   readonly #watches = new Set<ShardedWatch>()
   /** Limits concurrent listings for each set of shards, so that a shard that is down delays no others. */
   readonly #listingGates = new Map<string, EntryGate>()
 
-  constructor(world: World, router: ShardRouter, home: ClusterStore) {
+  constructor(world: World, router: ShardRouter, defaultStore: ClusterStore) {
     this.#world = world
     this.#router = router
-    this.#home = home
-    this.renewal = home.renewal
-    this.serverHosts = home.serverHosts
-    this.hasRole = home.hasRole
+    this.#defaultStore = defaultStore
+    this.renewal = defaultStore.renewal
+    this.serverHosts = defaultStore.serverHosts
+    this.hasRole = defaultStore.hasRole
     this.#commands = new ShardCommands(router.link, world.random)
     this.#txns = new ShardTxns(router, this.#commands)
   }
 
   /** The known nodes, as `host:port`. */
   get addresses(): readonly string[] {
-    return this.#home.addresses
+    return this.#defaultStore.addresses
   }
 
   async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
@@ -124,23 +124,23 @@ export class ShardedStore implements Store {
   }
 
   grantLease(request: GrantLeaseRequest, options?: CallOptions): Promise<LeaseGrant> {
-    return this.#home.grantLease(request, options)
+    return this.#defaultStore.grantLease(request, options)
   }
 
   keepLeaseAlive(lease: LeaseId, options?: CallOptions): Promise<LeaseGrant> {
-    return this.#home.keepLeaseAlive(lease, options)
+    return this.#defaultStore.keepLeaseAlive(lease, options)
   }
 
   keepLeasesAlive(
     leases: readonly LeaseId[],
     options?: CallOptions,
   ): Promise<readonly (LeaseGrant | AlthingError)[]> {
-    return this.#home.keepLeasesAlive(leases, options)
+    return this.#defaultStore.keepLeasesAlive(leases, options)
   }
 
   async revokeLease(lease: LeaseId, options: CallOptions = {}): Promise<{ readonly revision: number }> {
     const call = this.#begin(options, 'write')
-    await this.#home.revokeLease(lease, call.options)
+    await this.#defaultStore.revokeLease(lease, call.options)
     try {
       const clocks = await this.#askAll({ type: 'endLeases', leases: [lease], after: this.#txns.seen }, call)
       return { revision: this.#txns.saw(Math.max(...(clocks as number[]))) }
@@ -151,7 +151,7 @@ export class ShardedStore implements Store {
 
   async leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
     const call = this.#begin(options, 'read')
-    const statuses = await this.#home.leases({ ...options, ...call.options })
+    const statuses = await this.#defaultStore.leases({ ...options, ...call.options })
     const keysByLease = new Map<LeaseId, ByteString[]>()
     for (const answer of await this.#askAll({ type: 'leaseKeys' }, call))
       for (const [lease, keys] of answer as [LeaseId, ByteString[]][])
@@ -198,20 +198,20 @@ export class ShardedStore implements Store {
   }
 
   openLog(): Promise<Log> {
-    return this.#home.openLog()
+    return this.#defaultStore.openLog()
   }
 
   openBlobs(): Promise<Blobs> {
-    return this.#home.openBlobs()
+    return this.#defaultStore.openBlobs()
   }
 
   openShards(): Promise<ShardAdmin> {
-    return this.#home.openShards()
+    return this.#defaultStore.openShards()
   }
 
   close(): Promise<void> {
     for (const watch of this.#watches) watch.stream.fail(closedError())
-    return this.#home.close()
+    return this.#defaultStore.close()
   }
 
   /** Validates a call's options, and starts its timeout. */

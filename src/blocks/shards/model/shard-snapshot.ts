@@ -146,17 +146,22 @@ function* chunksOf(head: Head, sessions: Iterable<Session>, kvs: Iterable<KeyVal
     const replies = [...session.replies].map(([sequence, reply]) => [sequence, encodeStoreReply(reply)])
     yield framed({ ...session, replies })
   }
-  let list: unknown[] = []
+  for (const batch of batchesOf(kvs, chunkBytes)) yield framed(batch.map(encodeKeyValue))
+}
+
+/** Groups keys into batches that each end once they reach `minBytes`. The last batch may be empty. */
+export function* batchesOf(kvs: Iterable<KeyValue>, minBytes: number): Generator<KeyValue[]> {
+  let batch: KeyValue[] = []
   let bytes = 0
   for (const kv of kvs) {
-    list.push(encodeKeyValue(kv))
+    batch.push(kv)
     bytes += keyValueBytes(kv)
-    if (bytes < chunkBytes) continue
-    yield framed(list)
-    list = []
+    if (bytes < minBytes) continue
+    yield batch
+    batch = []
     bytes = 0
   }
-  yield framed(list)
+  yield batch
 }
 
 function framed(value: unknown): Uint8Array {

@@ -3,8 +3,7 @@ import { textFromBytes } from '../../../core/base/bytes.ts'
 import { isConvergent } from '../../../core/contracts/shards.ts'
 import type { KeyValue, RangeReply, Store } from '../../../core/contracts/store.ts'
 import type { ShardMap } from '../model/shard-map.ts'
-import { shardPackr } from '../model/shard-snapshot.ts'
-import { keyValueBytes } from '../../../core/model/key-space.ts'
+import { shardPackr, batchesOf } from '../model/shard-snapshot.ts'
 import type { StoreState } from '../../../core/model/snapshot.ts'
 import { decodeRangeReply, encodeRangeReply } from '../../../core/model/wire.ts'
 import { shardsPrefix } from './shard-catalog.ts'
@@ -58,19 +57,8 @@ export function listShards({ settings, shards }: ShardMap): ListedShards {
 
 /** Encodes keys that were read at `revision` as one or more backup blocks. */
 export function* keyBlocks(kvs: Iterable<KeyValue>, revision: number): Generator<Uint8Array> {
-  const encode = (batch: KeyValue[]) =>
-    shardPackr.pack(encodeRangeReply({ revision, kvs: batch, count: batch.length, more: false }))
-  let batch: KeyValue[] = []
-  let bytes = 0
-  for (const kv of kvs) {
-    batch.push(kv)
-    bytes += keyValueBytes(kv)
-    if (bytes < blockBytes) continue
-    yield encode(batch)
-    batch = []
-    bytes = 0
-  }
-  yield encode(batch)
+  for (const batch of batchesOf(kvs, blockBytes))
+    yield shardPackr.pack(encodeRangeReply({ revision, kvs: batch, count: batch.length, more: false }))
 }
 
 /** Reads a whole store as blocks: an ordered one at a single revision, and a convergent one page by page. */

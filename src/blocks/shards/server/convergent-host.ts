@@ -38,7 +38,7 @@ export class ConvergentHost implements ShardCopy {
   readonly #machine: ConvergentMachine
   readonly #meter: CallMeter
   readonly #quota = new ShardQuota({
-    home: () => this.#options.home(),
+    defaultStore: () => this.#options.defaultStore(),
     size: () => this.#state,
     // A call has one operation, so it cannot both put and delete.
     get: () => undefined,

@@ -6,7 +6,7 @@ import type { StoreHost } from '../../../cluster/store/store-host.ts'
 export interface LeaseReaperOptions {
   readonly timers: Timers
   /** Returns this node's replica of group 1, where the leases live. */
-  home(): StoreHost
+  defaultStore(): StoreHost
   keys(): ShardKeys
   isLeading(): boolean
   /** Deletes the leases' keys through the log. */
@@ -53,7 +53,7 @@ export class LeaseReaper {
   }
 
   #reap(): void {
-    const { model } = this.#options.home()
+    const { model } = this.#options.defaultStore()
     const endedCount = model.nextLease - model.leaseCount
     if (this.#isEnding || endedCount === this.#checkedEndedCount) return
     const keys = this.#options.keys()

@@ -55,7 +55,7 @@ const clientRequests: ReadonlySet<ShardRequest['type']> = new Set([
 
 /**
  * A node's replica of a shard whose writes are ordered by Raft, primary-backup or chain replication. It checks each
- * request, and passes it to the log or to `ShardReads`. `home` is the node's replica of group 1, the default store.
+ * request, and passes it to the log or to `ShardReads`. `defaultStore` is the node's replica of group 1.
  */
 export class OrderedHost implements ShardCopy {
   readonly group: ReplicatedGroup
@@ -70,7 +70,7 @@ export class OrderedHost implements ShardCopy {
   /** Writes that wait because the disk is behind. */
   readonly #heldWrites = new HeldWrites()
   readonly #quota = new ShardQuota({
-    home: () => this.#options.home(),
+    defaultStore: () => this.#options.defaultStore(),
     size: () => ({ keys: this.model.keys.versions.size, bytes: this.model.keys.bytes }),
     get: (key) => this.model.keys.get(key),
   })
@@ -94,7 +94,7 @@ export class OrderedHost implements ShardCopy {
     form: ShardForm,
     disk: DiskState | undefined,
   ) {
-    const { world, home } = options
+    const { world, defaultStore } = options
     this.#options = options
     this.#state = form
     this.#disk = disk
@@ -103,7 +103,7 @@ export class OrderedHost implements ShardCopy {
     this.#survey = new ShardSurvey(world.clock)
     this.#reaper = new LeaseReaper({
       timers: world.timers,
-      home,
+      defaultStore,
       keys: () => this.model.keys,
       isLeading: () => this.group.isLeaderReady,
       end: (leases, done) => this.#propose({ type: 'endLeases', leases, after: 0 }, done),
@@ -286,7 +286,7 @@ export class OrderedHost implements ShardCopy {
     done: Callback<unknown>,
     proceed: (ended: LeaseId[]) => void,
   ): void {
-    const { group, model } = this.#options.home()
+    const { group, model } = this.#options.defaultStore()
     const next = guarded(done, () => proceed(leases.filter((lease) => !model.hasLease(lease))))
     group.readBarrier((error) => next(error && withOutcome(error, 'none')))
   }

@@ -117,13 +117,12 @@ async function* saveStore(
     yield* section(writer, shardSection, head, chunks(), options)
   } catch (error) {
     const cause = asAlthingError(error)
+    const part = `sharded store ${store}`
     const advice =
       cause.code === 'compacted'
         ? 'It changed too much during the backup, or a shard was split or merged: try again'
         : 'Try again. If replicas are permanently lost, --serializable saves what is left'
-    throw new AlthingError(cause.code, `sharded store ${store} cannot be read: ${cause.message}. ${advice}`, {
-      cause,
-    })
+    throw new AlthingError(cause.code, `${part} cannot be read: ${cause.message}. ${advice}`, { cause })
   }
   return tally.saved
 }

@@ -25,7 +25,7 @@ export interface ShardCaller {
 export interface ShardCopyOptions {
   readonly world: World
   /** Returns this node's replica of group 1, where the leases and the quota live. */
-  home(): StoreHost
+  defaultStore(): StoreHost
   /** Returns the store's settings from group 1, or `undefined` while this node does not have them yet. */
   settings(): ShardSettings | undefined
 }

@@ -23,7 +23,7 @@ export function shardPlugin({ options: { world, store }, home }: PluginNode): No
   let catalog: ShardCatalog | undefined
   const optionsOf = (shard: GroupId): OrderedHostOptions => ({
     world,
-    home,
+    defaultStore: home,
     cacheBytes: store?.cacheBytes,
     settings: () => catalog?.withShard(shard)?.settings,
     mapped: () => catalog?.withShard(shard)?.shards.find(({ id }) => id === shard),

@@ -7,7 +7,7 @@ import type { StoreHost } from '../../../cluster/store/store-host.ts'
 
 interface ShardContent {
   /** Group 1, whose quota and reserve apply to each shard. */
-  home(): StoreHost
+  defaultStore(): StoreHost
   size(): { readonly keys: number; readonly bytes: number }
   get(key: string): KeyValue | undefined
 }
@@ -23,7 +23,7 @@ export class ShardQuota {
     this.#shard = shard
     this.#reserve = new Reserve(
       (key) => shard.get(key),
-      (txn) => shard.home().reserveShare(txn),
+      (txn) => shard.defaultStore().reserveShare(txn),
     )
   }
 
@@ -39,7 +39,7 @@ export class ShardQuota {
       if (operation.op === 'put') addedBytes += versionBytes(operation)
     if (addedBytes === 0) return 0
     const bytes = countedBytes(this.#shard.size())
-    const quotaBytes = this.#shard.home().memoryQuotaBytes
+    const quotaBytes = this.#shard.defaultStore().memoryQuotaBytes
     const reason = this.#refusalReason
     if (reason !== undefined && !this.#reserve.admitsOnLowDisk(txn, addedBytes))
       throw refusal('no-space', reason)

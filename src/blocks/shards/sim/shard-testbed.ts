@@ -4,7 +4,7 @@ import type { World } from '../../../core/contracts/world.ts'
 import { shardsPrefix } from '../server/shard-catalog.ts'
 import type { ShardMap } from '../model/shard-map.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { clientFaults } from '../../../testing/store-simulation/client-faults.ts'
+import { clientFaults, strike } from '../../../testing/store-simulation/client-faults.ts'
 import { FaultyCluster } from '../../../testing/store-simulation/faulty-cluster.ts'
 import { countsOf } from '../../../testing/store-simulation/run-report.ts'
 import type { SimulatedProcess } from '../../../testing/world/simulated-process.ts'
@@ -138,9 +138,7 @@ export class ShardTestbed extends FaultyCluster {
   #strike(process: SimulatedProcess, stallMs: number): void {
     if (this.#phase !== 'faults' || !process.isRunning) return
     this.#strikes++
-    if (stallMs === 0) return process.restart('kill')
-    process.pause()
-    this.simulation.after(stallMs, () => process.resume())
+    strike(this.simulation, process, stallMs === 0 ? undefined : stallMs)
   }
 
   /** One disk may be lost, provided that every acknowledged write is on two. */

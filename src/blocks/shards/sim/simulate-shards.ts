@@ -108,14 +108,14 @@ export class ShardRun {
   administer(name: string, program: (user: ShardUser, admin: ShardAdmin) => Promise<void>): Program {
     return this.testbed.spawn(name, async (user) => {
       const { endpoints } = this.testbed.cluster
-      const home = openClusterStore(user.world, {
+      const defaultStore = openClusterStore(user.world, {
         endpoints,
         timeoutMs: user.configuration.cluster.callTimeoutMs,
       })
-      const admin = await home.openShards()
+      const admin = await defaultStore.openShards()
       await program(user, admin)
       await admin.close()
-      await home.close()
+      await defaultStore.close()
     })
   }
 

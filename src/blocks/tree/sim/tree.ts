@@ -47,6 +47,7 @@ class TreeWorkload extends Workload<Followed> {
   readonly #steps = new Tally()
   readonly counts = { queued: 0, served: 0, refusedWhole: 0 }
 
+  /** For the takeover test: acquires the lock, which the next user gets only after this one is killed. */
   async take(user: User): Promise<void> {
     const tree = new Tree(user)
     for (;;) {

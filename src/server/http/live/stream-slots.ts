@@ -9,10 +9,6 @@ export class StreamSlots {
     this.#max = max
   }
 
-  get open(): number {
-    return this.#open
-  }
-
   /** Takes a slot, or throws `overloaded`. Returns an idempotent function that frees it. */
   take(): () => void {
     if (this.#open >= this.#max)

@@ -72,25 +72,25 @@ export class ConvergentStore implements Store {
   readonly capabilities: StoreCapabilities
   readonly #world: World
   readonly #router: ShardRouter
-  readonly #home: ClusterStore
+  readonly #defaultStore: ClusterStore
   readonly #shards: ReadonlySet<number>
   readonly #isCausal: boolean
   readonly #session = new Session()
   readonly #warnedQuorums = new Set<string>()
 
-  constructor(world: World, router: ShardRouter, home: ClusterStore) {
+  constructor(world: World, router: ShardRouter, defaultStore: ClusterStore) {
     const { settings, map } = router
     this.capabilities = capabilitiesOf(settings)
     this.#world = world
     this.#router = router
-    this.#home = home
+    this.#defaultStore = defaultStore
     this.#shards = new Set(map.shards.map(({ id }) => id))
     this.#isCausal = settings.replication === 'multi-primary' && this.#shards.size <= maxCausalShards
   }
 
   /** The known nodes, as `host:port`. */
   get addresses(): readonly string[] {
-    return this.#home.addresses
+    return this.#defaultStore.addresses
   }
 
   async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
@@ -161,19 +161,19 @@ export class ConvergentStore implements Store {
   }
 
   openBlobs(): Promise<Blobs> {
-    return this.#home.openBlobs()
+    return this.#defaultStore.openBlobs()
   }
 
   openLog(): Promise<Log> {
-    return this.#home.openLog()
+    return this.#defaultStore.openLog()
   }
 
   openShards(): Promise<ShardAdmin> {
-    return this.#home.openShards()
+    return this.#defaultStore.openShards()
   }
 
   close(): Promise<void> {
-    return this.#home.close()
+    return this.#defaultStore.close()
   }
 
   /** Validates a call's options, and derives the settings of its requests. */
