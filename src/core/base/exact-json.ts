@@ -104,7 +104,10 @@ export function isPlainJson(value: unknown, depth = 0): boolean {
   return true
 }
 
-/** A cheap upper bound on the size of a plain value's JSON. Returns `Infinity` for any other value. */
+/**
+ * A cheap upper bound on the size of a plain value's JSON, or `Infinity` for any other value. An escaped character
+ * takes at most 6 bytes, and a number with its comma 26.
+ */
 export function maxJsonBytes(value: unknown, depth = 0): number {
   if (typeof value === 'string') return 6 * value.length + 3
   if (typeof value !== 'object' || value === null) return isPlainJson(value) ? 26 : Infinity
@@ -161,6 +164,7 @@ class JsonWriter {
   /** Also true inside a collection that was read with its mark. */
   #keepsTypes: boolean
   readonly #onMisfit: ((misfit: Misfit) => void) | undefined
+  /** The objects around the current part, and the names that lead to it. */
   readonly #containers: object[] = []
   readonly #names: (string | number)[] = []
 
@@ -170,6 +174,7 @@ class JsonWriter {
     this.#onMisfit = onMisfit
   }
 
+  /** Writes any value. A date or buffer gets its mark if the dialect keeps it. Others go through their `toJSON`. */
   textOf(given: unknown): string | undefined {
     let value = given
     if (hasToJson(given)) {
@@ -183,11 +188,8 @@ class JsonWriter {
         'plain JSON data, such as the result of its toJSON()',
       )
       // A buffer is kept, but was reported above even so: immutable state cannot freeze it.
-      if (
-        ArrayBuffer.isView(given) &&
-        Buffer.isBuffer(given) &&
-        (this.#addsMarks || shouldMark(this.#dialect, given))
-      )
+      const isBuffer = ArrayBuffer.isView(given) && Buffer.isBuffer(given)
+      if (isBuffer && (this.#addsMarks || shouldMark(this.#dialect, given)))
         return `${bufferStart}[${given.join()}]}`
       value = given.toJSON(String(this.#names.at(-1) ?? ''))
     }
@@ -243,6 +245,7 @@ class JsonWriter {
     return isSmall && this.#keepsTypes ? `${value}${bigintMark}` : String(value)
   }
 
+  /** Writes an array, a collection, or else an object's own fields, and reports what those leave out. */
   #container(value: object): string | undefined {
     if (this.#containers.includes(value))
       this.#report(
@@ -366,7 +369,11 @@ function hasHugeNumber(value: unknown): boolean {
   return false
 }
 
-/** Smuggles marked values through `JSON.parse` as strings that start with NUL. A real leading NUL is doubled. */
+/**
+ * Smuggles marked values through `JSON.parse` as strings that start with NUL. The next letter gives the type: `d` a
+ * date, `k` a date that is written back with its mark, `b` a buffer, `n` a number that is not finite, and `c` the
+ * kind of a collection. Digits are a `bigint`. A real leading NUL is doubled.
+ */
 function withMarkedParts(text: string, dialect: DateDialect): unknown {
   const marked = text.replace(token, (part: string, colon: string | undefined, at: number) => {
     if (colon !== undefined) return part
@@ -380,6 +387,7 @@ function withMarkedParts(text: string, dialect: DateDialect): unknown {
     if (part.startsWith('"')) return part.startsWith('"\\u0000') ? `"\\u0000${part.slice(1)}` : part
     if (!Number.isFinite(Number(part)))
       throw new RangeError(`${part} in the JSON text is too large for a JavaScript number`)
+    // Where a tab marks a `bigint`, any integer may be one. Elsewhere a long integer is one, unless it has a tab.
     const isByTab =
       isInternalDialect(dialect) || (readsDates(dialect) && text.startsWith(bigintMark, at + part.length))
     if (!(isByTab ? /^-?\d+$/.test(part) : isLongInteger(part))) return part

@@ -102,6 +102,7 @@ function isWorkflowToken(word: string): boolean {
   })
 }
 
+/** Masks the path of `/path?name=value#fragment`, and each parameter whose name or value suggests a secret. */
 function maskedTarget(target: string): string {
   return target.replace(
     /^[^?#]+|([?&#])(?:([^=&#]*)=)?([^&#]*)/g,
@@ -113,6 +114,7 @@ function maskedTarget(target: string): string {
   )
 }
 
+/** One walk over a value. `name` is the field that holds the current part. */
 class Masker {
   readonly #shortens: boolean
   readonly #seen = new Map<object, unknown>()

@@ -111,6 +111,7 @@ export class AddressedWatch {
     for (const address of addresses) yield* this.#entries.get(address)?.addressees ?? []
   }
 
+  /** Passes each event to the listeners of its address, and splits the shared watch if too many have none. */
   #deliver(feed: Feed, batch: WatchBatch): void {
     feed.revision = batch.revision
     if (batch.kind !== 'events') {

@@ -2,7 +2,7 @@ import { detached } from '../base/async-context.ts'
 import { bytesFromText } from '../base/bytes.ts'
 import { LazySignal } from '../base/lazy-signal.ts'
 import { reportFailure } from '../contracts/background-failure.ts'
-import { AlthingError, isAlthingError, withOutcome } from '../contracts/errors.ts'
+import { AlthingError, isAlthingError, unchanged } from '../contracts/errors.ts'
 import type {
   CallOptions,
   LeaseId,
@@ -78,6 +78,7 @@ export class ExclusiveHold {
     return this.#options.world
   }
 
+  /** Runs a transaction that commits only while the key is still this hold's. */
   async txn(given: TxnRequest, options?: CallOptions): Promise<TxnReply> {
     this.#assertHeld()
     const request = userTxn(given)
@@ -199,12 +200,10 @@ export class ExclusiveHold {
   }
 
   async #leaseInStore(options?: CallOptions): Promise<LeaseId> {
-    try {
-      const { kvs } = await this.#options.store.range({ key: this.fence.key, keysOnly: true }, options)
-      return kvs[0]?.lease ?? 0
-    } catch (error) {
-      throw isAlthingError(error) ? withOutcome(error, 'none') : error
-    }
+    const { kvs } = await this.#options.store
+      .range({ key: this.fence.key, keysOnly: true }, options)
+      .catch(unchanged)
+    return kvs[0]?.lease ?? 0
   }
 
   #assertHeld(): void {

@@ -64,6 +64,7 @@ const abandonedMs = 5 * generationMs
 /** A former run that returns after this many generations is more likely an old primary than the original. */
 const formerGenerations = 60
 
+/** Refuses sides that have diverged. Then it settles any claim, and brings both records up to date. */
 export function nextStep(state: PairState): PairStep {
   const comparison = compared(state)
   const { phase, store, part, now, lead, isBack } = comparison
@@ -78,7 +79,8 @@ export function nextStep(state: PairState): PairStep {
     return { ...write, record: raised, next: phase === 'exclude' ? 'advance' : 'done' }
   }
   const claim = claimStep(comparison)
-  if (claim !== undefined || phase === 'check') return claim ?? { do: 'finish' }
+  if (claim !== undefined) return claim
+  if (phase === 'check') return { do: 'finish' }
   // Either a failover, or a fresh clone runs beside its original. Only one of those two may go on.
   if (lead < 0 || isBack) return { do: isBack ? 'take-back' : 'exclude' }
   if (lead > 0) return { ...write, sides: ['part'], isOptional: true }
@@ -123,6 +125,7 @@ function isOldCopy({ store, part, now, lead, atMs, isImmutable }: Comparison): b
   return isSameStore && record.part !== now.part && atMs - record.atMs < abandonedMs
 }
 
+/** Says how the sides have diverged: only one is a new copy, or they are more than a generation apart. */
 function problemIn({ store, part, now, lead, isBack, isImmutable }: Comparison): string | undefined {
   const { record } = part
   const canTell = record !== undefined && store.incarnation !== undefined && part.incarnation !== undefined
@@ -152,6 +155,7 @@ function claimStep(comparison: Comparison): PairStep | undefined {
   return { do: 'claim', side: isNewStore ? 'part' : 'store', record: { ...record, claimedAtMs: atMs } }
 }
 
+/** Whether a side's client has never used this run, as far as its engine can tell. */
 function isUnknown(run: string | undefined, { runs }: SideView): boolean {
   return run !== undefined && runs?.includes(run) === false
 }

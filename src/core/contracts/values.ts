@@ -1,6 +1,5 @@
 // Serializes users' values by the rules of docs/guides/store.md. A misfit is a part that plain JSON would convert,
-// lose
-// or fail on. Each function accepts some misfits, and throws `invalid-argument` with the path of any other. Each
+// lose or fail on. Each function accepts some misfits, and throws `invalid-argument` with the path of any other. Each
 // returns '' for `undefined`. A dialect says which types are written with a tag, so that they can be restored.
 import { isResponse } from '../base/any-realm.ts'
 import { errorText } from '../base/error-text.ts'

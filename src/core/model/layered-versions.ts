@@ -286,8 +286,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
 
   /**
    * Lists keys below that were not removed: at least `limit`, if there are that many. Each round goes on after the
-   * last
-   * key found, and jumps over the cleared span or the run of removed keys that it is in.
+   * last key found, and jumps over the cleared span or the run of removed keys that it is in.
    */
   #keptKeys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[] {
     const { removed } = this.#changes

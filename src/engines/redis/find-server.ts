@@ -78,7 +78,7 @@ async function probe(world: World, config: RedisOptions, connectMs: number) {
   }
 }
 
-/** The TLS options behind Sentinels. Those from a URL name the Sentinel's host, which the primary's certificate lacks. */
+/** The TLS options behind Sentinels. A URL sets the Sentinel's host name, which the primary's certificate lacks. */
 function sentinelTls(tls: unknown, isFromUrl: boolean): RedisOptions {
   if (tls === undefined) return {}
   return { enableTLSForSentinelMode: true, sentinelTLS: tls, tls: isFromUrl ? {} : tls }
