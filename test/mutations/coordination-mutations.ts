@@ -263,7 +263,7 @@ export const coordinationMutations: readonly Mutation[] = [
   },
   {
     name: 'one-permit-too-many',
-    file: 'blocks/semaphores/semaphore-line.ts',
+    file: 'blocks/semaphores/semaphore-wait-queue.ts',
     find: 'if (taken + permits <= limit) {',
     replace: 'if (taken + permits <= limit + 1) {',
     source: 'Dijkstra, Cooperating sequential processes, 1965',
@@ -272,7 +272,7 @@ export const coordinationMutations: readonly Mutation[] = [
   },
   {
     name: 'waiter-shown-as-a-holder',
-    file: 'blocks/semaphores/semaphore-line.ts',
+    file: 'blocks/semaphores/semaphore-wait-queue.ts',
     find: '&& permits <= limit)',
     replace: '&& permits <= limit + 1)',
     source: 'who only waits would be let in by a guard that goes by the list of those who hold',
@@ -280,7 +280,7 @@ export const coordinationMutations: readonly Mutation[] = [
   },
   {
     name: 'reader-beside-a-writer',
-    file: 'blocks/locks/lock-line.ts',
+    file: 'blocks/locks/lock-wait-queue.ts',
     find: 'ahead: [writers],',
     replace: 'ahead: [{ ...writers, end: `${writers.key}0` }],',
     source: 'Courtois, Heymans and Parnas, 1971',
@@ -289,7 +289,7 @@ export const coordinationMutations: readonly Mutation[] = [
   },
   {
     name: 'reader-passes-a-waiting-writer',
-    file: 'blocks/locks/lock-line.ts',
+    file: 'blocks/locks/lock-wait-queue.ts',
     find: 'beside: readers,',
     replace:
       'beside: readers, position: (view) => positionBehind({ ...view, before: view.before.slice(0, 1) }),',
@@ -298,7 +298,7 @@ export const coordinationMutations: readonly Mutation[] = [
   },
   {
     name: 'permit-counted-twice',
-    file: 'blocks/semaphores/semaphore-line.ts',
+    file: 'blocks/semaphores/semaphore-wait-queue.ts',
     find: 'taken += entry.permits',
     replace: 'taken += 2 * entry.permits',
     source: 'as many must hold as there are permits, no fewer',

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
-import type { WaitQueue, QueueView } from './line.ts'
+import type { WaitQueue, QueueView } from './wait-queue.ts'
 
 /** A view of a wait queue, with the revision at which it was read. */
 export interface ViewAtRevision {

@@ -1,8 +1,8 @@
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { QueueOverview } from './line-overview.ts'
+import { QueueOverview } from './queue-overview.ts'
 import { lockAuditRange, locksPrefix } from './lock-entry.ts'
-import { lockParties, modeOfKey } from './lock-line.ts'
+import { lockParties, modeOfKey } from './lock-wait-queue.ts'
 import type { LockExplanation, LockParty } from './lock-types.ts'
 
 /** The operator's view of the locks of a store: it lists and explains them, and releases them by force. */

@@ -4,8 +4,8 @@ import type { KeyValue, Operation, OperationReply, Store, TxnReply } from '../..
 import type { Fence } from '../../core/block/fencing.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import { FollowedView, type ViewAtRevision } from './followed-view.ts'
-import type { WaitQueue, QueueView, QueuePosition } from './line.ts'
-import { readQueue, type WholeQueue } from './line-reads.ts'
+import type { WaitQueue, QueueView, QueuePosition } from './wait-queue.ts'
+import { readQueue, type WholeQueue } from './queue-reads.ts'
 
 type RangeReply = Extract<OperationReply, { readonly op: 'range' }>
 

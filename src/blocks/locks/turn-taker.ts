@@ -9,7 +9,7 @@ import { leaseTtlMs, shortText } from '../../core/block/names.ts'
 import { Service, serviceOptionNames, type ServiceOptions, withoutParts } from '../../core/block/service.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { Hold } from './hold-types.ts'
-import type { WaitQueue } from './line.ts'
+import type { WaitQueue } from './wait-queue.ts'
 import type { LockEntry } from './lock-entry.ts'
 import { LockQueue, type Turn, type TurnRequest } from './lock-queue.ts'
 

@@ -6,7 +6,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { deleteKey, putJson, writtenAt } from '../../core/block/key-operations.ts'
 import { auditKeptMs, recordsIn, requiredText } from '../locks/forced-release.ts'
-import { type QueueKind, QueueOverview } from '../locks/line-overview.ts'
+import { type QueueKind, QueueOverview } from '../locks/queue-overview.ts'
 import { encodeLockEntry } from '../locks/lock-entry.ts'
 import { fenceCompare } from '../../core/block/fencing.ts'
 import { randomId } from '../../core/block/names.ts'
@@ -19,7 +19,7 @@ import {
   semaphoreRange,
   semaphoresPrefix,
 } from './semaphore-entry.ts'
-import { semaphoreState } from './semaphore-line.ts'
+import { semaphoreState } from './semaphore-wait-queue.ts'
 import type { LimitChange, PermitParty, SemaphoreExplanation } from './semaphore-types.ts'
 
 export const maxLimit = 1_000_000

@@ -3,7 +3,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import type { ForceReleaseOptions } from '../locks/forced-release.ts'
-import type { WaitQueue } from '../locks/line.ts'
+import type { WaitQueue } from '../locks/wait-queue.ts'
 import type { TurnRequest } from '../locks/lock-queue.ts'
 import { joinReads, joinView } from '../locks/place.ts'
 import {
@@ -17,7 +17,7 @@ import {
 } from '../locks/turn-taker.ts'
 import { PermitHandle } from './permit-handle.ts'
 import type { PermitEntry } from './semaphore-entry.ts'
-import { semaphoreWaitQueue, stateOf } from './semaphore-line.ts'
+import { semaphoreWaitQueue, stateOf } from './semaphore-wait-queue.ts'
 import { maxLimit, SemaphoreOverview, type SetLimitOptions } from './semaphore-overview.ts'
 import type {
   ForcedPermitRelease,

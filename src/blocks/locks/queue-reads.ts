@@ -2,7 +2,7 @@ import { detached } from '../../core/base/async-context.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import type { KeyValue, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import type { WaitQueue } from './line.ts'
+import type { WaitQueue } from './wait-queue.ts'
 
 export interface WholeQueue {
   readonly revision: number

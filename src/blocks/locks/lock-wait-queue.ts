@@ -1,7 +1,7 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { byCreation } from '../../core/block/range-pages.ts'
-import { isRemoval, type WaitQueue, type QueueView, type QueuePosition } from './line.ts'
+import { isRemoval, type WaitQueue, type QueueView, type QueuePosition } from './wait-queue.ts'
 import { lockQueueRange } from './lock-entry.ts'
 import type { LockMode } from './lock-types.ts'
 

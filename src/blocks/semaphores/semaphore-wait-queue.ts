@@ -3,7 +3,7 @@ import { AlthingError, invalidArgument, refusal } from '../../core/contracts/err
 import type { KeyValue } from '../../core/contracts/store.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 import { writtenAt } from '../../core/block/key-operations.ts'
-import type { WakeCondition, WaitQueue, QueueView, QueuePosition } from '../locks/line.ts'
+import type { WakeCondition, WaitQueue, QueueView, QueuePosition } from '../locks/wait-queue.ts'
 import { byCreation } from '../../core/block/range-pages.ts'
 import {
   decodeLimit,
