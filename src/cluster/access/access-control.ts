@@ -71,10 +71,6 @@ export class AccessControl {
     return this.#state.isEnabled
   }
 
-  get counts(): AccessState['counts'] {
-    return this.#state.counts
-  }
-
   get audit(): AuditLog | undefined {
     return this.#options.audit
   }
@@ -123,10 +119,7 @@ export class AccessControl {
     return this.#state.resolve(ref, this.#options.world.clock.wallMs())?.name ?? ref[1] ?? ''
   }
 
-  /**
-   * Whether the caller is another node. A caller that sends a user name or token is treated as that user,
-   * even with a node's certificate.
-   */
+  /** Whether the caller is another node. With a user name or token it is that user, even with a node's certificate. */
   isNode(credentials: Credentials, { identity }: CallerOrigin): boolean {
     if (credentials.token !== undefined || credentials.user !== undefined) return false
     if (identity !== undefined) return identity.isNode

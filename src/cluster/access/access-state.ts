@@ -47,10 +47,6 @@ export class AccessState {
     return this.#tokens.get(id)
   }
 
-  get counts(): { readonly users: number; readonly roles: number; readonly tokens: number } {
-    return { users: this.#users.size, roles: this.#roles.size, tokens: this.#tokens.size }
-  }
-
   /** Returns the next token expiry after `afterMs`, in Unix milliseconds, or `undefined` if there is none. */
   nextExpiryMs(afterMs: number): number | undefined {
     let next: number | undefined

@@ -21,9 +21,7 @@ export interface CallRequest<T> {
   at?(): string | undefined
   /** Whether any node can answer from its own replica. The nearest node is then asked, not the leader. */
   readonly isLocal?: boolean
-  /**
-   * Whether the call starts new work. If an overloaded node sheds it, it then fails, since a retry adds to the load.
-   */
+  /** Whether the call starts new work. If an overloaded node sheds such a call, it fails, since a retry adds load. */
   readonly isNewWork?: (() => boolean) | undefined
   /** Whether the call finishes work, such as a job. Nodes serve those first, and never shed them. */
   readonly isFinishing?: boolean | undefined
@@ -67,8 +65,7 @@ export function callCluster<T>(world: World, pool: EndpointPool, request: CallRe
   const limits = {
     timeoutMs: request.timeoutMs,
     bursts: request.bursts,
-    // Neither a local read nor a held request shows the store's health: one needs no quorum, the other waits on
-    // purpose.
+    // A local read needs no quorum, and a held request waits on purpose, so neither shows the store's health.
     health: request.isLocal === true || request.holdMs ? undefined : pool.healthSlot?.health,
     isWrite: request.isMutation,
     outcome: () => call.outcome,

@@ -62,8 +62,7 @@ export class LedGroups {
   }
 
   // Primary-backup and chain groups change their members by themselves, so this only reports that a move has ended.
-  // Only the newest epoch's leader may: it has seen who left, so it cannot take a later replica there for the old
-  // one.
+  // Only the newest epoch's leader may: it saw who left, so it cannot mistake a node's later replica for its old one.
   #maintainInSync(group: ReplicatedGroup, descriptor: GroupDescriptor, preferredLeader: NodeId): void {
     const view = viewOf(descriptor, 0)
     if (view.sync.epoch !== group.status().term || !hasMoved(view)) return

@@ -35,9 +35,7 @@ export class Places {
     return this.#byId.get(id)?.region
   }
 
-  /**
-   * Sums a placement's penalties. 0 means that no two replicas share a region or zone, and one is in `leaderRegion`.
-   */
+  /** Sums a placement's penalties. At 0, no two replicas share a region or zone, and one is in `leaderRegion`. */
   flawOf(members: readonly NodeId[], leaderRegion: string | undefined): number {
     const places = members.map((id): NodeLocation => this.#byId.get(id) ?? {})
     const canLead = leaderRegion === undefined || places.some(({ region }) => region === leaderRegion)

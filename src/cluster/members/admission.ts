@@ -98,9 +98,7 @@ export class Admission {
     )
   }
 
-  /**
-   * Throws for a peer that is configured differently. Its folder is not recorded yet, so it can retry with a new one.
-   */
+  /** Throws for a peer with other settings. Its folder is not recorded yet, so it can retry with a new one. */
   #assertCompatible(hello: Hello): void {
     const { self, protocol, book, clusterId, origin } = this.#options
     const problem =

@@ -126,9 +126,7 @@ export class MemberCalls {
     return this.#invite({ id: undefined, address, promotes: true, validForMs }, [dead])
   }
 
-  /**
-   * Writes an invitation's record with a new id, marks the `replaced` members as leaving, and returns the join token.
-   */
+  /** Stores an invitation under a new id, marks the `replaced` members as leaving, and returns the join token. */
   async #invite(invitation: Invitation, replaced: readonly NodeId[]): Promise<Plain> {
     const { world, system, membership, book, clusterId, protocol } = this.#options
     const secret = drawSecret(world.random)

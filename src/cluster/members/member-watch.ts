@@ -59,7 +59,7 @@ export class MemberWatch {
         ...timing,
         ...(options.hasRegion === true && distantTiming),
       },
-      send: (to, message) => this.#send(Number(to), message),
+      send: (to, message) => this.#options.transport.gossip(Number(to), encodeSwimMessage(message)),
       happened: (effect) => this.#logChange(effect),
     })
   }
@@ -122,10 +122,6 @@ export class MemberWatch {
     if (loopDelay !== undefined && (loopDelay.p99Ms >= loopDelayP99Ms || loopDelay.maxMs >= maxLoopDelayMs))
       return reasonEventLoop
     return isDiskLow() ? reasonDisk : ''
-  }
-
-  #send(to: NodeId, message: SwimMessage): void {
-    this.#options.transport.gossip(to, encodeSwimMessage(message))
   }
 
   #logChange(effect: Exclude<SwimEffect, { type: 'send' }>): void {

@@ -91,7 +91,7 @@ export class ClusterDuties {
   readonly routes: GroupRoutes
   readonly troubled: TroubledGroups
   /** The running plug-ins of the blocks. */
-  readonly plugged: readonly NodeDuty[]
+  readonly runningPlugins: readonly NodeDuty[]
   readonly #options: ClusterDutiesOptions
   readonly #registry: GroupRegistry
   readonly #ledGroups: LedGroups
@@ -117,7 +117,7 @@ export class ClusterDuties {
       holdsGroups: (id) => [...this.groups.all.values()].some((group) => belongsOn(group, id)),
       isNeeded: (id, answering) =>
         [...this.groups.all.values()].some((group) => isNeeded(group, id, answering)) ||
-        this.plugged.some((duty) => duty.needs?.(id, answering)),
+        this.runningPlugins.some((duty) => duty.needs?.(id, answering)),
     })
     this.routes = new GroupRoutes({
       ...shared,
@@ -129,7 +129,8 @@ export class ClusterDuties {
       ...shared,
       group: host.group,
       membership: this.membership,
-      objection: (group, order) => this.plugged.flatMap((duty) => duty.objection?.(group, order) ?? [])[0],
+      objection: (group, order) =>
+        this.runningPlugins.flatMap((duty) => duty.objection?.(group, order) ?? [])[0],
     })
     this.troubled = new TroubledGroups(world, () => this.#groupsView())
     this.#ledGroups = new LedGroups({
@@ -144,12 +145,12 @@ export class ClusterDuties {
       forward: (name, argument) => this.#forward(name, argument),
     })
     const parts = this.#partsForPlugins()
-    this.plugged = plugins.map((plugin) => plugin.start(parts))
+    this.runningPlugins = plugins.map((plugin) => plugin.start(parts))
     this.endpoints = this.#makeEndpoints()
     for (const { calls } of [memberCalls, this.#registry, this.access, this.endpoints])
       operators.register(this.#forwardedToLeader(calls))
     operators.register(this.access.ownCalls)
-    for (const { leaderCalls, ownCalls } of this.plugged)
+    for (const { leaderCalls, ownCalls } of this.runningPlugins)
       operators.register({ ...this.#forwardedToLeader(leaderCalls), ...ownCalls })
   }
 
@@ -163,7 +164,7 @@ export class ClusterDuties {
     this.#isClosed = true
     this.#timer?.cancel()
     this.routes.close()
-    for (const duty of this.plugged) duty.stop?.()
+    for (const duty of this.runningPlugins) duty.stop?.()
   }
 
   /** Passes a replica its view: its group's placement. Consensus protocols do not need it, since their log has it. */
@@ -225,7 +226,7 @@ export class ClusterDuties {
     this.endpoints.tick()
     this.#registry.tick()
     this.troubled.tick()
-    for (const duty of this.plugged) duty.tick?.()
+    for (const duty of this.runningPlugins) duty.tick?.()
     const { groupHost, self } = this.#options
     this.showViews()
     this.#ledGroups.tick(groupHost.copies, this.groups.all)
@@ -280,7 +281,7 @@ export class ClusterDuties {
         const error = asAlthingError(cause)
         const nowMs = world.clock.monotonicMs()
         deadlineMs ??= nowMs + forwardTimeoutMs
-        const repeatableByPlugins = this.plugged.flatMap(({ repeatable = [] }) => repeatable)
+        const repeatableByPlugins = this.runningPlugins.flatMap(({ repeatable = [] }) => repeatable)
         if (this.#isClosed || !mayRepeat(name, error, repeatableByPlugins) || nowMs > deadlineMs) throw error
       }
       await pause(world, forwardRetryMs)

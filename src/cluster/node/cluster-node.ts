@@ -149,7 +149,7 @@ export class ClusterNode {
 
   /** The node's blob storage metrics since it started. */
   get blobGauges(): BlobGauges | undefined {
-    return this.#duties?.plugged.find((duty) => 'gauges' in duty)?.gauges
+    return this.#duties?.runningPlugins.find((duty) => 'gauges' in duty)?.gauges
   }
 
   /** Authenticates and authorizes this node's callers. */
@@ -399,7 +399,7 @@ export class ClusterNode {
     })
   }
 
-  #makeServer({ routes, admission, access, plugged }: ClusterDuties): ClusterServer {
+  #makeServer({ routes, admission, access, runningPlugins }: ClusterDuties): ClusterServer {
     const { host } = this
     return new ClusterServer({
       world: this.#world,
@@ -407,7 +407,7 @@ export class ClusterNode {
       operators: this.operators,
       transport: this.transport,
       routes,
-      duties: plugged,
+      duties: runningPlugins,
       access: access.control,
       limits: access.limits,
       nodeId: this.id,
@@ -476,7 +476,7 @@ export class ClusterNode {
       groups: () => [...this.groups].map(([group, host]) => ({ group, name: this.#nameOf(group), host })),
       copyOf: (group) => this.copies.get(group),
       troubled: () => this.#duties?.troubled.all ?? [],
-      duties: () => this.#duties?.plugged ?? [],
+      duties: () => this.#duties?.runningPlugins ?? [],
       fail: (error) => void this.#close(error),
       replicaCheckMs,
       closed: this.closed,
@@ -520,7 +520,7 @@ export class ClusterNode {
     this.#links.close()
     this.transport.close()
     await this.#server?.close()
-    for (const duty of this.#duties?.plugged ?? []) if (duty.close) await duty.close()
+    for (const duty of this.#duties?.runningPlugins ?? []) if (duty.close) await duty.close()
     await this.#duties?.access.close()
     try {
       await this.storage.close()

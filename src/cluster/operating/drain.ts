@@ -85,9 +85,7 @@ export class Eligibility {
     for (const replica of this.#options.copies()) this.#considerStandIn(replica, nowMs)
   }
 
-  /**
-   * Lets a node with a full disk stand in as leader while the group has none. Otherwise not even deletes would work.
-   */
+  /** Lets a node with a full disk lead while the group has no leader. Otherwise not even deletes would work. */
   #considerStandIn(replica: GroupCopy, nowMs: number): void {
     const { leader } = replica.group
     if (leader !== 0) this.#leaderlessSinceMs.delete(replica)

@@ -71,10 +71,6 @@ export class OperatorCalls {
     return !this.#unaudited.has(name)
   }
 
-  get names(): readonly string[] {
-    return [...this.#calls.keys()].sort()
-  }
-
   async call(body: unknown, caller: Caller): Promise<Plain> {
     const [name, argument] = Array.isArray(body) ? (body as unknown[]) : []
     if (typeof name !== 'string') throw malformed('admin request')

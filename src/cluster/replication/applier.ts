@@ -12,10 +12,7 @@ export interface ApplierOptions {
   readonly proposals: Proposals
   /** The snapshot from which the model was restored at startup. */
   readonly restoredFrom: SnapshotMeta | undefined
-  /**
-   * Entries up to this index are a backlog, which is applied one slice per event loop turn. `undefined` disables
-   * that.
-   */
+  /** Entries up to this index are a backlog, applied one slice per event loop turn. `undefined` disables that. */
   readonly slicedUpTo: number | undefined
   /** Loads the data that entries need from disk. Absent if the protocol needs entries applied synchronously. */
   readonly prefetch?: GroupModel['prefetch']
@@ -93,9 +90,7 @@ export class Applier {
     return { entries, hints, ready: prefetch(entries, hints)?.catch(fail) }
   }
 
-  /**
-   * Returns the decoded command that a proposer on this node has passed along, so that the model need not decode it.
-   */
+  /** Returns the decoded command that a local proposer has passed along, so that the model need not decode it. */
   #hintOf(entry: Entry): unknown {
     const proposal = this.#options.proposals.at(entry)
     return proposal?.term === entry.term ? proposal.hint : undefined

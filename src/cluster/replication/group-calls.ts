@@ -97,7 +97,7 @@ export class GroupCalls {
   /** Passes all calls since the last round to the protocol, as one proposal and one read. */
   #startRound(): void {
     if (this.#shell.refusal() !== undefined) return
-    if (this.proposals.hasWaiting) {
+    if (this.proposals.waiting > 0) {
       const id = this.#nextId++
       this.#shell.step({ type: 'propose', id, data: this.proposals.takeBatch(id) })
     }

@@ -390,10 +390,7 @@ export class GroupShell {
     }
   }
 
-  /**
-   * Marks a successful reply if nobody reads this replica, so the leader may let it lag. `conflictIndex` is free
-   * there.
-   */
+  /** Tells the leader that this replica may lag, if nobody reads it. A success has no other use for `conflictIndex`. */
   #withLagFlag(message: Message): Message {
     if (message.type !== 'appendEntriesReply' || !message.success) return message
     const mayLag = this.#calls.readers.isEmpty && this.#model.mayLag?.() === true
@@ -408,9 +405,12 @@ export class GroupShell {
     this.#transport?.send(message, canWait)
   }
 
-  #entryApplied(entry: Entry): void {
-    this.#snapshots.applied(entry.data.byteLength)
-    if (entry.kind === 'configuration') this.#configurationApplied(entry)
+  #entryApplied({ index, kind, data }: Entry): void {
+    this.#snapshots.applied(data.byteLength)
+    if (kind !== 'configuration') return
+    const configuration = decodeConfiguration(data)
+    this.#observer.configurationCommitted?.(configuration, index)
+    this.#calls.changes.applied(index, configuration)
   }
 
   #batchApplied(index: number): void {
@@ -423,12 +423,6 @@ export class GroupShell {
 
   takeSnapshotIfDue(): void {
     if (!this.#applier.isRestoring) this.#snapshots.own.takeWhenDue(this.#applier.index)
-  }
-
-  #configurationApplied({ index, data }: Entry): void {
-    const configuration = decodeConfiguration(data)
-    this.#observer.configurationCommitted?.(configuration, index)
-    this.#calls.changes.applied(index, configuration)
   }
 
   #stateChanged(role: Role, term: number, leader: NodeId): void {

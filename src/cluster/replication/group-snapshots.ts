@@ -103,9 +103,7 @@ export class GroupSnapshots {
     this.takeSoon(Math.min(keepEntries, entriesThatFit))
   }
 
-  /**
-   * Called when only this group keeps the shared log's oldest segment. Returns whether a large state may wait longer.
-   */
+  /** Called when only this group keeps the log's oldest segment. Returns whether a large state may wait longer. */
   mayKeepSegment(): boolean {
     this.#segmentsKept += 1
     return this.#segmentsKept < this.#limitFactor

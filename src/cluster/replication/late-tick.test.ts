@@ -42,7 +42,6 @@ class Follower {
           this.#handler = handler
         },
         send: (message) => this.sent.push(message),
-        isConnected: () => true,
         close: () => undefined,
       },
     })

@@ -47,7 +47,7 @@ test('a lone write and a full batch do not linger', async () => {
 })
 
 /** A node's store, with the default batching. */
-const adaptive = { transport: { start() {}, send() {}, close() {}, isConnected: () => true } }
+const adaptive = { transport: { start() {}, send() {}, close() {} } }
 
 /** Two writers, `gapMs` apart, on a disk that is slower than that. Returns the number of syncs. */
 async function writeInPairs(

@@ -37,10 +37,6 @@ export class Proposals {
     this.#maxUnwrittenBytes = maxUnwrittenBytes
   }
 
-  get hasWaiting(): boolean {
-    return this.#waiting.length > 0
-  }
-
   get waiting(): number {
     return this.#waiting.length
   }

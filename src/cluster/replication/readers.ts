@@ -62,7 +62,8 @@ export class Readers {
   }
 
   dropped(id: number): void {
-    this.#answer(this.#awaitingIndex.take(id)?.callbacks ?? [], noLeader())
+    const error = refusal('unavailable', 'this group has no reachable leader; retry later')
+    this.#answer(this.#awaitingIndex.take(id)?.callbacks ?? [], error)
   }
 
   /** Releases the reads whose index has been applied. */
@@ -80,7 +81,7 @@ export class Readers {
       this.dropped(id)
     }
     for (const { callbacks } of this.#takeToApply(({ startedMs }) => startedMs < oldestMs))
-      this.#answer(callbacks, behind())
+      this.#answer(callbacks, refusal('unavailable', 'this node is too far behind the leader to answer now'))
   }
 
   failAll(error: AlthingError): void {
@@ -104,12 +105,4 @@ export class Readers {
     this.#count -= callbacks.length
     for (const done of callbacks) done(error)
   }
-}
-
-function behind(): AlthingError {
-  return refusal('unavailable', 'this node is too far behind the leader to answer now')
-}
-
-function noLeader(): AlthingError {
-  return refusal('unavailable', 'this group has no reachable leader; retry later')
 }

@@ -62,10 +62,7 @@ export class SlowDisk {
     this.#timer?.cancel()
   }
 
-  /**
-   * Whether all responsive followers are as slow: they were sent what this disk is writing, and have not confirmed
-   * it.
-   */
+  /** Whether all responsive followers are slow too: they were sent this disk's write, and have not confirmed it. */
   #areFollowersWriting(answeredSinceMs: number): boolean {
     const { progress, persistedIndex } = this.#options.status()
     const followers = [...progress.values()].filter(({ lastReplyMs }) => lastReplyMs > answeredSinceMs)

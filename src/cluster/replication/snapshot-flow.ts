@@ -52,9 +52,7 @@ export class SnapshotFlow {
     this.inbox.close()
   }
 
-  /**
-   * Takes a snapshot because only this group's entries keep old segments of the node's shared log from being deleted.
-   */
+  /** Takes a snapshot because only this group keeps old segments of the node's shared log from being deleted. */
   freeLog(): void {
     if (!this.#shell.isServing() || this.own.mayKeepSegment()) return
     const mustMembersAgree = this.#shell.machine.vouchesFor !== undefined

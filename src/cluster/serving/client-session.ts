@@ -39,7 +39,7 @@ export interface ClientSessionOptions {
   readonly routes: GroupRoutes
   readonly duties: readonly NodeDuty[]
   /** True if the node was already draining when the client connected. */
-  readonly isTooLate: boolean
+  readonly isDraining: boolean
   /** The region that the client reports. */
   readonly region?: string
   /** The protocol, if this session is with the default store. Only that one may lack leadership transfer. */
@@ -229,7 +229,7 @@ export class ClientSession {
     )
   }
 
-  /** Runs an admin operation once the caller's permission is checked. */
+  /** Runs an admin operation once the caller's permission is checked, and audits it if it is of an audited kind. */
   #runAdminOperation(
     request: OwnedRequest,
     name: string,
@@ -237,29 +237,21 @@ export class ClientSession {
     work: (caller: Caller) => Promise<unknown>,
   ): void {
     const check = (): string => this.access.authorizeOperator(request.ref, name)
-    this.gate.whenAllowed(request.id, check, () => this.#operateAs(check(), request, name, argument, work))
-  }
-
-  #operateAs(
-    callerName: string,
-    request: OwnedRequest,
-    name: string,
-    argument: unknown,
-    work: (caller: Caller) => Promise<unknown>,
-  ): void {
-    const { remoteAddress } = this.#connection
-    const caller = { name: callerName, remoteAddress, isForwarded: (request.flags & forwardedFlag) !== 0 }
-    this.#operationsInFlight++
-    const audit = this.#options.operators.isAudited(name) ? this.access.control.audit : undefined
-    auditedOperation(audit, { name, argument, caller }, () => work(caller))
-      .then(
-        (answer) => this.replies.reply(request.id, undefined, () => answer),
-        (error: unknown) => this.replies.fail(request.id, asAlthingError(error)),
-      )
-      .finally(() => {
-        this.#operationsInFlight--
-        this.accessChanged()
-      })
+    this.gate.whenAllowed(request.id, check, () => {
+      const { remoteAddress } = this.#connection
+      const caller = { name: check(), remoteAddress, isForwarded: (request.flags & forwardedFlag) !== 0 }
+      this.#operationsInFlight++
+      const audit = this.#options.operators.isAudited(name) ? this.access.control.audit : undefined
+      auditedOperation(audit, { name, argument, caller }, () => work(caller))
+        .then(
+          (answer) => this.replies.reply(request.id, undefined, () => answer),
+          (error: unknown) => this.replies.fail(request.id, asAlthingError(error)),
+        )
+        .finally(() => {
+          this.#operationsInFlight--
+          this.accessChanged()
+        })
+    })
   }
 
   /** Serves a command, read or feed of a group whose data model has no methods of its own. */

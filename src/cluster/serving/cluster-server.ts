@@ -78,7 +78,7 @@ export class ClusterServer {
   /** Rejects with `unavailable` if the address is in use. */
   async listen(address: string): Promise<string> {
     this.#listener = await this.#options.world.network.listen(address, (connection) =>
-      this.#awaitHandshake(connection),
+      this.accept(connection),
     )
     return this.#listener.address
   }
@@ -89,11 +89,6 @@ export class ClusterServer {
 
   get isDraining(): boolean {
     return this.#isDraining
-  }
-
-  /** Serves an in-process connection. */
-  accept(connection: Connection): void {
-    this.#awaitHandshake(connection)
   }
 
   /** While draining, new clients are told to use another node. */
@@ -123,7 +118,8 @@ export class ClusterServer {
     this.#admission.close()
   }
 
-  #awaitHandshake(connection: Connection): void {
+  /** Takes a new connection, from the listener or from within this process, and waits for its handshake. */
+  accept(connection: Connection): void {
     if (this.#handshakes >= maxHandshakes) {
       const problem = `${maxHandshakes} connections are already waiting to complete their handshake`
       return this.#refuse(connection, new AlthingError('overloaded', problem))
@@ -153,7 +149,7 @@ export class ClusterServer {
           const delayMs =
             connection instanceof DelayedConnection ? 0 : (roundTripMsTo?.(hello.region) ?? 0) / 2
           if (delayMs === 0) this.#admit(connection, hello)
-          else this.#awaitHandshake(new DelayedConnection(world, connection, delayMs, frame))
+          else this.accept(new DelayedConnection(world, connection, delayMs, frame))
         } catch (error) {
           this.#refuse(connection, asAlthingError(error))
         }
@@ -252,7 +248,7 @@ export class ClusterServer {
       routes,
       duties,
       assertServing: this.#options.assertServing,
-      isTooLate: this.#isDraining,
+      isDraining: this.#isDraining,
       protocol: route === routes.own ? this.#options.protocol : undefined,
       region: hello.region,
       operators,

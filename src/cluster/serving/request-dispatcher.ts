@@ -7,7 +7,7 @@ import type { OwnedRequest } from './session-access.ts'
 import type { GroupCopy } from '../store/group-copy.ts'
 import { type StoreHost, storeOf } from '../store/store-host.ts'
 
-type Options = Pick<ClientSessionOptions, 'access' | 'route' | 'isTooLate'>
+type Options = Pick<ClientSessionOptions, 'access' | 'route' | 'isDraining'>
 
 /** Decides when and where a request runs: once it is authorized, and here or at the leader. */
 export class RequestDispatcher {
@@ -21,7 +21,7 @@ export class RequestDispatcher {
 
   /** Rejects a new client's request while the node is draining. Status and admin calls are exempt. */
   assertNotDraining(): void {
-    if (this.#options.isTooLate) throw refusal('unavailable', 'this node is being drained: use another')
+    if (this.#options.isDraining) throw refusal('unavailable', 'this node is being drained: use another')
   }
 
   follow(id: number, check: () => void, start: StartFeed): void {

@@ -68,7 +68,7 @@ export class SessionAccess {
   readonly #ref: PrincipalRef
   readonly #group: string | undefined
   readonly #isRateLimited: boolean
-  #isTrial = false
+  #isDryRun = false
 
   constructor(options: SessionAccessOptions) {
     this.control = options.control
@@ -179,17 +179,17 @@ export class SessionAccess {
     )
   }
 
-  /** Runs a permission check as a trial: a denial is not audited, and its error is returned instead of thrown. */
+  /** Runs a permission check as a dry run: a denial is not audited, and its error is returned instead of thrown. */
   rehearse(check: () => void): unknown {
-    const before = this.#isTrial
-    this.#isTrial = true
+    const before = this.#isDryRun
+    this.#isDryRun = true
     try {
       check()
       return undefined
     } catch (error) {
       return error
     } finally {
-      this.#isTrial = before
+      this.#isDryRun = before
     }
   }
 
@@ -216,7 +216,7 @@ export class SessionAccess {
       return check(this.control.principal(ref))
     } catch (error) {
       const isRefusal = isAlthingError(error, 'permission-denied') || isAlthingError(error, 'unauthenticated')
-      if (isRefusal && !this.#isTrial)
+      if (isRefusal && !this.#isDryRun)
         this.control.audit?.denied({ who: this.control.nameOf(ref), from: this.remoteAddress, what })
       throw error
     }

@@ -79,9 +79,7 @@ export class SessionAdmission {
     if (entry.ticket !== undefined) this.#waiting.add(entry.ticket)
   }
 
-  /**
-   * Now and then, tells the client by how many requests to slow down. A backlog costs the node nothing at the client.
-   */
+  /** Periodically tells the client by how many requests to slow down, so that the backlog waits at the client. */
   #reportBacklog(nowMs: number): void {
     this.#startsInInterval++
     if (nowMs - this.#intervalStartMs < targetMs) return

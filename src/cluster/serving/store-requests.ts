@@ -31,9 +31,7 @@ export class StoreRequests {
   readonly #dispatcher: RequestDispatcher
   readonly #replies: ReplyChannel
   readonly #route: GroupRoute
-  /**
-   * Whether to copy a command's values when decoding. It is learned from the last command, as this node may forward.
-   */
+  /** Whether to copy a command's values when decoding. Learned from the last command, as this node may forward. */
   #valuesAre: ValuesAre = 'copies'
 
   constructor({ access, gate, replies }: ServedSession, route: GroupRoute) {

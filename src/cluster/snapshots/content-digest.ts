@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 
-type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
+export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 
 /** The SHA-256 of a snapshot's content, which does not depend on how it is split into chunks. */
 export class ContentDigest {

@@ -6,18 +6,13 @@ export class MemoryFiles implements Disk {
   readonly #files = new Map<string, MemoryContent>()
 
   async open(path: string, options: { readonly create?: boolean } = {}): Promise<DiskFile> {
-    let content = this.#files.get(path)
-    if (content === undefined) {
-      if (options.create !== true) throw notFound(path)
-      content = { bytes: Buffer.alloc(0), size: 0 }
-      this.#files.set(path, content)
-    }
-    return new MemoryFile(content)
+    if (options.create === true && !this.#files.has(path))
+      this.#files.set(path, { bytes: Buffer.alloc(0), size: 0 })
+    return new MemoryFile(this.#contentOf(path))
   }
 
   async read(path: string): Promise<Uint8Array> {
-    const content = this.#files.get(path)
-    if (content === undefined) throw notFound(path)
+    const content = this.#contentOf(path)
     return Uint8Array.from(content.bytes.subarray(0, content.size))
   }
 
@@ -30,8 +25,7 @@ export class MemoryFiles implements Disk {
   async makeDirectory(): Promise<void> {}
 
   async rename(from: string, to: string): Promise<void> {
-    const content = this.#files.get(from)
-    if (content === undefined) throw notFound(from)
+    const content = this.#contentOf(from)
     this.#files.delete(from)
     this.#files.set(to, content)
   }
@@ -48,6 +42,12 @@ export class MemoryFiles implements Disk {
 
   async lock(): Promise<{ release(): Promise<void> }> {
     return { release: async () => {} }
+  }
+
+  #contentOf(path: string): MemoryContent {
+    const content = this.#files.get(path)
+    if (content === undefined) throw new AlthingError('not-found', `${path} does not exist`)
+    return content
   }
 }
 
@@ -103,8 +103,4 @@ class MemoryFile implements DiskFile {
     }
     this.#content.size = size
   }
-}
-
-function notFound(path: string): AlthingError {
-  return new AlthingError('not-found', `${path} does not exist`)
 }

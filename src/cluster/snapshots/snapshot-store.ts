@@ -3,6 +3,7 @@ import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Disk } from '../../core/contracts/world.ts'
 import type { SnapshotMeta } from '../../protocols/raft/types.ts'
 import { closedError, corruptFile, type FailureLatch } from '../wal/failure-latch.ts'
+import type { Chunks } from './content-digest.ts'
 import { blockBytesDefault } from './format.ts'
 import { SnapshotFileReader, type SnapshotReader } from './reader.ts'
 import { SnapshotFileReceiver, type SnapshotReceiver } from './receiver.ts'
@@ -74,13 +75,13 @@ export class SnapshotStore {
   }
 
   /** Writes a snapshot durably. Rejects with `no-space`, and changes nothing, if the disk is full. */
-  save(meta: SnapshotMeta, chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
+  save(meta: SnapshotMeta, chunks: Chunks): Promise<void> {
     const saving = this.#save(meta, chunks).finally(() => this.#saving.delete(saving))
     this.#saving.add(saving)
     return saving
   }
 
-  async #save(meta: SnapshotMeta, chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
+  async #save(meta: SnapshotMeta, chunks: Chunks): Promise<void> {
     const path = this.#temporaryPath('save')
     try {
       await this.#write(path, meta, chunks)
@@ -91,11 +92,7 @@ export class SnapshotStore {
     }
   }
 
-  async #write(
-    path: string,
-    meta: SnapshotMeta,
-    chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-  ): Promise<void> {
+  async #write(path: string, meta: SnapshotMeta, chunks: Chunks): Promise<void> {
     const latch = this.#latch
     const file = await latch.guardNew(() => this.#disk.open(path, { create: true }))
     try {
@@ -187,17 +184,16 @@ export class SnapshotStore {
     return `${this.#directory}/snapshot-${kind}-${this.#temporaries}.tmp`
   }
 
-  async #guard(work: () => Promise<void>): Promise<void> {
-    this.#latch.check()
-    try {
-      await work()
-    } catch (error) {
-      throw isAlthingError(error, 'no-space') ? error : this.#latch.fail(error)
-    }
-  }
-
+  /** Runs `work` after all earlier steps. Any error but a full disk marks the whole storage as failed. */
   #inOrder(work: () => Promise<void>): Promise<void> {
-    return this.#steps.run(() => this.#guard(work))
+    return this.#steps.run(async () => {
+      this.#latch.check()
+      try {
+        await work()
+      } catch (error) {
+        throw isAlthingError(error, 'no-space') ? error : this.#latch.fail(error)
+      }
+    })
   }
 }
 

@@ -8,9 +8,7 @@ export const minCacheBytes = 1024
 export const cacheShares = {
   /** Recent changes are flushed once they reach this size. */
   flush: 1 / 4,
-  /**
-   * During a checkpoint and its flush, writers wait once their changes pass a limit, which rises from first to last.
-   */
+  /** During a checkpoint and its flush, writers wait once their changes pass a limit rising from first to last. */
   changedFirst: 1 / 8,
   changedLast: 3 / 8,
   /** Below this second rising limit, the checkpoint and the flush pause now and then, to leave time for writers. */
@@ -36,6 +34,5 @@ export const cacheShares = {
 
 /** Throws `invalid-argument` if the cache size is too small or not a whole number. */
 export function checkCacheBytes(bytes: number): number {
-  wholeNumber('cacheBytes', bytes, minCacheBytes, Number.MAX_SAFE_INTEGER)
-  return bytes
+  return wholeNumber('cacheBytes', bytes, minCacheBytes)
 }

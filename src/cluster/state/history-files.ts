@@ -21,11 +21,15 @@ import { corruptFile } from '../wal/failure-latch.ts'
 import { cacheShares } from './cache-shares.ts'
 import { removeEngineFolder } from './engine-folders.ts'
 
-interface HistoryFilesOptions {
+/** Where a store's engines are, for both its keys and its history. */
+export interface EngineOptions {
   readonly disk: Disk
   readonly directory: string
+  /** The number in the names of the engines' folders within `directory`. */
   readonly number: number
+  /** The size of the store's whole cache. */
   readonly cacheBytes: number
+  /** Called when a read finds damage. The read throws the same error. */
   damaged(error: AlthingError): void
 }
 
@@ -42,7 +46,7 @@ export interface PageIds {
 /** Stores and reads the pages of a store's older history. It opens its engine only with the first page. */
 export class HistoryFiles {
   ids: PageIds = { firstId: 0, nextId: 0 }
-  readonly #options: HistoryFilesOptions
+  readonly #options: EngineOptions
   readonly #folder: string
   readonly #steps = new InOrder()
   #engine: StorageEngine | undefined
@@ -50,7 +54,7 @@ export class HistoryFiles {
   #lastRead: { readonly id: number; readonly events: readonly WatchEvent[] } | undefined
   #isClosed = false
 
-  constructor(options: HistoryFilesOptions) {
+  constructor(options: EngineOptions) {
     this.#options = options
     this.#folder = `${options.directory}/keys-${options.number}-history`
   }
@@ -131,7 +135,7 @@ export class HistoryFiles {
         this.#engine ??= await this.#openEngine()
         return await work(this.#engine)
       } catch (error) {
-        throw isAlthingError(error, 'corrupt') ? this.#damage(error) : error
+        throw isAlthingError(error, 'corrupt') ? damage(this.#options, error) : error
       }
     })
   }
@@ -168,15 +172,20 @@ export class HistoryFiles {
       this.#lastRead = { id, events }
       return events
     } catch (cause) {
-      const error = isAlthingError(cause, 'disk-failed') ? cause : this.#damage(cause)
-      this.#options.damaged(error)
-      throw new UnreadableKeys(error.code, error.message, { details: error.details })
+      throw reportUnreadable(this.#options, cause)
     }
   }
+}
 
-  #damage(cause: unknown): AlthingError {
-    return corruptFile(this.#folder.replace(/history$/, '*'), undefined, errorText(cause))
-  }
+export function damage({ directory, number }: EngineOptions, cause: unknown): AlthingError {
+  return corruptFile(`${directory}/keys-${number}-*`, undefined, errorText(cause))
+}
+
+/** Reports a failed read to `options.damaged`, and returns the error for the reader. */
+export function reportUnreadable(options: EngineOptions, cause: unknown): AlthingError {
+  const error = isAlthingError(cause, 'disk-failed') ? cause : damage(options, cause)
+  options.damaged(error)
+  return new UnreadableKeys(error.code, error.message, { details: error.details })
 }
 
 export function noLongerOnDisk(): AlthingError {

@@ -34,9 +34,7 @@ export class KeyDirectory {
   readonly flushes: number
   readonly segments: Segments
   readonly sections: SectionHandle[] = []
-  /**
-   * For each section, the rows changed since it was written, oldest first. So an update need not rewrite the section.
-   */
+  /** For each section, the rows changed since it was written, oldest first. They save rewriting the section. */
   readonly patches: Buffer[] = []
   readonly ranks: number[] = [0]
   /** True right after a conversion, when records of the first format may be left in the engines. */

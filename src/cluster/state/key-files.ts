@@ -1,7 +1,6 @@
 import { assert } from '../../core/base/assert.ts'
-import { errorText } from '../../core/base/error-text.ts'
-import { type AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
-import type { Disk, EngineRecord, StorageEngine } from '../../core/contracts/world.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { EngineRecord, StorageEngine } from '../../core/contracts/world.ts'
 import {
   type Changes,
   noChanges,
@@ -9,27 +8,25 @@ import {
   UnreadableKeys,
 } from '../../core/model/layered-versions.ts'
 import { versionBytes } from '../../core/model/store-size.ts'
-import { closedError, corruptFile } from '../wal/failure-latch.ts'
+import { closedError } from '../wal/failure-latch.ts'
 import { cacheShares } from './cache-shares.ts'
 import { engineFolders } from './engine-folders.ts'
 import { dropFirstFormat, type FirstFormat, readFirstFormat } from './migrations/first-key-format.ts'
-import { noLongerOnDisk, HistoryFiles } from './history-files.ts'
+import {
+  damage,
+  type EngineOptions,
+  HistoryFiles,
+  noLongerOnDisk,
+  reportUnreadable,
+} from './history-files.ts'
 import { KeyDirectory, SectionCache } from './key-directory.ts'
 import { KeyFlush } from './key-flush.ts'
 import { type DeadSegment, recordName, segmentPrefix } from './key-segments.ts'
 import { StoredVersions } from './stored-versions.ts'
 
-export interface KeyFilesOptions {
-  readonly disk: Disk
-  readonly directory: string
-  /** The number in the names of the engines' folders within `directory`. */
-  readonly number: number
-  /** The size of the store's whole cache. */
-  readonly cacheBytes: number
+export interface KeyFilesOptions extends EngineOptions {
   /** Reports how many keys are done while files of the first format are converted. */
   converting?(keys: number): void
-  /** Called when a read finds damage. The read throws the same error. */
-  damaged(error: AlthingError): void
 }
 
 /** Reports a flush's progress from 0 to 1. The flush pauses until the returned promise resolves. */
@@ -231,26 +228,12 @@ export class KeyFiles {
   }
 
   #storedAt(directory: KeyDirectory): StoredVersions {
-    const { cacheBytes, damaged } = this.#options
-    const unreadable = (cause: unknown): AlthingError => {
-      if (this.isClosed) return noLongerOnDisk()
-      const error = isAlthingError(cause, 'disk-failed') ? cause : damage(this.#options, cause)
-      damaged(error)
-      return new UnreadableKeys(error.code, error.message, { details: error.details })
-    }
     return new StoredVersions({
       values: this.#values.view(directory.flushes),
       directory,
       sections: this.#sections,
-      cacheBytes: cacheShares.reads * cacheBytes,
-      unreadable,
+      cacheBytes: cacheShares.reads * this.#options.cacheBytes,
+      unreadable: (cause) => (this.isClosed ? noLongerOnDisk() : reportUnreadable(this.#options, cause)),
     })
   }
-}
-
-function damage(
-  { directory, number }: Pick<KeyFilesOptions, 'directory' | 'number'>,
-  cause: unknown,
-): AlthingError {
-  return corruptFile(`${directory}/keys-${number}-*`, undefined, errorText(cause))
 }

@@ -57,10 +57,7 @@ export class KeyList {
     return Math.max(0, this.#firstFrom(key, 1) - 1)
   }
 
-  /**
-   * Finds the first key that is at least `key` (0) or above it (1). It skips the prefix that both bounds share with
-   * it.
-   */
+  /** Finds the first key that is at least `key` (0) or above it (1). Skips the prefix that both bounds share. */
   #firstFrom(key: ByteString, minDifference: 0 | 1): number {
     const { record } = this
     let low = 0

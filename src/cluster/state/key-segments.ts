@@ -146,9 +146,7 @@ export class Segments {
     this.#segmentAt(address).liveBytes -= bytesOf(address)
   }
 
-  /**
-   * Picks the emptiest segments for garbage collection, as a 1 at each one's slot. `undefined` if little is garbage.
-   */
+  /** Marks the slots of the emptiest segments with a 1, to be collected. `undefined` if there is little garbage. */
   chooseVictims(): Uint8Array | undefined {
     let live = 0
     for (const { liveBytes } of this.#bySlot.values()) live += liveBytes

@@ -161,11 +161,7 @@ async function runToCompletion<T>(
   { world, isWanted }: LoadOptions,
   work: Generator<void, T, undefined>,
 ): Promise<T> {
-  let result: { readonly value: T } | undefined
-  const steps = (function* () {
-    result = { value: yield* work }
-  })()
-  await runInSlices(world, steps, isWanted)
+  const result = await runInSlices(world, work, isWanted)
   if (result === undefined) throw closedError()
   return result.value
 }

@@ -144,9 +144,8 @@ export class SectionRewrite {
   #writePage(count: number): void {
     const keys = this.#keys.splice(0, count)
     const rows = Buffer.allocUnsafe(count * addressBytes)
-    let sectionIndex = 0
-    for (const row of this.#rows.splice(0, count))
-      sectionIndex = rows.writeUIntLE(row, sectionIndex, addressBytes)
+    let offset = 0
+    for (const row of this.#rows.splice(0, count)) offset = rows.writeUIntLE(row, offset, addressBytes)
     const address = this.#options.directory.segments.append(KeyList.of(keys).record)
     this.#pages.push({ firstKey: keys[0] as ByteString, address, rows })
   }

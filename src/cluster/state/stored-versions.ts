@@ -49,10 +49,7 @@ export class StoredVersions implements FixedVersions {
   readonly size: number
   /** The main cache. It is keyed by hash, since newer versions of V8 intern each string that a map is asked for. */
   readonly #versions: RecentCache<number, KeyValue>
-  /**
-   * The cache for a key's first read. Most are read only once, and would burden the garbage collector in the main
-   * one.
-   */
+  /** The cache for a key's first read. Most are read only once, and in the main cache would burden the collector. */
   readonly #firstReads: RecentCache<number, KeyValue>
   #readBefore = new ChangedKeys()
   #firstReadCount = 0

@@ -5,7 +5,7 @@ import type { GroupBeginning, RestoredCopy } from './group-beginning.ts'
 import { GroupFolders } from './group-folders.ts'
 import { checkGroupId, type GroupId } from '../replication/group-id.ts'
 import { GroupStorage } from './group-storage.ts'
-import { checkNewGroup, newCopy, noSuchGroup } from './new-group.ts'
+import { checkNewGroup, newReplicaState, noSuchGroup } from './new-group.ts'
 import type { DiskSpace, NodeStorage, OpenedGroup } from './node-storage.ts'
 import type { SnapshotStore } from '../snapshots/snapshot-store.ts'
 import type { DiskStorageOptions } from './storage.ts'
@@ -29,7 +29,6 @@ interface Lock {
 /** The contents of a data folder after recovery. */
 interface RecoveredFolder {
   readonly recovered: RecoveredLog
-  readonly snapshots: ReadonlyMap<GroupId, SnapshotMeta>
   /** The groups whose log does not reach their snapshot, and must restart after it. */
   readonly restartingGroups: readonly GroupId[]
 }
@@ -62,23 +61,22 @@ async function openLocked(
   const latch = new FailureLatch(directory)
   const folders = new GroupFolders(disk, directory, latch, options)
   const snapshots = await folders.load()
-  const kept = await readIdentity(disk, directory)
-  const identity = decideIdentity(directory, kept, options.identity)
+  const storedIdentity = await readIdentity(disk, directory)
+  const identity = decideIdentity(directory, storedIdentity, options.identity)
   const dependencies: WalDependencies = { disk, directory, identity, latch }
-  if (kept === undefined) {
+  if (storedIdentity === undefined) {
     await checkEmpty(world, directory, identity, snapshots)
     await WriteAheadLog.create(dependencies, options)
     await writeIdentity(disk, directory, identity)
   }
-  const found = await recover(world, directory, identity, snapshots)
-  const { recovered } = found
+  const { recovered, restartingGroups } = await recover(world, directory, identity, snapshots)
   const space = new SpaceWatch(disk, directory, options.spaceLowBytes)
   await space.measure()
   const log = await WriteAheadLog.open(dependencies, options, space, recovered)
   await folders.tidy(recovered.image)
   const node = new DiskNodeStorage({
     identity,
-    created: kept === undefined,
+    created: storedIdentity === undefined,
     log,
     folders,
     latch,
@@ -87,9 +85,9 @@ async function openLocked(
   })
   for (const [id, image] of recovered.image.groups) {
     const snapshot = snapshots.get(id)
-    const kept = recovered.image.retired.get(id)
-    const opened = await node.openGroup(id, restoredState(image, snapshot, kept))
-    if (snapshot !== undefined && found.restartingGroups.includes(id))
+    const retired = recovered.image.retired.get(id)
+    const opened = await node.openGroup(id, restoredState(image, snapshot, retired))
+    if (snapshot !== undefined && restartingGroups.includes(id))
       await opened.storage.resetTo(snapshot, image.log.hardState)
   }
   return node
@@ -114,7 +112,7 @@ async function recover(
   const restartingGroups = [...groups.keys()].filter((id) =>
     joinSnapshot(directory, recovered, id, snapshots.get(id)),
   )
-  return { recovered, snapshots, restartingGroups }
+  return { recovered, restartingGroups }
 }
 
 export interface DiskNodeParts {
@@ -161,31 +159,28 @@ export class DiskNodeStorage implements NodeStorage {
 
   async createGroup(id: GroupId, initial: GroupBeginning): Promise<OpenedGroup> {
     checkGroupId(id)
-    this.#assertOpen()
+    this.#checkMayChange(id)
     const { log, folders, latch } = this.#parts
-    this.#checkUnchanging(id)
     checkNewGroup(id, this.groups, log.retired, log.wasRemoved(id))
     return this.#change(id, async () => {
       await latch.guard(() => folders.make(id))
-      const restored = newCopy(initial, log.retired.get(id))
+      const restored = newReplicaState(initial, log.retired.get(id))
       await log.create(id, restored.initialConfiguration)
       return this.openGroup(id, restored)
     })
   }
 
   async retireGroup(id: GroupId, last: LogPosition): Promise<void> {
-    this.#assertOpen()
-    this.#checkUnchanging(id)
+    this.#checkMayChange(id)
     const { log } = this.#parts
-    await this.#deleteGroup(this.#openedGroup(id), id, () => log.retire(id, last))
+    await this.#deleteGroup(id, () => log.retire(id, last))
   }
 
   async removeGroup(id: GroupId): Promise<void> {
-    this.#assertOpen()
-    this.#checkUnchanging(id)
+    this.#checkMayChange(id)
     const { log } = this.#parts
     if (!this.groups.has(id) && log.retired.has(id)) await this.#change(id, () => log.remove(id))
-    else await this.#deleteGroup(this.#openedGroup(id), id, () => log.remove(id))
+    else await this.#deleteGroup(id, () => log.remove(id))
   }
 
   /** Opens the storage of a group that the log already has, and adds it to `groups`. */
@@ -211,14 +206,10 @@ export class DiskNodeStorage implements NodeStorage {
     await this.#parts.lock.release()
   }
 
-  #openedGroup(id: GroupId): OpenedGroup {
-    const opened = this.groups.get(id)
-    if (opened === undefined) throw noSuchGroup(id)
-    return opened
-  }
-
   /** Logs the group's end before deleting its files. A restart needs them until then, and removes them afterwards. */
-  #deleteGroup({ storage }: OpenedGroup, id: GroupId, record: () => Promise<void>): Promise<void> {
+  #deleteGroup(id: GroupId, record: () => Promise<void>): Promise<void> {
+    const storage = this.groups.get(id)?.storage
+    if (storage === undefined) throw noSuchGroup(id)
     const { folders, latch } = this.#parts
     this.groups.delete(id)
     return this.#change(id, async () => {
@@ -237,14 +228,12 @@ export class DiskNodeStorage implements NodeStorage {
     }
   }
 
-  #checkUnchanging(id: GroupId): void {
-    if (!this.#changing.has(id)) return
-    throw refusal('conflict', `the replica of group ${id} on this node is still being created or removed`)
-  }
-
-  #assertOpen(): void {
+  /** Throws if the storage is closed or has failed, or if the group is already being changed. */
+  #checkMayChange(id: GroupId): void {
     if (this.#closing !== undefined) throw closedError()
     this.#parts.latch.check()
+    if (!this.#changing.has(id)) return
+    throw refusal('conflict', `the replica of group ${id} on this node is still being created or removed`)
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Entry, HardState, SnapshotMeta } from '../../protocols/raft/types.ts'
 import type { GroupId } from '../replication/group-id.ts'
+import type { Chunks } from '../snapshots/content-digest.ts'
 import type { SnapshotReader } from '../snapshots/reader.ts'
 import type { SnapshotReceiver } from '../snapshots/receiver.ts'
 import type { SnapshotStore } from '../snapshots/snapshot-store.ts'
@@ -35,10 +36,7 @@ export class GroupStorage implements RaftStorage {
     await this.#options.log.compact(this.#options.group, index)
   }
 
-  async saveSnapshot(
-    meta: SnapshotMeta,
-    chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-  ): Promise<void> {
+  async saveSnapshot(meta: SnapshotMeta, chunks: Chunks): Promise<void> {
     this.#assertOpen()
     await this.#options.snapshots.save(meta, chunks)
   }

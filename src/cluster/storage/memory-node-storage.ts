@@ -3,7 +3,7 @@ import type { GroupBeginning } from './group-beginning.ts'
 import { checkGroupId, type GroupId } from '../replication/group-id.ts'
 import { closedError } from '../wal/failure-latch.ts'
 import { MemoryStorage } from './memory-storage.ts'
-import { checkNewGroup, newCopy, noSuchGroup } from './new-group.ts'
+import { checkNewGroup, newReplicaState, noSuchGroup } from './new-group.ts'
 import type { DiskSpace, NodeStorage, OpenedGroup } from './node-storage.ts'
 import { checkIdentity, type StorageIdentity } from '../wal/identity.ts'
 import { RemovedGroups } from '../wal/removed-groups.ts'
@@ -32,7 +32,7 @@ export class MemoryNodeStorage implements NodeStorage {
     checkGroupId(id)
     if (this.#isClosed) throw closedError()
     checkNewGroup(id, this.groups, this.#retired, this.#removed.has(id))
-    const restored = newCopy(initial, this.#retired.get(id))
+    const restored = newReplicaState(initial, this.#retired.get(id))
     const storage = new MemoryStorage(restored.hardState)
     const opened = { storage, restored, files: storage.files }
     this.groups.set(id, opened)

@@ -1,4 +1,5 @@
 import type { Entry, HardState, SnapshotMeta } from '../../protocols/raft/types.ts'
+import type { Chunks } from '../snapshots/content-digest.ts'
 import { MemoryFiles } from '../snapshots/memory-files.ts'
 import type { SnapshotReader } from '../snapshots/reader.ts'
 import type { SnapshotReceiver } from '../snapshots/receiver.ts'
@@ -32,10 +33,7 @@ export class MemoryStorage implements RaftStorage {
     this.#assertOpen()
   }
 
-  async saveSnapshot(
-    meta: SnapshotMeta,
-    chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-  ): Promise<void> {
+  async saveSnapshot(meta: SnapshotMeta, chunks: Chunks): Promise<void> {
     this.#assertOpen()
     await this.#snapshots.save(meta, chunks)
   }

@@ -28,7 +28,7 @@ export function checkNewGroup(
 }
 
 /** A new replica's initial state: empty, except for the vote and last log position of an earlier replica here. */
-export function newCopy(
+export function newReplicaState(
   initialConfiguration: GroupBeginning,
   retired: RetiredGroup | undefined,
 ): RestoredCopy {

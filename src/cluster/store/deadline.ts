@@ -91,8 +91,7 @@ export function withDeadline<T>(
         resolve(value)
       },
       reject: (error) => {
-        // A refusal by the store is an answer too. An abort, a timeout or a closed client says nothing about its
-        // health.
+        // A refusal is an answer too. An abort, a timeout or a closed client says nothing about the store's health.
         if (!isAbandoned && !isUnanswered(error) && !isAlthingError(error, 'closed'))
           health?.answered(isWrite)
         finish()

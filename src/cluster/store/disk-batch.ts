@@ -42,10 +42,7 @@ function spansOf({ sink, group }: WatcherState): KeySpan[] {
   return (sink.needs ?? [group.range]).map(spanOf)
 }
 
-/**
- * Yields after each `stepBytes` of items. A sink that takes parts gets each step; any other gets one batch at the
- * end.
- */
+/** Yields after each `stepBytes` of items. A sink that takes parts gets each step; any other gets one final batch. */
 function* inSteps<Item>(
   { sink }: WatcherState,
   items: Iterable<Item>,

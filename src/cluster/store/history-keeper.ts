@@ -64,9 +64,9 @@ export class HistoryKeeper {
 
   /** The timer runs only while there is history, so that an idle store has none. */
   #arm(): void {
-    const { lookEveryMs } = this.#policy
-    if (this.#timer !== undefined || lookEveryMs === 0) return
-    this.#timer = forUpkeep(this.#options.world).timers.after(lookEveryMs, () => {
+    const { checkEveryMs } = this.#policy
+    if (this.#timer !== undefined || checkEveryMs === 0) return
+    this.#timer = forUpkeep(this.#options.world).timers.after(checkEveryMs, () => {
       this.#timer = undefined
       this.check()
     })

@@ -17,7 +17,7 @@ describe('history policy', () => {
 
   test('by age: compacts to the newest revision that was noted so long ago, and keeps what is younger', () => {
     const policy = new HistoryPolicy({ keepRevisions: 0, keepMs: 3_200 })
-    expect(policy.lookEveryMs).toBe(100)
+    expect(policy.checkEveryMs).toBe(100)
     for (let nowMs = 0; nowMs <= 3_000; nowMs += 50) policy.note(1 + nowMs / 50, nowMs)
     expect(policy.due(state(61, 60), 3_299)).toBeUndefined()
     expect(policy.due(state(61, 60), 3_300)).toBe(3)

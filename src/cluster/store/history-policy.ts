@@ -45,10 +45,7 @@ const samplesKept = 32
 const historyShareWhenNearlyFull = 0.1
 /** A store that cannot use the disk keeps this much history, or as much as its keys take if that is more. */
 const maxMemoryBytes = 192 * 1024 * 1024
-/**
- * A bulk transaction is one revision with many writes. This many count as a revision, or a queue would fill the
- * quota.
- */
+/** This many writes of bulk transactions count as one revision. Otherwise a queue's history would fill the quota. */
 const bulkWritesPerRevision = 8
 
 /**
@@ -71,7 +68,7 @@ export class HistoryPolicy {
   }
 
   /** How often to check the history's age, or 0 if age is not limited. */
-  get lookEveryMs(): number {
+  get checkEveryMs(): number {
     return Math.ceil(this.#bounds.keepMs / samplesKept)
   }
 
@@ -80,11 +77,11 @@ export class HistoryPolicy {
     this.#samples = []
   }
 
-  /** Samples the current revision. Call it on each change, and every {@link lookEveryMs}. */
+  /** Samples the current revision. Call it on each change, and every {@link checkEveryMs}. */
   note(revision: number, nowMs: number): void {
     if (this.#bounds.keepMs === 0) return
     const last = this.#samples.at(-1)
-    if (last !== undefined && nowMs - last.atMs < this.lookEveryMs) return
+    if (last !== undefined && nowMs - last.atMs < this.checkEveryMs) return
     this.#samples.push({ atMs: nowMs, revision })
   }
 

@@ -193,13 +193,8 @@ export class StoreHost implements GroupCopy {
   /** Recomputes the state hash in the background, and resolves with whether it matches the incremental one. */
   async verifyStateHash(): Promise<boolean> {
     const expected = this.model.stateHash()
-    const recomputed = this.model.recomputeStateHash()
-    let actual: StateHash | undefined
-    const steps = (function* () {
-      actual = yield* recomputed
-    })()
     // The first step freezes the state synchronously, so no command can come between it and `expected`.
-    await runInSlices(this.#world, steps, () => true)
+    const actual = (await runInSlices(this.#world, this.model.recomputeStateHash(), () => true))?.value
     return actual?.hash === expected.hash && actual.sessionsHash === expected.sessionsHash
   }
 
@@ -474,14 +469,11 @@ export class StoreHost implements GroupCopy {
     }
   }
 
-  /**
-   * Applies an entry, and notifies leases, watchers and listeners. `hint` is its command, if that is already decoded.
-   */
+  /** Applies an entry, and notifies leases, watchers and listeners. `hint` is its command, if already decoded. */
   #apply(entry: CommittedCommand, hint: StoreCommand | undefined): StoreReply {
     const command = hint ?? this.#decode(entry)
     if (isAlthingError(command)) return { ok: false, error: command.toJSON() }
-    // A checkpoint compares the replicas' hashes. This one's is not known until a large delete's keys are read, so
-    // skip it.
+    // A checkpoint compares the replicas' hashes. Skip it while a large delete's unread keys leave this one unknown.
     if (command.type === 'checkpoint' && !this.model.sums.isSettled)
       return { ok: true, type: 'checkpoint', revision: this.model.revision, hash: '', sessionsHash: '' }
     const { reply, change } = this.model.applyWithChange(command)

@@ -163,16 +163,7 @@ export class WatchHub {
   replaced(): void {
     const next = this.#publishedRevision + 1
     this.#publishedRevision = this.#reader.revision
-    for (const group of [...this.#groups]) {
-      const undelivered = group.undeliveredFrom(next)
-      group.pendingFrom = 0
-      group.round = undefined
-      for (const watcher of group.watchers) {
-        if (watcher.isSynced) watcher.nextRevision = Math.max(watcher.nextRevision, undelivered)
-        watcher.isSynced = false
-        this.#catchUp(watcher)
-      }
-    }
+    for (const group of [...this.#groups]) this.#catchUpSeparately(group, group.undeliveredFrom(next))
   }
 
   close(): void {
@@ -246,7 +237,7 @@ export class WatchHub {
     return (versions.get(range.key)?.modRevision ?? from) < from ? undefined : span
   }
 
-  /** Makes each watcher catch up separately, because the pending events are compacted or on disk. */
+  /** Makes each synced watcher catch up on its own, because the pending events are compacted, on disk or replaced. */
   #catchUpSeparately(group: WatchGroup, from: number): void {
     group.pendingFrom = 0
     group.round = undefined

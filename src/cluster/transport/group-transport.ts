@@ -17,8 +17,6 @@ export interface GroupTransport {
    * other groups' messages in the same event loop turn.
    */
   send(message: Message, canWait?: boolean): void
-  /** Whether the outgoing connection to `peer` is open. */
-  isConnected(peer: NodeId): boolean
   /** Stops receiving messages for this group. Idempotent. */
   close(): void
 }

@@ -67,7 +67,6 @@ export class PeerTransport {
       send: (message, canWait = false) => {
         if (!group.isClosed) this.#send({ group: id, message }, canWait)
       },
-      isConnected: (peer) => this.isConnected(peer),
       close: () => {
         if (group.isClosed) return
         group.isClosed = true

@@ -41,7 +41,9 @@ export async function readIdentity(disk: Disk, directory: string): Promise<Stora
 
 /** Resolves once the file is durable. */
 export function writeIdentity(disk: Disk, directory: string, identity: StorageIdentity): Promise<void> {
-  return replaceFile(disk, `${directory}/${fileName}`, encode(identity))
+  const { clusterId, nodeId, storageId } = identity
+  const bytes = encodeCheckedJson(formatVersion, { clusterId, nodeId, storageId })
+  return replaceFile(disk, `${directory}/${fileName}`, bytes)
 }
 
 /** Throws `conflict` unless the folder belongs to the wanted cluster and node. The storage id is ignored. */
@@ -53,8 +55,4 @@ export function matchIdentity(directory: string, actual: StorageIdentity, wanted
       `cluster "${wanted.clusterId}". Give this node a folder of its own`,
     { ...actual },
   )
-}
-
-function encode({ clusterId, nodeId, storageId }: StorageIdentity): Uint8Array {
-  return encodeCheckedJson(formatVersion, { clusterId, nodeId, storageId })
 }

@@ -39,10 +39,6 @@ export class LogImage {
     return entries.map((entry) => ({ ...entry, data: Buffer.from(entry.data) }))
   }
 
-  get nextIndex(): number {
-    return this.#nextIndex
-  }
-
   /** The next index as the writer computes it, without knowing what a reset dropped. See `GroupState.nextIndex`. */
   get maxNextIndex(): number {
     return this.#maxNextIndex

@@ -44,9 +44,9 @@ test('a group that is retired and made again goes on with the term and vote that
   expect(image.groups.has(1)).toBe(false)
   expect(image.apply({ type: 'created', group: 1, initialConfiguration: { voters: [] } })).toBeUndefined()
   const { log } = image.groups.get(1) as {
-    log: { hardState: object; entries: readonly unknown[]; nextIndex: number }
+    log: { hardState: object; entries: readonly unknown[]; firstIndex: number }
   }
-  expect([log.hardState, log.entries, log.nextIndex]).toEqual([{ term: 9, vote: 3 }, [], 1])
+  expect([log.hardState, log.entries, log.firstIndex]).toEqual([{ term: 9, vote: 3 }, [], 1])
   const kept: RetiredGroup = { hardState: { term: 9, vote: 3 }, last: { index: 1, term: 1 } }
   expect(image.retired.get(1)).toEqual(kept)
 })

@@ -174,20 +174,15 @@ function replaySegment(
 ): ScannedSegment {
   const summary: SegmentSummary = { sequence: header.sequence, indexMax: new Map() }
   const summaries = [...earlier, summary]
-  const isFirst = earlier.length === 0
   const end = scanRecords(bytes, recordsOffset, header.previousCrc, ({ offset, payload }) => {
     const items = inFile(path, offset, () => readItems(payload))
-    const problem =
-      offset === recordsOffset ? readStart(items, image, isFirst) : replayRecord(items, image, summaries)
+    // A segment's first record restates the state so far. It was durable before the file got its name.
+    const replayStart = () => (earlier.length === 0 ? image.begin(items) : image.compare(items))
+    const problem = offset === recordsOffset ? replayStart() : replayRecord(items, image, summaries)
     if (problem !== undefined) throw corruptFile(path, offset, problem)
   })
   if (end.kind === 'corrupt') throw corruptFile(path, end.offset, end.reason)
   return { header, end, summary }
-}
-
-/** Reads a segment's first record, which was durable before the file got its name. */
-function readStart(items: readonly Item[], image: NodeImage, isFirst: boolean): string | undefined {
-  return isFirst ? image.begin(items) : image.compare(items)
 }
 
 /** Applies a record's items. Returns a description of any problem. */

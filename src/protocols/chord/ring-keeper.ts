@@ -252,9 +252,7 @@ export class RingKeeper {
     this.#searcher.lookup(next.start, onFound, () => {})
   }
 
-  /**
-   * With no successor left, retries those that timed out. If that keeps failing, reports that this node is isolated.
-   */
+  /** With no successor left, retries those that timed out. If that keeps failing, reports the node as isolated. */
   #recoverFromIsolation(): void {
     if (!this.#table.hasLost || this.#table.recall()) return
     this.#table.predecessor = undefined

@@ -62,7 +62,7 @@ export class VectorClock {
 
   /** Returns the count of each node that has not departed, sorted by name. */
   entries(): ReadonlyMap<string, number> {
-    return new Map(inOrder(this.#counts))
+    return new Map([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1)))
   }
 
   /** Returns a clock with one more event of `node`. Only that node should call it, once per event or send. */
@@ -158,10 +158,6 @@ export class VectorClock {
 function exceeds(a: Counts, b: Counts, absent: number): boolean {
   if (absent > 0) return [...b].some(([node, count]) => (a.get(node) ?? absent) > count)
   return [...a].some(([node, count]) => count > (b.get(node) ?? absent))
-}
-
-function inOrder(counts: Counts): [string, number][] {
-  return [...counts].sort(([a], [b]) => (a < b ? -1 : 1))
 }
 
 const clockFormat = form.record({

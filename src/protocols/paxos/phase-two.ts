@@ -1,6 +1,6 @@
 import { bytesOfEntries } from '../raft/log.ts'
 import { isJoint } from '../raft/configuration.ts'
-import { Peers, startSnapshot } from '../raft/peers.ts'
+import { Peers, reportLostData, startSnapshot } from '../raft/peers.ts'
 import type { Progress } from '../raft/progress.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { Member } from './member.ts'
@@ -95,12 +95,9 @@ export class PhaseTwo {
     this.#recordAnswer(peer, answer)
     this.holds(peer, answer.held)
     if (answer.missing === 0) return
-    if (answer.missing <= peer.matchIndex && answer.round > peer.matchedRound && !peer.hasLostData) {
-      peer.hasLostData = true
-      this.#member.emit({ type: 'peerLostData', peer: peer.id, matchIndex: peer.matchIndex })
-    }
-    const isStale = answer.missing <= peer.matchIndex
-    if (!isStale && peer.isCurrentRefusal(answer.first - 1)) peer.becomeProbe(answer.missing)
+    const wasHeld = answer.missing <= peer.matchIndex
+    if (wasHeld && answer.round > peer.matchedRound) reportLostData(this.#member, peer)
+    if (!wasHeld && peer.isCurrentRefusal(answer.first - 1)) peer.becomeProbe(answer.missing)
   }
 
   /** Records that the peer holds all slots up to `index`, which may lie beyond this ballot's stop sign. */

@@ -123,9 +123,7 @@ export class ViewChange {
     return claim.view < beforeView && keys.areVotes(votes, roster.quorum, statements.prepare(claim))
   }
 
-  /**
-   * Whether a quorum has signed view-changes for the view, and `selected` is a certificate as high as all of theirs.
-   */
+  /** Whether a quorum has signed view-changes for the view, and `selected` is a certificate as high as any of them. */
   #isJustified({ view, changes, selected }: NewView): boolean {
     const { keys, roster } = this.#replica
     return (

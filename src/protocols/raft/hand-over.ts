@@ -12,10 +12,7 @@ export interface Succession {
   tell(heir: NodeId): void
 }
 
-/**
- * Leadership transfer (Raft thesis, section 3.10): the leader picks a successor (`heir`), and tells it once it is
- * ready.
- */
+/** Leadership transfer (Raft thesis, section 3.10): picks a successor, the `heir`, and tells it once it is ready. */
 export class HandOver {
   readonly #core: MemberCore
   readonly #peers: Peers

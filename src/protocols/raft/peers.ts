@@ -114,3 +114,10 @@ export function startSnapshot(leader: Pick<Core, 'nowMs' | 'options' | 'emit'>, 
   peer.becomeSnapshot()
   leader.emit({ type: 'sendSnapshot', to: peer.id })
 }
+
+/** Reports, once, that a peer has lost entries it had acknowledged. It can only rejoin under a new ID. */
+export function reportLostData(leader: Pick<Core, 'emit'>, peer: Progress): void {
+  if (peer.hasLostData) return
+  peer.hasLostData = true
+  leader.emit({ type: 'peerLostData', peer: peer.id, matchIndex: peer.matchIndex })
+}

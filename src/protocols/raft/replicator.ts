@@ -1,4 +1,4 @@
-import { startSnapshot } from './peers.ts'
+import { reportLostData, startSnapshot } from './peers.ts'
 import { assert } from '../../core/base/assert.ts'
 import type { Core } from './core.ts'
 import { bytesOfEntries } from './log.ts'
@@ -81,17 +81,11 @@ export class Replicator {
 
   /** Probes further back after a refusal, a whole term at a time (paper section 5.3). */
   refused(peer: Progress, message: AppendEntriesReply): void {
-    this.#noticeLostData(peer, message)
+    if (message.rejectedIndex <= peer.matchIndex && message.round > peer.matchedRound)
+      reportLostData(this.#core, peer)
     if (!peer.isCurrentRefusal(message.rejectedIndex)) return
     peer.becomeProbe(Math.min(this.#resumeIndex(message), message.rejectedIndex))
     this.replicate(peer)
-  }
-
-  /** Reports a follower that has lost entries it had acknowledged. It can only rejoin under a new ID. */
-  #noticeLostData(peer: Progress, { rejectedIndex, round }: AppendEntriesReply): void {
-    if (peer.hasLostData || rejectedIndex > peer.matchIndex || round <= peer.matchedRound) return
-    peer.hasLostData = true
-    this.#core.emit({ type: 'peerLostData', peer: peer.id, matchIndex: peer.matchIndex })
   }
 
   #resumeIndex({ conflictTerm, conflictIndex, rejectedIndex }: AppendEntriesReply): number {

@@ -1,5 +1,6 @@
 import { assert } from '../../core/base/assert.ts'
 import { bytesOfEntries } from '../raft/log.ts'
+import { reportLostData } from '../raft/peers.ts'
 import type { Progress } from '../raft/progress.ts'
 import { lastCommonIndex } from './history.ts'
 import type { AckEpoch } from './packets.ts'
@@ -85,7 +86,7 @@ export class LearnerHandler {
     const { epochEnds } = this.#ackEpoch as AckEpoch
     const lastIndex = epochEnds[0]?.index ?? 0
     const common = lastCommonIndex(log, epochEnds)
-    if ((common ?? lastIndex) < progress.matchIndex) return this.#reportLostData()
+    if ((common ?? lastIndex) < progress.matchIndex) return reportLostData(this.#core, progress)
     if (common === undefined) return this.#sendSnapshot()
     if (progress.state === 'snapshot') this.#core.emit({ type: 'cancelSnapshot', to: progress.id })
     progress.becomeProbe(common + 1)
@@ -176,13 +177,6 @@ export class LearnerHandler {
     if (this.progress.state === 'snapshot') return
     this.progress.becomeSnapshot()
     this.#core.emit({ type: 'sendSnapshot', to: this.progress.id })
-  }
-
-  #reportLostData(): void {
-    const { progress } = this
-    if (progress.hasLostData) return
-    progress.hasLostData = true
-    this.#core.emit({ type: 'peerLostData', peer: progress.id, matchIndex: progress.matchIndex })
   }
 
   #advance(from: Phase, to: Phase): void {

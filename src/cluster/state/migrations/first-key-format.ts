@@ -41,7 +41,10 @@ function* pagesOf(values: EngineView, index: EngineView, partIds: readonly numbe
   }
   for (const partId of partIds) {
     for (const part = read(partId); !part.isAtEnd; ) {
-      const [, id] = [part.byteString(), part.uint(), part.uint()]
+      // A page's entry has three fields, of which only the id is needed.
+      part.byteString()
+      const id = part.uint()
+      part.uint()
       yield readList(read(id), (page) => versionOf(values, index, page.byteString()))
     }
   }
