@@ -3,7 +3,7 @@ import { replaceResponse } from '../blocks/cache/http/response-capture.ts'
 import { replyEarly } from './early-reply.ts'
 import type { WebClient } from './request-admission.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
-import { bodyFields, Visit, type WebRequest } from './visit.ts'
+import { bodyFields, Visit, type WebReply, type WebRequest } from './visit.ts'
 import { withoutIds } from '../core/base/without-ids.ts'
 
 /** Middleware for Express, Connect, NestJS and plain Node.js. */
@@ -29,23 +29,20 @@ export function nodeMiddlewareOf<Native extends IncomingMessage>(
     response: ServerResponse,
     next: (error?: unknown) => void,
   ): Promise<void> {
-    const admission = await guard.enter(webRequestOf(request), request, webClientOf(response))
-    if (!(admission instanceof Visit)) {
-      replaceResponse(response, admission)
-      return
-    }
+    const visitOrReply = await guard.enter(webRequestOf(request), request, webClientOf(response))
+    if (!(visitOrReply instanceof Visit)) return replaceResponse(response, visitOrReply)
+    const visit = visitOrReply
     // Append, since another rate limit may have set the same headers.
-    for (const [name, value] of Object.entries(admission.headers)) response.appendHeader(name, value)
-    endWith(response, admission, () => routeOf(request, response.statusCode >= 400))
-    admission.run(
-      () => next(),
-      (reply) => {
-        if (response.headersSent || replyEarly(response, reply)) return
-        for (const name of bodyFields) response.removeHeader(name)
-        replaceResponse(response, reply)
-        detach(response)
-      },
-    )
+    for (const [name, value] of Object.entries(visit.headers)) response.appendHeader(name, value)
+    endWith(response, visit, () => routeOf(request, response.statusCode >= 400))
+    const onDeadline = (reply: WebReply): void => {
+      // `replyEarly` sends the reply itself if the idempotency middleware still records the handler's answer.
+      if (response.headersSent || replyEarly(response, reply)) return
+      for (const name of bodyFields) response.removeHeader(name)
+      replaceResponse(response, reply)
+      detach(response)
+    }
+    visit.run(() => next(), onDeadline)
   }
 
   const middleware = (request: Native, response: ServerResponse, next: (error?: unknown) => void): void => {

@@ -23,7 +23,7 @@ export class RequestAdmission {
   }
 
   enter(visit: Visit<unknown>, client: WebClient): Promise<WebReply | undefined> | undefined {
-    // Of two middlewares, the outer one decides.
+    // If two middlewares are nested, only the outer one sheds load.
     if (currentScope() instanceof Visit) return undefined
     visit.pass = this.#gate.tryEnter(client.connection)
     return visit.pass === undefined ? this.#wait(visit, client) : undefined

@@ -7,15 +7,9 @@ import { limitsInHeaders } from '../blocks/resilience/scope-headers.ts'
 import { type RequestStep, tooLate, type Visit, type WebReply } from './visit.ts'
 
 export interface DeadlineRules {
-  /**
-   * The time limit for each request. A client can ask for a shorter one. Default: only the client's deadline
-   * applies.
-   */
+  /** The time limit for each request. A client can ask for a shorter one. Default: only the client's deadline. */
   readonly deadline?: Duration
-  /**
-   * The retry budget shared by all downstream calls of one request. Default: the budget that the client
-   * sends.
-   */
+  /** The retry budget shared by all downstream calls of one request. Default: the budget that the client sends. */
   readonly retries?: number
 }
 
@@ -28,10 +22,8 @@ export class RequestDeadline implements RequestStep<unknown> {
   /** Throws `invalid-argument`. */
   constructor({ clock }: Pick<World, 'clock'>, { deadline, retries }: DeadlineRules) {
     this.#clock = clock
-    this.#deadlineMs =
-      deadline === undefined ? Number.POSITIVE_INFINITY : durationArgument('deadline', deadline, 1)
-    this.#retries =
-      retries === undefined ? Number.POSITIVE_INFINITY : wholeNumber('retries', retries, 0, 1_000_000)
+    this.#deadlineMs = deadline === undefined ? Infinity : durationArgument('deadline', deadline, 1)
+    this.#retries = retries === undefined ? Infinity : wholeNumber('retries', retries, 0, 1_000_000)
   }
 
   enter(visit: Visit<unknown>): WebReply | undefined {

@@ -84,10 +84,11 @@ export class RequestGuard<Native> {
     ]
   }
 
-  /** Returns the reply for a request that is answered here, or else the `Visit` in which its handler runs. */
+  /** Returns the reply to a request that is answered here, or else its `Visit`: the scope in which its handler runs. */
   async enter(request: WebRequest, native: Native, client: WebClient): Promise<WebReply | Visit<Native>> {
     const visit = new Visit(this.world, request, native, (isAbandoned) => this.#ended(visit, isAbandoned))
     for (const step of this.#steps) {
+      // Most steps answer synchronously, and then cost no `await`.
       const entered = step.enter(visit)
       const reply = entered && (await entered)
       if (reply === undefined) continue

@@ -12,10 +12,7 @@ import { clientKey } from '../blocks/resilience/cluster/limit-buckets.ts'
 
 /** A per-client rate limit. With `shared`, it applies across all instances. */
 export interface RequestLimitRules<Native> extends Omit<LimitRules, 'wait'> {
-  /**
-   * Returns the rate-limit key of a request, such as a user id. The default and fallback is the client's
-   * address.
-   */
+  /** Returns a request's rate-limit key, such as a user id. The default and fallback is the client's address. */
   readonly by?: (request: Native) => string | undefined | Promise<string | undefined>
   /** The limit's name in `RateLimit` headers. Instances share limits by name. Default `'default'`. */
   readonly name?: string
@@ -28,7 +25,7 @@ export class RequestLimit<Native> implements RequestStep<Native> {
   readonly #trustedProxies: IpNetworks
   readonly #name: string
   readonly #logger: Logger
-  #hasWarned = false
+  #hasWarnedOfProxy = false
   /** True once `by` has returned a key, or we have warned that it never did. */
   #isByChecked = false
 
@@ -88,12 +85,14 @@ export class RequestLimit<Native> implements RequestStep<Native> {
     })
   }
 
+  /** The client's network. It warns once if an untrusted proxy makes all its clients look like one. */
   #networkOf(request: WebRequest): string {
     const { headers, remoteAddress: proxy } = request
     const network = clientNetwork(request, this.#trustedProxies)
-    if (this.#hasWarned || !headers['x-forwarded-for'] || this.#trustedProxies.hasText(proxy)) return network
+    if (this.#hasWarnedOfProxy || !headers['x-forwarded-for'] || this.#trustedProxies.hasText(proxy))
+      return network
     if (network === networkOf(normalIpAddress(proxy) ?? '')) {
-      this.#hasWarned = true
+      this.#hasWarnedOfProxy = true
       const advice = 'if the proxy is yours, trust it in your framework or in trustedProxies, or set limit.by'
       this.#logger.log('warn', 'all clients behind a proxy share one rate limit', { proxy, advice })
     }

@@ -46,9 +46,7 @@ export interface RequestStep<Native> {
   enter(visit: Visit<Native>): WebReply | undefined | Promise<WebReply | undefined>
 }
 
-/**
- * The state of one request. It passes through the checks, and is then the scope of all calls that its handler makes.
- */
+/** One request's state. It passes through the checks, and is then the scope of all calls that its handler makes. */
 export class Visit<Native> implements CallScope {
   readonly request: WebRequest
   /** The framework's own request, which the user's functions get. */
@@ -57,6 +55,7 @@ export class Visit<Native> implements CallScope {
   readonly headers: Record<string, string> = {}
   deadlineMs = Number.POSITIVE_INFINITY
   retriesLeft = Number.POSITIVE_INFINITY
+  /** The request's place in the load shedder, once it is admitted. */
   pass: Pass | undefined
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #over = new LazySignal()
@@ -88,7 +87,7 @@ export class Visit<Native> implements CallScope {
     return this.#over.signal
   }
 
-  /** Its handler is next. One middleware in another does not trace it twice. */
+  /** Starts the request's trace, just before its handler. A nested middleware does not trace or count it twice. */
   begin(keepsScope: boolean): void {
     if (!keepsScope) this.#bounded = new BoundedScope(this)
     if (isNested()) this.#startMs = undefined
@@ -101,7 +100,7 @@ export class Visit<Native> implements CallScope {
     this.#startMs = undefined
   }
 
-  /** Runs the handler. `answer` is called when the time is up before {@link end}, with what the client gets. */
+  /** Runs the handler. If the deadline comes before {@link end}, `answer` gets the 504 for the client. */
   run<T>(handler: () => T, answer: (reply: WebReply) => void): T {
     if (this.deadlineMs !== Number.POSITIVE_INFINITY) {
       const leftMs = Math.max(0, this.deadlineMs - this.#world.clock.monotonicMs())
@@ -114,14 +113,14 @@ export class Visit<Native> implements CallScope {
     return this.within(handler)
   }
 
-  /** For frameworks that lose the scope on the way to the handler. */
+  /** Runs `work` in the request's scope. Adapters also call it where a framework has lost the async context. */
   within<T>(work: () => T): T {
     const operation = this.#operation
     const traced = operation === undefined ? work : () => operation.run(work)
     return this.#bounded === undefined ? withinScope(this, traced) : this.#bounded.run(traced)
   }
 
-  /** The response is complete, or the client has left. Idempotent. */
+  /** Records that the response is complete, or that the client has left. Idempotent. */
   end(hasLeft: boolean, { status, route, hasBegun }: VisitEnd = {}): void {
     if (this.#hasEnded) return
     this.#hasEnded = true

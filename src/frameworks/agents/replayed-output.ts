@@ -106,6 +106,7 @@ export class ReplayedOutput<Chunk> {
     this.#writing = undefined
   }
 
+  /** Replaces the stream's content with the kept chunks and `added`. `produce` stays open until `close` is called. */
   async #open(added: readonly Chunk[]): Promise<void> {
     await this.#writer?.close()
     const { token, over: signal } = this.#pass

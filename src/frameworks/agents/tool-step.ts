@@ -1,5 +1,5 @@
 // Runs an agent's tool call as a workflow step. It depends on no agent framework, and each binding builds on it.
-import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
+import { FunctionPass, passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type {
   RunningStep,
   WorkflowContext,
@@ -8,7 +8,7 @@ import type {
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { digestOf } from '../../core/block/digest.ts'
 import { withEffect } from '../../core/block/step-origin.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
+import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { responseError, retryHintFor } from '../../core/retries/judge-failure.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 
@@ -61,6 +61,13 @@ export function toolStep(
     ? { ...toolRetries, ...call.options }
     : { ...call.options, attempts: attempts ?? 1 }
   return workflow.step(nameOf(call), run, withEffect('external', limits))
+}
+
+/** The current call of the workflow's function. Throws `invalid-argument` for anything but a real context. */
+export function requiredPass(workflow: WorkflowContext): FunctionPass {
+  const pass = passOf(Object(workflow))
+  if (pass !== undefined) return pass
+  throw invalidArgument('workflow', typeof workflow, "the first argument of a workflow's function")
 }
 
 /** Unwraps a step's `failed` error, and returns the stored copy of the error that the step threw. */

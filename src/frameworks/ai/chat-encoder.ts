@@ -20,10 +20,10 @@ export class ChatEncoder implements LiveEncoder {
   #preamble: string
   /** How many transient parts the stream has had since its last reset. */
   #transients = 0
-  /** How many of the first transient parts are not sent, because the page has had them or came later. */
+  /** The number of transient parts to leave out: the page has had them, or they are older than its connection. */
   #skipped: number
 
-  /** A page that has `resumed` first gets the message that the turn continues, and skips earlier transient parts. */
+  /** A page that has `resumed` starts empty, so it first gets the message that the turn continues (the preamble). */
   constructor(turnId: string, messages: readonly UIMessage[], resumed?: { readonly skipped: number }) {
     const continuedMessage = resumed && continuedBy(messages)
     this.#messageId = messageIdOf(turnId, messages)
@@ -48,6 +48,7 @@ export class ChatEncoder implements LiveEncoder {
     return this.#encoder.close()
   }
 
+  /** A `reset` means that a new attempt writes the stream again. Transient parts are counted, so none is resent. */
   #encode(event: LiveEvent<UIMessageChunk>): string {
     if (event.type === 'reset') {
       this.#transients = 0
@@ -59,7 +60,8 @@ export class ChatEncoder implements LiveEncoder {
     this.#approvals.see(event.data)
     this.#hasStarted ||= !isTransient(event.data)
     if (!isTransient(event.data)) return this.#encoder.encode(event)
-    if (++this.#transients <= this.#skipped) return ''
+    this.#transients += 1
+    if (this.#transients <= this.#skipped) return ''
     this.#skipped = this.#transients
     return lineOf(event.data)
   }

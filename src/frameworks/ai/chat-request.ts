@@ -19,7 +19,7 @@ export interface TurnInput extends Omit<ChatRequest<UIMessage, unknown>, 'messag
 
 const maxRequestBytes = 64 * 1024 * 1024
 export const maxIdChars = 200
-/** A slice fits in one chunk at three bytes a character. `slicesPerStream` slices fit in a stream or an input. */
+/** A long text is written in slices, each one chunk of a stream. `slicesPerStream` slices fit a stream or an input. */
 const sliceChars = 512 * 1024
 const slicesPerStream = 8
 
@@ -48,12 +48,8 @@ export function checkedChatId(id: unknown): string {
 
 /** Checks the body of a POST from `useChat`. */
 export function sentIn(given: unknown): Sent {
-  const {
-    id,
-    message,
-    messages = [message],
-    ...body
-  } = isObject(given) ? given : ({} as Record<string, unknown>)
+  const fields: Record<string, unknown> = isObject(given) ? given : {}
+  const { id, message, messages = [message], ...body } = fields
   assertMessages(messages)
   return { chatId: checkedChatId(id), messages, body }
 }
@@ -73,12 +69,8 @@ function assertMessages(messages: unknown): asserts messages is UIMessage[] {
     typeof each['role'] === 'string' &&
     Array.isArray(each['parts']) &&
     each['parts'].every(isPart)
-  if (!Array.isArray(messages) || messages.length === 0 || !messages.every(isMessage))
-    throw invalidArgument(
-      'messages',
-      typeof messages,
-      'a list of messages, each with an id, a role and parts',
-    )
+  if (Array.isArray(messages) && messages.length > 0 && messages.every(isMessage)) return
+  throw invalidArgument('messages', typeof messages, 'a list of messages, each with an id, a role and parts')
 }
 
 /** The approvals that this request answers. */

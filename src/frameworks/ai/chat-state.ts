@@ -28,11 +28,11 @@ interface StopNote {
   readonly message: string | undefined
 }
 
-/** A POST, with its chat's store `key` and `latest` turn. The `digest` covers its body and idempotency key. */
+/** A POST, with its chat's store `key` and `previous` turn. The `digest` covers its body and idempotency key. */
 export interface Post {
   readonly key: string
   readonly sent: Sent
-  readonly latest: LatestTurn | undefined
+  readonly previous: LatestTurn | undefined
   readonly arrivedMs: number
   readonly digest: string
 }
@@ -42,6 +42,11 @@ const stopWaitMs = { question: 30_000, continuation: 2_000 }
 const minKeepMs = 86_400_000
 
 export const shortDigest = (value: unknown): string => digestOf(value).slice(0, 32)
+
+/** Whether the POST is the same request as the one that started the previous turn. */
+export function repeatsPrevious(post: Post): post is Post & { readonly previous: LatestTurn } {
+  return post.previous?.request === post.digest
+}
 
 export class ChatState {
   readonly #althing: Althing
@@ -72,13 +77,14 @@ export class ChatState {
   }
 
   /** Whether a Stop for this POST has already arrived. */
-  async wasStoppedEarly({ key, latest, sent, arrivedMs }: Post): Promise<boolean> {
+  async wasStoppedEarly({ key, previous, sent, arrivedMs }: Post): Promise<boolean> {
     const stop = await this.#read<StopNote>(`${key}/stop`)
     const last = sent.messages.at(-1) as UIMessage
-    if (stop === undefined || stop.after !== latest?.id) return false
+    if (stop === undefined || stop.after !== previous?.id) return false
     if (stop.message !== undefined && stop.message !== last.id) return false
-    // A Stop that names the latest turn's message waits for nothing, since Regenerate sends that message again.
-    const awaitsPost = stop.message !== undefined && stop.message !== latest?.message
+    // A Stop that names a new message also covers a POST that arrives later. Regenerate resends an old one, so not
+    // that.
+    const awaitsPost = stop.message !== undefined && stop.message !== previous?.message
     const waitMs = awaitsPost ? stopWaitMs[last.role === 'assistant' ? 'continuation' : 'question'] : 0
     return arrivedMs < stop.atMs + waitMs
   }

@@ -10,6 +10,7 @@ import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-con
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { ifError } from '../../core/contracts/errors.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
+import { activeTrace } from '../agents/active-trace.ts'
 import type { ChatEnding, ChatOptions, ChatRequest } from './chat-options.ts'
 import { requestOf, storeMessages, type TurnInput } from './chat-request.ts'
 import { messageIdOf, streamToPage } from './durable-stream.ts'
@@ -37,23 +38,16 @@ export class ChatTurns {
     this.#althing = althing
     this.#name = name
     this.#options = options
-    const runTurn = worker
-      ? (workflow: WorkflowContext, input: TurnInput) => this.#runTurn(workflow, input)
-      : undefined
-    const saveUnfinished = worker
-      ? (workflow: WorkflowContext) => this.#saveUnfinishedTurn(workflow)
-      : undefined
+    // Without a function, `open` only starts and reads runs.
+    const runTurn = worker ? this.#runTurn.bind(this) : undefined
+    const saveUnfinished = worker ? this.#saveUnfinishedTurn.bind(this) : undefined
     const output = (id: string) => this.output(id)
     this.runs = althing.workflows.open(name, runTurn, { keepFor, replace, concurrency, perKey, output })
     this.#endRuns =
       onEnd && althing.workflows.open<void, void>(`${name}.end`, saveUnfinished, { keepFor, replace })
-    const hook =
-      worker && onEnd
-        ? this.runs.onEnd(
-            endStep,
-            ({ id, state }) => state !== 'completed' && this.#endRuns?.start(undefined, { id }),
-          )
-        : undefined
+    const startEndRun = ({ id, state }: { readonly id: string; readonly state: string }) =>
+      state !== 'completed' && this.#endRuns?.start(undefined, { id })
+    const hook = worker && onEnd ? this.runs.onEnd(endStep, startEndRun) : undefined
     this.#closeables = [this.runs, hook, this.#endRuns]
     Workflow.beforeErase(this.runs, (id) => this.#eraseTurnData(id))
   }
@@ -63,24 +57,11 @@ export class ChatTurns {
   }
 
   /** Returns false if a turn with this id exists already. */
-  async start(
-    id: string,
-    request: Request,
-    turnOptions: {
-      readonly trace: string | undefined
-      readonly tags: string[]
-      readonly delay: '1m' | undefined
-    },
-  ): Promise<boolean> {
+  async start(id: string, request: Request, settings: { tags: string[]; delay?: '1m' }): Promise<boolean> {
+    const trace = activeTrace()
     const messages = await storeMessages(request.messages, this.#messageStreams(id))
-    const options = {
-      id,
-      key: request.user,
-      tags: turnOptions.tags,
-      delay: turnOptions.delay,
-      onEnd: this.#endRuns && endStep,
-    }
-    return (await this.runs.start({ ...request, messages, trace: turnOptions.trace }, options)).isNew
+    const options = { ...settings, id, key: request.user, onEnd: this.#endRuns && endStep }
+    return (await this.runs.start({ ...request, messages, trace }, options)).isNew
   }
 
   async request(id: string): Promise<Request> {
@@ -91,7 +72,7 @@ export class ChatTurns {
   async stop(id: string, reason: string): Promise<void> {
     const status = await this.runs.status(id).catch(ifError('not-found'))
     if (status === undefined || status.state === 'completed') return
-    // A failed turn is kept longer than its `NAME.end` run. Starting that run again would save the message twice.
+    // An old turn was saved long ago. Its `NAME.end` run may have expired, and starting that again would save twice.
     const sinceEndMs = status.endMs === undefined ? 0 : this.#althing.world.clock.wallMs() - status.endMs
     if (sinceEndMs > this.keepMs / 2) return
     if (status.endMs === undefined) {
@@ -107,14 +88,11 @@ export class ChatTurns {
 
   async eraseAll(user: string, chatId: string | undefined): Promise<void> {
     const ids: string[] = []
-    let cursor: string | undefined
-    do {
-      const page = await this.#althing.workflows.search({ name: this.#name, key: user, cursor, limit: 1_000 })
-      ids.push(...page.runs.map(({ id }) => id))
-      cursor = page.cursor
-    } while (cursor !== undefined)
+    for await (const { id } of this.#althing.workflows.search({ name: this.#name, key: user, limit: 1_000 }))
+      ids.push(id)
     for (const id of ids) {
-      if (chatId !== undefined && (await this.#inputOf(id))?.chatId !== chatId) continue
+      const input = chatId === undefined ? undefined : (await this.#historyOf(id))?.input
+      if ((input as TurnInput | undefined)?.chatId !== chatId) continue
       await this.stop(id, 'it was erased')
       await this.runs.erase(id)
     }
@@ -130,13 +108,13 @@ export class ChatTurns {
     waiting.abort()
   }
 
-  async #inputOf(id: string): Promise<TurnInput | undefined> {
-    return (await this.runs.history(id).catch(ifError('not-found')))?.input as TurnInput | undefined
+  #historyOf(id: string) {
+    return this.runs.history(id).catch(ifError('not-found'))
   }
 
   /** Erases the turn's stored messages, and stops its `onEnd`, which would write the conversation back. */
   async #eraseTurnData(id: string): Promise<void> {
-    const history = await this.runs.history(id).catch(ifError('not-found'))
+    const history = await this.#historyOf(id)
     if (history?.endMs === undefined) return
     await this.stop(id, 'it was erased')
     // The terminated `NAME.end` run stays, and holds no message. Its id is taken, so a late hook cannot start it again.
@@ -174,21 +152,17 @@ export class ChatTurns {
   async #saveUnfinishedTurn(workflow: WorkflowContext): Promise<void> {
     const { id } = workflow
     await workflow.step(endStep, async ({ key }) => {
-      const history = await this.runs.history(id).catch(ifError('not-found'))
+      const history = await this.#historyOf(id)
       // Nothing is left to do if the turn was resumed meanwhile, or if its own `onEnd` step has finished.
-      if (
-        history?.endMs === undefined ||
-        history.steps.some(({ name, outcome }) => name === endStep && outcome === 'done')
-      )
-        return
+      if (history?.endMs === undefined) return
+      if (history.steps.some(({ name, outcome }) => name === endStep && outcome === 'done')) return
       const request = await requestOf(history.input as TurnInput, this.#messageStreams(id))
       const { chunks = [], error } = (await this.output(id).read()) ?? {}
       const isStopped = history.state === 'terminated' || error === 'cancelled'
+      // The SDK refuses a conversation with an approved tool call that has no result, so those get one.
       const closing = isStopped ? new OpenApprovals(request.messages, chunks).closing() : []
-      await this.#callOnEnd(id, request, [...chunks, ...closing], {
-        state: isStopped ? 'stopped' : 'failed',
-        key,
-      })
+      const state = isStopped ? 'stopped' : 'failed'
+      await this.#callOnEnd(id, request, [...chunks, ...closing], { state, key })
     })
   }
 

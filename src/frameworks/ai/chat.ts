@@ -1,5 +1,8 @@
 // The HTTP side of a durable chat. It maps each request of `useChat` to a turn, which `chat-turns.ts` runs. A turn's
 // id derives from its request, so a resent request joins its turn (docs/decisions/0205-a-request-names-its-turn.md).
+//
+// The user's Stop is a DELETE, which can overtake the POST that it is meant for. So a DELETE leaves a note in the
+// store, and a POST looks for that note before and after it starts its turn (`ChatState.wasStoppedEarly`).
 import type { UIMessage } from 'ai'
 import type { Althing } from '../../blocks/althing.ts'
 import { ownEncoder } from '../../blocks/bus/live/live-extensions.ts'
@@ -9,7 +12,6 @@ import type { WorkflowStatus } from '../../blocks/workflows/model/workflow-statu
 import { checkedName } from '../../core/block/names.ts'
 import { ifError, invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
-import { activeTrace } from '../agents/active-trace.ts'
 import { ChatEncoder, isTransient } from './chat-encoder.ts'
 import type { ChatOptions, ChatRequestOptions } from './chat-options.ts'
 import {
@@ -21,12 +23,12 @@ import {
   type Sent,
   sentIn,
 } from './chat-request.ts'
-import { ChatState, type Post, shortDigest } from './chat-state.ts'
+import { ChatState, type Post, repeatsPrevious, shortDigest } from './chat-state.ts'
 import { ChatTurns } from './chat-turns.ts'
 import { checkBudget } from './durable-options.ts'
 import type { CallLimits } from './stream-options.ts'
 
-type NewTurn = ReturnType<typeof turnFor>
+type TurnStatus = Pick<WorkflowStatus, 'id' | 'state' | 'tags'>
 
 /** A page that reconnects gets the rest of an answer that ended less than this long ago. */
 const resumeAfterEndMs = 60_000
@@ -74,10 +76,8 @@ export function openChat<Message extends UIMessage = UIMessage, Context = undefi
   for (const [field, value] of Object.entries({ answer, onEnd, onError }))
     if (typeof value !== 'function') throw invalidArgument(field, typeof value, 'a function')
   if (typeof worker !== 'boolean') throw invalidArgument('worker', worker, 'true or false')
-  return new Chat(
-    althing,
-    new ChatTurns(althing, checkedName('name', name), withBudget(options as ChatOptions<UIMessage, unknown>)),
-  )
+  const settings = withBudget(options as ChatOptions<UIMessage, unknown>)
+  return new Chat(althing, new ChatTurns(althing, checkedName('name', name), settings))
 }
 
 /** The result of {@link openChat}. */
@@ -88,11 +88,11 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
   readonly #runner: ChatTurns
   readonly #state: ChatState
 
-  constructor(althing: Althing, turns: ChatTurns) {
-    this.turns = turns.runs
+  constructor(althing: Althing, runner: ChatTurns) {
+    this.turns = runner.runs
     this.#althing = althing
-    this.#runner = turns
-    this.#state = new ChatState(althing, turns.runs.name, turns.keepMs)
+    this.#runner = runner
+    this.#state = new ChatState(althing, runner.runs.name, runner.keepMs)
   }
 
   /**
@@ -120,20 +120,17 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
       return refused(error.code === 'too-large' ? 413 : 400, error.message)
     }
     if (typeof sentOrChatId !== 'string') return await this.#send(request, sentOrChatId, options, arrivedMs)
-    if (request.method === 'GET') return await this.#resume(request, user, sentOrChatId)
-    await this.#noteStop(
-      this.#state.keyOf(user, sentOrChatId),
-      new URL(request.url).searchParams.get('message'),
-    )
-    await this.stop(user, sentOrChatId)
+    const chatId = sentOrChatId
+    if (request.method === 'GET') return await this.#resume(request, user, chatId)
+    await this.#noteStop(this.#state.keyOf(user, chatId), new URL(request.url).searchParams.get('message'))
+    await this.stop(user, chatId)
     return new Response(null, { status: 204 })
   }
 
   /** Stops the running turn of a chat, and waits up to 10 s for its `onEnd`. */
   async stop(user: string, chatId: string): Promise<void> {
-    const latest = await this.#state.latest(
-      this.#state.keyOf(checkedName('user', user), checkedChatId(chatId)),
-    )
+    const key = this.#state.keyOf(checkedName('user', user), checkedChatId(chatId))
+    const latest = await this.#state.latest(key)
     if (latest !== undefined) await this.#runner.stop(latest.id, 'the user stopped it')
   }
 
@@ -142,10 +139,8 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
    * 10 s to finish. So delete your own rows after this call.
    */
   async erase(user: string, chatId?: string): Promise<void> {
-    await this.#runner.eraseAll(
-      checkedName('user', user),
-      chatId === undefined ? chatId : checkedChatId(chatId),
-    )
+    checkedName('user', user)
+    await this.#runner.eraseAll(user, chatId === undefined ? undefined : checkedChatId(chatId))
   }
 
   /** Lets this process's running calls finish. Other processes go on with their turns. */
@@ -162,43 +157,50 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
   ): Promise<Response> {
     const key = this.#state.keyOf(options.user, sent.chatId)
     const retryKey = request.headers.get('idempotency-key')
-    const latest = await this.#state.latest(key)
-    const post = { key, sent, latest, arrivedMs, digest: shortDigest([sent, retryKey]) }
-    const newTurn = turnFor(post)
-    let existing = await this.#turnToJoin(post, newTurn, retryKey !== null)
-    const id = existing?.id ?? newTurn.id
-    if (existing === undefined) {
-      if (latest !== undefined && latest.id !== id)
-        await this.#runner.stop(latest.id, 'the user sent another message')
-      const { user, context, messages: load } = options
-      const messages = load ? await load(sent as Sent<Message>) : sent.messages
-      const problem = load && problemOfLoaded(messages)
-      if (problem !== undefined) return refused(413, problem)
-      // A stopped turn still starts, so that `onEnd` gets its question. The delay keeps it idle until the stop below.
-      const delay = (await this.#state.wasStoppedEarly(post)) ? '1m' : undefined
-      const start = { trace: activeTrace(), tags: newTurn.decisionTags, delay } as const
-      const isNew = await this.#runner.start(id, { ...sent, messages, user, context }, start)
-      if (!isNew) existing = await this.turns.status(id)
-    }
-    // A turn that follows an approval has the user's decision as its tag, so another decision shows here.
-    if (existing !== undefined && existing.tags?.[0] !== newTurn.decisionTags[0])
+    const previous = await this.#state.latest(key)
+    const post = { key, sent, previous, arrivedMs, digest: shortDigest([sent, retryKey]) }
+    const turn = (await this.#turnToJoin(post, retryKey !== null)) ?? (await this.#startTurn(post, options))
+    if (turn instanceof Response) return turn
+    // A turn that follows an approval is tagged with the user's decision. Another tab may have decided otherwise.
+    if (turn.tags?.[0] !== decisionTagOf(sent))
       return refused(409, 'This approval already has another answer')
-    const isRunning = existing === undefined || existing.state === 'running'
-    if (isRunning && latest?.id !== id) {
-      await this.#state.setLatest(id, post)
-      if (await this.#state.wasStoppedEarly(post)) await this.#runner.stop(id, 'the user stopped it')
+    if (turn.state === 'running' && turn.id !== previous?.id) {
+      await this.#state.setLatest(turn.id, post)
+      // A Stop that came before `setLatest` could not find this turn, so it has only left its note.
+      if (await this.#state.wasStoppedEarly(post)) await this.#runner.stop(turn.id, 'the user stopped it')
     }
-    return this.#response(request, id, new ChatEncoder(id, sent.messages))
+    return this.#response(request, turn.id, new ChatEncoder(turn.id, sent.messages))
+  }
+
+  /** Stops the chat's previous turn, and starts the POST's own. Returns a 413 if the conversation is too large. */
+  async #startTurn(
+    post: Post,
+    options: ChatRequestOptions<Context, Message>,
+  ): Promise<TurnStatus | Response> {
+    const { sent, previous } = post
+    const { user, context, messages: loadMessages } = options
+    const id = turnIdOf(post)
+    if (previous && previous.id !== id) await this.#runner.stop(previous.id, 'the user sent another message')
+    const messages = loadMessages ? await loadMessages(sent as Sent<Message>) : sent.messages
+    const problem = loadMessages && problemOfLoaded(messages)
+    if (problem !== undefined) return refused(413, problem)
+    // A turn that was stopped early still starts, so that `onEnd` gets its question. It idles until `#send` stops it.
+    const delay = (await this.#state.wasStoppedEarly(post)) ? '1m' : undefined
+    const tag = decisionTagOf(sent)
+    const tags = tag === undefined ? [] : [tag]
+    const isNew = await this.#runner.start(id, { ...sent, messages, user, context }, { tags, delay })
+    // If the turn exists, a copy of this POST has just started it in another process.
+    return isNew ? { id, state: 'running', tags } : await this.turns.status(id)
   }
 
   /** The turn that an earlier copy of this POST has started, unless the user wants a new answer. */
-  async #turnToJoin(post: Post, newTurn: NewTurn, hasRetryKey: boolean): Promise<WorkflowStatus | undefined> {
-    const decidesApprovals = newTurn.decisionTags.length > 0
-    if (decidesApprovals) return await this.#statusOf(newTurn.id)
-    const status = post.latest?.request === post.digest ? await this.#statusOf(post.latest.id) : undefined
+  async #turnToJoin(post: Post, hasRetryKey: boolean): Promise<TurnStatus | undefined> {
+    if (answeredIn(post.sent).length > 0) return await this.#statusOf(turnIdOf(post))
+    const status = repeatsPrevious(post) ? await this.#statusOf(post.previous.id) : undefined
     if (status === undefined) return undefined
     // Regenerate and Retry repeat their request too. Only an idempotency key proves that it was resent.
     if (status.state !== 'running') return status.state === 'completed' && hasRetryKey ? status : undefined
+    // A running turn that has shown an error is parked or about to fail, so the user's Retry gets a new one.
     const lastChunk = (await this.#runner.output(status.id).read())?.chunks.at(-1)
     return lastChunk?.type === 'error' ? undefined : status
   }
@@ -207,6 +209,7 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     return this.turns.status(id).catch(ifError('not-found'))
   }
 
+  /** Leaves the note by which a Stop reaches a POST that it has overtaken. `messageId` is the page's last message. */
   async #noteStop(key: string, messageId: string | null): Promise<void> {
     const latest = await this.#state.latest(key)
     const status = latest && (await this.#statusOf(latest.id))
@@ -216,15 +219,16 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     await this.#state.noteStop(key, latest, message)
   }
 
+  /** Answers a page that has reloaded: it streams the latest turn from its start, or sends 204 if there is none. */
   async #resume(request: Request, user: string, chatId: string): Promise<Response> {
     const latest = await this.#state.latest(this.#state.keyOf(user, chatId))
     const status = latest && (await this.#statusOf(latest.id))
-    const isStale =
-      status?.endMs !== undefined && this.#althing.world.clock.wallMs() - status.endMs >= resumeAfterEndMs
-    if (latest === undefined || status === undefined || isStale) return new Response(null, { status: 204 })
+    const sinceEndMs = status?.endMs === undefined ? 0 : this.#althing.world.clock.wallMs() - status.endMs
+    if (latest === undefined || status === undefined || sinceEndMs >= resumeAfterEndMs)
+      return new Response(null, { status: 204 })
     const messages = latest.continues ? (await this.#runner.request(latest.id)).messages : []
     const { chunks = [] } = (await this.#runner.output(latest.id).read()) ?? {}
-    // Skip the transient parts so far, except a last `data-retry`: the page must learn that a retry is pending.
+    // Earlier transient parts are not sent, except a final `data-retry`: the page must learn of a pending retry.
     const isRetrying = chunks.at(-1)?.type === 'data-retry'
     const skipped = chunks.filter(isTransient).length - (isRetrying ? 1 : 0)
     return this.#response(request, latest.id, new ChatEncoder(latest.id, messages, { skipped }))
@@ -236,11 +240,15 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
 }
 
 /** Names a POST's turn. One that decides approvals is named by their ids, so two tabs cannot run a tool twice. */
-function turnFor({ key, sent, latest, digest }: Post): { id: string; decisionTags: string[] } {
+function turnIdOf({ key, sent, previous, digest }: Post): string {
+  const approvalIds = answeredIn(sent).map(({ id }) => id)
+  return shortDigest([key, approvalIds.length > 0 ? approvalIds.sort() : [digest, previous?.id]])
+}
+
+/** Identifies the user's answers to approvals, if the request has any. */
+function decisionTagOf(sent: Sent): string | undefined {
   const answers = answeredIn(sent)
-  if (answers.length === 0) return { id: shortDigest([key, [digest, latest?.id]]), decisionTags: [] }
-  const approvalIds = answers.map(({ id }) => id).sort()
-  return { id: shortDigest([key, approvalIds]), decisionTags: [`answers:${shortDigest(answers)}`] }
+  return answers.length === 0 ? undefined : `answers:${shortDigest(answers)}`
 }
 
 function chatIdIn({ url }: Request): string {
@@ -257,13 +265,10 @@ function withBudget(options: ChatOptions<UIMessage, unknown>): typeof options {
   const { answer, budget } = options
   checkBudget(budget)
   if (budget === undefined) return options
-  return {
-    ...options,
-    answer: (turn) =>
-      answer({
-        ...turn,
-        durable: (settings: object, limits?: CallLimits) =>
-          turn.durable(settings as never, { ...limits, budget: limits?.budget ?? budget }) as never,
-      }),
+  const answerWithBudget: typeof answer = (turn) => {
+    const durable = (settings: object, limits?: CallLimits) =>
+      turn.durable(settings as never, { ...limits, budget: limits?.budget ?? budget }) as never
+    return answer({ ...turn, durable })
   }
+  return { ...options, answer: answerWithBudget }
 }

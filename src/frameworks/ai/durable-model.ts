@@ -1,3 +1,5 @@
+// Wraps the AI SDK's models. `durable` gives the SDK a reply only once it is stored, and meanwhile shows it in
+// `turn.live`. `durableStream` sets `turn.pipe` instead, and lets the text through as it arrives.
 import { gateway, type LanguageModel, simulateStreamingMiddleware, type ToolSet, wrapLanguageModel } from 'ai'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
@@ -51,11 +53,8 @@ async function generate(caller: Caller, request: Request): Promise<Generated> {
   const { turn, model } = caller
   const attempt = withLiveOutput(caller, async (_, attemptRequest, onPart) => {
     const { abortSignal } = attemptRequest
-    const result = await untilAborted(
-      Promise.resolve(model.doGenerate(attemptRequest)),
-      abortSignal,
-      ({ reason }) => reason,
-    )
+    const generating = Promise.resolve(model.doGenerate(attemptRequest))
+    const result = await untilAborted(generating, abortSignal, ({ reason }) => reason)
     assertComplete(result)
     if (turn.live !== undefined)
       for await (const part of await streamOf(model, result, attemptRequest)) onPart(part)
@@ -67,11 +66,9 @@ async function generate(caller: Caller, request: Request): Promise<Generated> {
 /** Streams for `durable`: the SDK gets the reply only once it is stored. */
 async function streamStored(caller: Caller, request: Request): Promise<Streamed> {
   const attempt = withLiveOutput(caller, (step, attemptRequest, onPart) =>
-    new ModelStream(step, attemptRequest.abortSignal, caller.silenceMs).read(caller.model, attemptRequest, {
-      onPart,
-    }),
+    new ModelStream(step, attemptRequest, caller.silenceMs).read(caller.model, { onPart }),
   )
-  // The SDK reports a failed call to `onError`, and goes on as if the turn had succeeded. A broken stream fails the turn.
+  // The step runs inside the stream, so that its failure breaks the stream. The SDK would only report and ignore it.
   const stream = new ReadableStream<Part>({
     async start(controller) {
       for (const part of partsOf(await modelStep(caller.turn, request, true, attempt)))
@@ -82,44 +79,42 @@ async function streamStored(caller: Caller, request: Request): Promise<Streamed>
   return { stream }
 }
 
-/**
- * Streams for `durableStream`: text passes at once. Parts that can start a tool or end the call wait for the commit.
- */
+/** Streams for `durableStream`. Text passes at once, but parts that can start a tool or end the call are held. */
 function streamThrough({ turn, model, silenceMs }: Caller, pipe: Pipe, request: Request): Promise<Streamed> {
   const started = createDeferred<Streamed>()
-  let out: ReadableStreamDefaultController<Part> | undefined
-  let hasBegun = false
-  // Absent in a replay, which makes no attempt.
+  let output: ReadableStreamDefaultController<Part> | undefined
+  let hasProviderAnswered = false
+  // The parts that wait until the reply is stored. Absent in a replay, which makes no attempt.
   let heldParts: Part[] | undefined
   const stream = new ReadableStream<Part>({
-    start: (controller) => void (out = controller),
-    cancel: () => (out = undefined),
+    start: (controller) => void (output = controller),
+    cancel: () => (output = undefined),
   })
   const attempt: ModelAttempt = (step, attemptRequest) => {
-    const waiting: Part[] = (heldParts = [])
+    const waiting: Part[] = []
+    heldParts = waiting
     const onStart: PartReader['onStart'] = (streamed) => {
-      hasBegun = true
+      hasProviderAnswered = true
       started.resolve({ ...streamed, stream })
     }
     const onPart = (part: Part): void => {
       if (waiting.length > 0 || mustWait(part)) waiting.push(part)
-      else out?.enqueue(part)
+      else output?.enqueue(part)
     }
     pipe.onAttempt()
-    return new ModelStream(step, attemptRequest.abortSignal, silenceMs).read(model, attemptRequest, {
-      onStart,
-      onPart,
-      isExact: true,
-    })
+    return new ModelStream(step, attemptRequest, silenceMs).read(model, { onStart, onPart, isExact: true })
   }
   const end = (parts: readonly Part[]): void => {
-    for (const part of parts) out?.enqueue(part)
-    out?.close()
+    for (const part of parts) output?.enqueue(part)
+    output?.close()
     started.resolve({ stream })
   }
   modelStep(turn, request, true, attempt).then(
-    (stored) => (pipe.onReply(), end(heldParts ?? partsOf(stored))),
-    (error: unknown) => (hasBegun ? end([{ type: 'error', error }]) : started.reject(error)),
+    (stored) => {
+      pipe.onReply()
+      end(heldParts ?? partsOf(stored))
+    },
+    (error: unknown) => (hasProviderAnswered ? end([{ type: 'error', error }]) : started.reject(error)),
   )
   return started.promise
 }
@@ -141,8 +136,10 @@ function withLiveOutput(
       async ({ write, signal }) => {
         const ui = new UiChunks((chunk) => writeFitting(write, chunk))
         const attemptRequest = { ...request, abortSignal: anySignal([signal, request.abortSignal]) }
-        const called = call(step, attemptRequest, (part) => ui.add(part)).then((reply) => (ui.end(), reply))
-        return (await Promise.all([called, ui.show(model, request, tools)]))[0]
+        const calling = call(step, attemptRequest, (part) => ui.add(part))
+        const ending = calling.then(() => ui.end())
+        const [reply] = await Promise.all([calling, ending, ui.show(model, request, tools)])
+        return reply
       },
       { append: true },
     )

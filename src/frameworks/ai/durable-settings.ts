@@ -2,6 +2,7 @@
 // `prepareStep` and `prepareCall` return later.
 import type { PrepareStepFunction, TelemetryOptions, ToolApprovalConfiguration, ToolSet } from 'ai'
 import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
+import { mapValues } from '../../core/base/map-values.ts'
 import { durableModel } from './durable-model.ts'
 import type { DurableSettings } from './durable-options.ts'
 import { isDurable } from './durable-tools.ts'
@@ -46,12 +47,11 @@ export function durableSettings(turn: Turn, settings: SdkSettings, replace: Repl
     })
     return prepared && durableSettings(turn, { ...prepared, prepareCall: undefined }, replace)
   }
+  // Runs of older releases have no steps for what `prepareCall` returns, and must replay that way.
   const findsLateTools = turn.pipe !== undefined || turn.pass?.findsLateTools !== false
-  const entries = Object.entries(tools ?? {}).map(([name, tool]) => [
-    name,
+  const durableTools = mapValues(tools ?? {}, (tool, name) =>
     isDurable(tool) ? tool : replace.tool(name, tool),
-  ])
-  const durableTools: ToolSet = Object.fromEntries(entries)
+  )
   const model = durableModel(turn, settings.model, tools)
   // The SDK prefers `telemetry`. Use the older name if we can, so one set beside these settings still wins.
   const field = settings.telemetry === undefined ? 'experimental_telemetry' : 'telemetry'

@@ -81,7 +81,7 @@ export async function streamToPage(
   throw modelFailure ?? reject(chunks.find((chunk) => chunk.type === 'error')?.errorText ?? '')
 }
 
-/** Makes the `durable` function that `answer` gets. Through `pipe`, its model steps report to the page's stream. */
+/** Makes the `durable` function that `answer` gets. `pipe` tells the page's stream of each model attempt and reply. */
 function durableIn(
   workflow: WorkflowContext,
   pipe: Omit<Pipe, 'prefix'>,

@@ -1,3 +1,5 @@
+// Wraps the AI SDK's tools, so that each call is a workflow step. `turn.pipe` is set within `durableStream`, where the
+// application's own stream shows the results. Otherwise they are written to `turn.live`, if there is one.
 import { generateId, type ToolExecutionOptions, type ToolSet, type UIMessageChunk } from 'ai'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -10,6 +12,9 @@ type Options = ToolExecutionOptions<unknown>
 type Execute = (input: unknown, options: Options) => unknown
 /** Gets the values that a tool yields before its last. */
 type OnYield = (value: unknown) => void
+
+/** Calls the application's `execute` with one call's input, and resolves with its result. */
+type Invoke = (options: Options, onYield?: OnYield) => Promise<unknown>
 
 export const workflowMark = Symbol.for('althing.ai.inWorkflow')
 const stepMark = Symbol.for('althing.ai.step')
@@ -40,15 +45,9 @@ export function stepOf(options: Pick<Options, 'toolCallId'>): RunningStep {
   const { messages, abortSignal: signal = new AbortController().signal } = (options ?? {}) as Partial<Options>
   // The SDK never calls a tool without messages.
   if (messages?.length === 0) {
-    standIns.set(options, {
-      key: generateId(),
-      attempt: 1,
-      token: 1,
-      signal,
-      progress: undefined,
-      heartbeat() {},
-    })
-    return stepOf(options)
+    const standIn = { key: generateId(), attempt: 1, token: 1, signal, progress: undefined, heartbeat() {} }
+    standIns.set(options, standIn)
+    return standIn
   }
   const allowed = 'the second argument of execute, in a tool that durable() runs as a step'
   throw invalidArgument('options', typeof options, allowed)
@@ -67,17 +66,19 @@ export function durableTool(
 ): Tool {
   if (tool.execute === undefined || isDurable(tool)) return tool
   const inputs = workflowMark in tool ? undefined : new ToolInputs(turn, toolName, tool)
-  const executeOriginal: Execute = (input, options) => {
-    inputs?.assertCurrent(input)
-    return (tool.execute as Execute)(input, options)
-  }
   const run = async (input: unknown, options: Options, onYield?: OnYield): Promise<unknown> => {
     const call = { toolName, toolCallId: options.toolCallId, input }
     await approve?.(call)
-    const start = workflowMark in tool ? asWorkflowCode : asStep
-    return await withLiveResult(turn, call, () => start(turn, call, executeOriginal, options, onYield))
+    const invoke: Invoke = async (given, onValue) => {
+      inputs?.assertCurrent(input)
+      return await lastOf((tool.execute as Execute)(input, given), onValue)
+    }
+    const start = workflowMark in tool ? runAsCode : runAsStep
+    return await withLiveResult(turn, call, () => start(turn, call, invoke, options, onYield))
   }
-  const yields = turn.pipe !== undefined && Object.prototype.toString.call(tool.execute).includes('Generator')
+  // Only `durableStream` passes a generator's preliminary values on to the page.
+  const isGenerator = Object.prototype.toString.call(tool.execute).includes('Generator')
+  const yields = isGenerator && turn.pipe !== undefined
   const execute: Execute = yields
     ? (input, options) => withPreliminary((onYield) => run(input, options, onYield))
     : (input, options) => run(input, options)
@@ -86,38 +87,38 @@ export function durableTool(
   return { ...marked, inputSchema: inputs?.schema ?? tool.inputSchema, execute } as Tool
 }
 
-async function asWorkflowCode(
-  turn: Turn,
-  call: ToolCall,
-  execute: Execute,
-  options: Options,
-  onYield?: OnYield,
-) {
+/** Runs a tool of `inWorkflow`. Every replay runs it again, so its telemetry span is reported only once. */
+async function runAsCode(turn: Turn, call: ToolCall, invoke: Invoke, options: Options, onYield?: OnYield) {
   try {
-    return await lastOf(execute(call.input, options), onYield)
+    return await invoke(options, onYield)
   } finally {
     const report = turn.telemetry?.toolCall(call.toolCallId)
     if (report !== undefined) await turn.pass?.once(`span of ${nameOf(call)}`, () => report(async () => {}))
   }
 }
 
-async function asStep(turn: Turn, call: ToolCall, execute: Execute, options: Options, onYield?: OnYield) {
+async function runAsStep(turn: Turn, call: ToolCall, invoke: Invoke, options: Options, onYield?: OnYield) {
   const { workflow, pipe, toolSteps = {} } = turn
   const report = turn.telemetry?.toolCall(call.toolCallId)
   const stepOptions = Object.hasOwn(toolSteps, call.toolName) ? toolSteps[call.toolName] : undefined
-  // The SDK does not retry a tool.
+  // The SDK does not retry a tool. So within `durableStream`, only `attempts` allows a retry, and not `backoff` alone.
   const limits = pipe === undefined ? stepOptions : { ...stepOptions, attempts: stepOptions?.attempts ?? 1 }
-  let failure: { readonly error: unknown } | undefined
+  let lastFailure: { readonly error: unknown } | undefined
   const attempt = async (step: RunningStep, abortSignal: AbortSignal): Promise<unknown> => {
-    const given = { ...options, abortSignal, [stepMark]: step }
-    const executeOnce = async () =>
-      await lastOf(execute(call.input, given), (value) => (step.heartbeat(), onYield?.(value)))
-    return await (report?.(executeOnce) ?? executeOnce()).catch((error: unknown) =>
-      Promise.reject((failure = { error }).error),
-    )
+    const onValue: OnYield = (value) => {
+      step.heartbeat()
+      onYield?.(value)
+    }
+    const execute = () => invoke({ ...options, abortSignal, [stepMark]: step } as Options, onValue)
+    return await (report?.(execute) ?? execute()).catch((error: unknown) => {
+      lastFailure = { error }
+      throw error
+    })
   }
-  return await toolStep(workflow, { ...call, signal: options.abortSignal, options: limits }, attempt).catch(
-    (error: unknown) => Promise.reject(pipe && failure ? failure.error : error),
+  const running = toolStep(workflow, { ...call, signal: options.abortSignal, options: limits }, attempt)
+  // The application's stream gets the tool's own error, and not the stored copy.
+  return await running.catch((error: unknown) =>
+    Promise.reject(pipe && lastFailure ? lastFailure.error : error),
   )
 }
 
@@ -134,7 +135,10 @@ function withPreliminary(run: (onYield: OnYield) => Promise<unknown>): AsyncIter
   let last: { readonly value: unknown } | undefined
   return new ReadableStream({
     async start(out) {
-      const result = await run((value) => out.enqueue((last = { value }).value))
+      const result = await run((value) => {
+        last = { value }
+        out.enqueue(value)
+      })
       if (last === undefined || JSON.stringify(last.value) !== JSON.stringify(result)) out.enqueue(result)
       out.close()
     },

@@ -16,9 +16,7 @@ import { LateTools } from './late-tools.ts'
 import { OnceCallbacks } from './once-callbacks.ts'
 import { ToolApprovals } from './tool-approvals.ts'
 
-/**
- * The SDK's errors fail the run instead of parking it. They follow from a stored reply, so every replay throws them.
- */
+/** The SDK's errors fail the run instead of parking it: they follow from a stored reply, so every replay throws. */
 const isSdkError = (error: unknown): boolean => AISDKError.isInstance(error)
 
 /**
@@ -46,18 +44,12 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
   checkOptions(options, given.tools)
   const pass = passOf(workflow)
   pass?.failRunOn(isSdkError)
+  // `pass` is the current call of the workflow's function. A test double has none, and so never replays.
   const callbacks = pass && new OnceCallbacks(pass, `durable ${pass.nextCount('durable')} `)
   const lateTools = pass && callbacks && new LateTools(pass, callbacks)
   const modelStep = modelStepOf(options, given)
-  const turn = {
-    ...options,
-    modelStep,
-    workflow,
-    pass,
-    callbacks,
-    lateTools,
-    telemetry: pass && telemetryOf(pass, given),
-  }
+  const telemetry = pass && telemetryOf(pass, given)
+  const turn = { ...options, modelStep, workflow, pass, callbacks, lateTools, telemetry }
   const approvals = new ToolApprovals(turn)
   const durablePolicies = new Set<unknown>()
   return durableSettings(turn, given, {
@@ -67,9 +59,9 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
       ...(tool.execute && { needsApproval: approvals.needOf(name, tool) }),
     }),
     policy(policy, tools) {
-      const own = durablePolicies.has(policy) ? policy : approvals.policy(policy, tools)
-      durablePolicies.add(own)
-      return own
+      const wrapped = durablePolicies.has(policy) ? policy : approvals.policy(policy, tools)
+      durablePolicies.add(wrapped)
+      return wrapped
     },
     rest: (each) => lateTools?.watching(callbacks?.of(each) ?? {}) ?? {},
   }) as Settings

@@ -18,39 +18,35 @@ export interface StoredReply {
   readonly reply: unknown
 }
 
+const incompleteMessage = "the model's stream ended before its reply was complete"
+
 export function storedReply(model: Model, { inputTokens, outputTokens }: Generated['usage'], reply: unknown) {
   const tokens = { input: inputTokens.total, output: outputTokens.total }
   return { model: model.modelId, tokens, reply } satisfies StoredReply
 }
 
-/**
- * Throws a retryable error if a stream broke off. Provider packages then add a `finish` with the reason
- * `interrupted`.
- */
+/** Throws a retryable error if a stream broke off, which providers mark with the finish reason `interrupted`. */
 export function assertComplete<End extends Pick<Generated, 'finishReason'>>(
   end: End | undefined,
 ): asserts end is End {
   if (end === undefined || end.finishReason?.unified === 'interrupted')
-    throw Object.assign(new Error("the model's stream ended before its reply was complete"), {
-      retryable: true,
-    })
+    throw Object.assign(new Error(incompleteMessage), { retryable: true })
 }
 
 /** The parts of a stored stream, as the SDK gets them. */
 export function partsOf({ reply }: StoredReply): Part[] {
   return (reply as Part[]).flatMap((part) => {
     const { cuts, ...joined } = part as Delta
-    let at = 0
-    return (
-      cuts?.map((length) => ({ ...joined, delta: joined.delta.slice(at, (at += length)) })) ?? unpacked(part)
-    )
+    if (cuts === undefined) return unpacked(part)
+    let end = 0
+    return cuts.map((length) => {
+      end += length
+      return { ...joined, delta: joined.delta.slice(end - length, end) }
+    })
   })
 }
 
-/**
- * Collects a stream's parts for storage, and joins each text's deltas. With `isExact`, `partsOf` restores every
- * delta.
- */
+/** Collects a stream's parts for storage, and joins their deltas. With `isExact`, `partsOf` can split them again. */
 export class Parts {
   readonly all: Part[] = []
   readonly #deltas = new Map<string, Delta>()
@@ -64,6 +60,7 @@ export class Parts {
     if (part.type === 'raw' || part.type === 'ping') return
     if (this.#isExact) return this.#addExactly(part)
     if (!('delta' in part)) {
+      // A text's start or end closes it, since a provider may use its id again.
       if ('id' in part) this.#deltas.delete(`${part.type.replace(/-(start|end)$/, '-delta')} ${part.id}`)
       return void this.all.push(packed(part))
     }

@@ -1,6 +1,7 @@
-// Runs one call of a model as a workflow step, with its budget, retries and telemetry. `turn.pass` is the current
-// call of the workflow's function, and is absent with a test double. `turn.pipe` is set only within `durableStream`,
-// which passes text on to the application while the step is still running.
+// Runs one call of a model as a workflow step, with its budget, retries and telemetry. A `Turn` has these parts:
+// `pass`: the current call of the workflow's function. It is absent with a test double.
+// `live`: set by `durable`, if a page reads the answer from a live stream.
+// `pipe`: set by `durableStream`, which passes text on to the application while the step is still running.
 import { Budget, type ModelRequest } from '../../blocks/resilience/budgets/budget.ts'
 import type { RunningStep, WorkflowStepOptions } from '../../blocks/workflows/engine/workflow-context.ts'
 import { isError } from '../../core/base/any-realm.ts'
@@ -9,6 +10,7 @@ import { leafStep, withEffect } from '../../core/block/step-origin.ts'
 import { finalIfRefused, reject } from '../../core/retries/retry-errors.ts'
 import { thrownBy } from '../agents/tool-step.ts'
 import type { Request, StoredReply } from './model-reply.ts'
+import type { Report } from './real-telemetry.ts'
 import type { Turn } from './turn.ts'
 
 /** One real call. `request` has the step's idempotency key, and a signal that ends with the attempt. */
@@ -17,47 +19,62 @@ export type ModelAttempt = (
   request: Request & { readonly abortSignal: AbortSignal },
 ) => Promise<StoredReply>
 
-/** All these steps are named `model`, so that a deploy can change the model of turns in flight. */
+/** One call of the model, across the attempts that this pass makes. */
+interface ModelCall {
+  readonly turn: Turn
+  readonly request: Request
+  readonly callProvider: ModelAttempt
+  /** Wraps an attempt in the application's telemetry spans. */
+  readonly report: Report | undefined
+  lastFailure?: { readonly error: unknown }
+}
+
+/** Returns the stored reply, or calls the provider. The step's name is `model`, so a deploy may change the model. */
 export async function modelStep(
   turn: Turn,
   request: Request,
   isStreaming: boolean,
-  attempt: ModelAttempt,
+  callProvider: ModelAttempt,
 ): Promise<StoredReply> {
-  const { workflow, pass, pipe, budget } = turn
+  const { workflow, pipe } = turn
+  // A tool that has bypassed `durable` would run again in every replay, so refuse it before the model can call it.
   turn.lateTools?.assertNone()
-  const reportAttempt = turn.telemetry?.nextModelCall()
-  let lastFailure: { readonly error: unknown } | undefined
-  const run = async (step: RunningStep): Promise<StoredReply> => {
-    turn.callbacks?.endReplay()
-    const linked = new LinkedSignal([step.signal, request.abortSignal])
-    const headers = { 'idempotency-key': step.key, ...request.headers }
-    const call = () => attempt(step, { ...request, headers, abortSignal: linked.signal })
-    try {
-      const reported = () => reportAttempt?.(call) ?? call()
-      const reply = await (budget ? Budget.callModel(budget, costOf(step, request), reported) : reported())
-      return (pass?.storable(reply) ?? reply) as StoredReply
-    } catch (error) {
-      // The application's stream may have received this attempt's text. So the retry needs a new stream, from a replay.
-      pipe?.pass.requestReplay(run)
-      lastFailure = { error }
-      // A call that the application has aborted is not retried: `reject` makes an error final.
-      // With a pipe, that holds only for an `Error`, so another abort reason keeps its value for the application.
-      const isAborted = request.abortSignal?.aborted === true && (pipe === undefined || isError(error))
-      throw isAborted ? reject(error as Error) : finalIfRefused(error)
-    } finally {
-      linked.abort()
-    }
-  }
+  const call: ModelCall = { turn, request, callProvider, report: turn.telemetry?.nextModelCall() }
   try {
-    return await workflow.step(`${pipe?.prefix ?? ''}model`, run, stepOptions(turn, request, isStreaming))
+    const options = stepOptions(turn, request, isStreaming)
+    return await workflow.step(`${pipe?.prefix ?? ''}model`, (step) => runAttempt(call, step), options)
   } catch (error) {
     if (pipe === undefined) throw error
-    // The step has failed for good, so there is no retry to replay for.
-    pipe.pass.withdrawReplay(run)
+    // The step has failed for good, so the replay that its attempts have asked for is not needed.
+    pipe.pass.withdrawReplay(call)
     pipe.onFailure(error)
     // The application gets the provider's own error, as it does without Althing.
-    throw lastFailure === undefined ? thrownBy(error) : lastFailure.error
+    throw call.lastFailure === undefined ? thrownBy(error) : call.lastFailure.error
+  }
+}
+
+/** The step's code. It waits for the budget, if there is one, and then sends the request. */
+async function runAttempt(call: ModelCall, step: RunningStep): Promise<StoredReply> {
+  const { turn, request, callProvider, report = (work) => work() } = call
+  const { pass, pipe, budget } = turn
+  // A replay mutes callbacks such as `onChunk`. This call is real, so its chunks must reach them.
+  turn.callbacks?.endReplay()
+  const linked = new LinkedSignal([step.signal, request.abortSignal])
+  const headers = { 'idempotency-key': step.key, ...request.headers }
+  const attemptRequest = { ...request, headers, abortSignal: linked.signal }
+  const send = () => report(() => callProvider(step, attemptRequest))
+  try {
+    const reply = await (budget ? Budget.callModel(budget, costOf(step, request), send) : send())
+    return (pass?.storable(reply) ?? reply) as StoredReply
+  } catch (error) {
+    // The application's stream may have received this attempt's text. So the retry needs a new stream, from a replay.
+    pipe?.pass.requestReplay(call)
+    call.lastFailure = { error }
+    // `reject` marks the error as final. With a pipe, a reason that is no `Error` must reach the application unchanged.
+    const mustNotRetry = request.abortSignal?.aborted === true && (pipe === undefined || isError(error))
+    throw mustNotRetry ? reject(error as Error) : finalIfRefused(error)
+  } finally {
+    linked.abort()
   }
 }
 
@@ -75,15 +92,7 @@ function stepOptions(turn: Turn, request: Request, isStreaming: boolean): Workfl
   return hasEffects ? options : withEffect('none', options)
 }
 
-function costOf(
-  during: RunningStep,
-  { prompt, tools, maxOutputTokens, abortSignal }: Request,
-): ModelRequest<StoredReply> {
-  return {
-    during,
-    signal: abortSignal,
-    input: [prompt, tools],
-    maxOutputTokens,
-    tokensOf: ({ tokens }) => tokens,
-  }
+function costOf(during: RunningStep, request: Request): ModelRequest<StoredReply> {
+  const { prompt, tools, maxOutputTokens, abortSignal: signal } = request
+  return { during, signal, input: [prompt, tools], maxOutputTokens, tokensOf: ({ tokens }) => tokens }
 }

@@ -25,6 +25,7 @@ const ended = new Error('the call of the model has ended')
 /** One attempt at a streaming call. It fails if the model reports an error, stops halfway or falls silent. */
 export class ModelStream {
   readonly #step: RunningStep
+  readonly #request: Request
   readonly #life: StepLife
   readonly #stopped: LinkedSignal
   /** How many earlier attempts fell silent. */
@@ -32,15 +33,21 @@ export class ModelStream {
   readonly #silenceMs: number
   #timer: Timer | undefined
 
-  constructor(step: RunningStep, signal: AbortSignal, silenceMs: number) {
+  constructor(
+    step: RunningStep,
+    request: Request & { readonly abortSignal: AbortSignal },
+    silenceMs: number,
+  ) {
     this.#step = step
+    this.#request = request
     this.#life = (step as RunningStep & Required<WithStepLife>)[stepLife]()
-    this.#stopped = new LinkedSignal([signal])
+    this.#stopped = new LinkedSignal([request.abortSignal])
     this.#silences = Number(step.progress ?? 0)
     this.#silenceMs = silenceMs * 2 ** Math.min(this.#silences, maxDoublings)
   }
 
-  async read(model: Model, request: Request, { onStart, onPart, isExact }: PartReader): Promise<StoredReply> {
+  async read(model: Model, { onStart, onPart, isExact }: PartReader): Promise<StoredReply> {
+    const request = this.#request
     const { signal } = this.#stopped
     const parts = new Parts(isExact)
     const read = async (): Promise<void> => {
@@ -58,7 +65,7 @@ export class ModelStream {
       }
     }
     try {
-      this.#expectPart()
+      this.#restartSilenceTimer()
       await untilAborted(read(), signal, () => signal.reason)
       signal.throwIfAborted()
     } finally {
@@ -73,12 +80,13 @@ export class ModelStream {
   #take(part: Part): void {
     if (part.type === 'error') this.#stopped.abort(errorOf(part.error))
     this.#stopped.signal.throwIfAborted()
-    this.#expectPart()
+    this.#restartSilenceTimer()
+    // A step that does not watch for its cancellation learns of it through a heartbeat.
     if (!this.#life.hearsCancel) this.#step.heartbeat()
   }
 
-  /** Restarts the timer for silence. The heartbeat passes the count of silences to the next attempt. */
-  #expectPart(): void {
+  /** Fails the attempt if no part comes in time. The heartbeat passes the count of silences to the next attempt. */
+  #restartSilenceTimer(): void {
     this.#timer?.cancel()
     this.#timer = this.#life.timers.after(this.#silenceMs, () => {
       this.#step.heartbeat(this.#silences + 1)

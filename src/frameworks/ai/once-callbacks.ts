@@ -23,7 +23,7 @@ export class OnceCallbacks {
     this.#isReplaying = !pass.isFirst
   }
 
-  /** The model is really being called, so its chunks are new. */
+  /** Call it before a real call of the model. Its chunks are new, so the chunk callbacks run again from then on. */
   endReplay(): void {
     this.#isReplaying = false
   }
@@ -49,8 +49,9 @@ export class OnceCallbacks {
       // Tools end in any order, so each tool call has its own count.
       const { toolCall = event as Call } = (event ?? {}) as { toolCall?: Call }
       const kind = `${this.#prefix}${owner}${name} ${toolCall?.toolCallId ?? ''}`
-      this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1)
-      return this.#pass.once(`${kind} ${this.#counts.get(kind)}`, () => callback(event))
+      const count = (this.#counts.get(kind) ?? 0) + 1
+      this.#counts.set(kind, count)
+      return this.#pass.once(`${kind} ${count}`, () => callback(event))
     })
   }
 }

@@ -10,7 +10,7 @@ import type { DurableStreamOptions, RetryNotice } from './stream-options.ts'
 import { isData, joined, ShownChunks } from './shown-chunks.ts'
 import { shortened } from './turn.ts'
 
-/** Pictures and other large chunks leave this much of the stream to the text. */
+/** The room that large chunks, such as pictures, leave in the stream. Small ones leave half of it, for the ending. */
 const reservedBytes = 2 * 1024 * 1024
 const largeBytes = 16 * 1024
 const defaultErrorText = 'An error occurred.'
@@ -42,6 +42,7 @@ export class PageStream implements PassWatcher {
     return this.#output.chunks
   }
 
+  /** Reads what earlier passes have written, and removes the chunks that a replay cannot match, such as errors. */
   async load(): Promise<void> {
     const stored = await this.#output.load()
     this.#shown = new ShownChunks(stored)
@@ -53,19 +54,26 @@ export class PageStream implements PassWatcher {
 
   /** Takes the next chunk of the application's stream. `messageId` is used if the stream names none. */
   take(given: Chunk, messageId: string): void {
+    // A chunk shows that the function is still working, so the engine must keep its task open.
     this.#pass.touch()
     this.hasError ||= given.type === 'error'
     const isDelta = given.type === 'text-delta' || given.type === 'reasoning-delta'
-    // The page gets JSON, as it does without Althing.
+    // A chunk is compared and stored as the JSON that the page gets. A plain delta needs no conversion.
     const plain = isDelta && !given.providerMetadata ? given : (JSON.parse(JSON.stringify(given)) as Chunk)
-    const chunk = this.#shown.rest(plain, this.#pass.hasRunSteps)
+    const chunk = this.#shown.missingPartOf(plain, this.#pass.hasRunSteps)
     if (chunk === undefined) return
     this.#hasNewData ||= isData(chunk)
-    if (chunk.type === 'start')
-      return this.#output.add({ ...chunk, messageId: (this.#messageId ??= chunk.messageId ?? messageId) })
+    if (chunk.type !== 'start') return this.#addFitting(chunk)
+    this.#messageId ??= chunk.messageId ?? messageId
+    this.#output.add({ ...chunk, messageId: this.#messageId })
+  }
+
+  /** Adds a chunk if the stream has room. Otherwise a tool's chunk loses its data, and any other is left out. */
+  #addFitting(chunk: Chunk): void {
+    // UTF-8 needs at most three bytes for each UTF-16 unit.
     const bytes = 'delta' in chunk ? 3 * chunk.delta.length : bytesOf(chunk)
-    const fits =
-      this.#bytes + bytes < maxAttemptBytes - (bytes > largeBytes ? reservedBytes : reservedBytes / 2)
+    const reserve = bytes > largeBytes ? reservedBytes : reservedBytes / 2
+    const fits = this.#bytes + bytes < maxAttemptBytes - reserve
     const fitting = fits ? chunk : shortened(chunk, `the answer has no room for ${bytes} more bytes`)
     if (fits) this.#bytes += bytes
     if (fitting !== undefined) this.#output.add(fitting)
@@ -80,7 +88,7 @@ export class PageStream implements PassWatcher {
     if (this.#shown.retract(this.#storedReplies)) this.#output.revise(this.#shown.chunks)
   }
 
-  /** Stores new data parts before the step's result, since a finished step does not write them again. */
+  /** Called before a step's result is stored. Its `data-*` chunks must be stored first, as a replay skips the step. */
   async stepEnding(): Promise<void> {
     await new Promise<void>((resolve) => housekeepingTimers(this.#pass.world).immediate(resolve))
     if (this.#hasNewData) await this.#output.flush()
@@ -96,7 +104,7 @@ export class PageStream implements PassWatcher {
   #noticeOf({ state: actual, error: thrown, retryAtMs }: Trouble): Chunk {
     const error = thrownBy(thrown)
     const kind = failureKind(thrown)
-    // The attempts go on, but only an operator can make one succeed. The page must not wait for that.
+    // A bad API key or an empty account is retried too, but only an operator can fix it, so the page must not wait.
     const state = actual === 'retrying' && (kind === 'credentials' || kind === 'credit') ? 'parked' : actual
     let text = defaultErrorText
     try {

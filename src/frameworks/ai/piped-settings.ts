@@ -1,6 +1,7 @@
 // Makes the settings of one AI SDK call durable within `durableStream`. Models, tools and approval rules become
 // steps, and callbacks run once. The SDK handles the approvals themselves.
 import type { ToolSet } from 'ai'
+import { mapValues } from '../../core/base/map-values.ts'
 import { withEffect } from '../../core/block/step-origin.ts'
 import { nameOf, type ToolCall } from '../agents/tool-step.ts'
 import { durableSettings, type SdkSettings } from './durable-settings.ts'
@@ -50,19 +51,14 @@ export class PipedSettings {
   #policy(policy: object): unknown {
     if (typeof policy === 'function')
       return this.#rule(policy, ([question]) => (question as { toolCall: Call }).toolCall)
-    return Object.fromEntries(
-      Object.entries(policy).map(([name, rule]) => [name, this.#toolRule(name, rule)]),
-    )
+    return mapValues(policy as Record<string, unknown>, (rule, name) => this.#toolRule(name, rule))
   }
 
   #toolRule(toolName: string, rule: unknown): unknown {
     return this.#rule(rule, ([, options]) => ({ toolName, toolCallId: (options as Call).toolCallId }))
   }
 
-  /**
-   * Makes an approval rule a step. Not for tools that the provider runs: those calls arrive before the reply is
-   * stored, so their steps might not match a replay.
-   */
+  /** Makes an approval rule a step, unless the provider runs the tool: such a call comes before the reply is stored. */
   #rule(rule: unknown, callOf: (given: unknown[]) => Call): unknown {
     return this.#callbacks.replaced(rule, (original) => (...given) => {
       const call = callOf(given)

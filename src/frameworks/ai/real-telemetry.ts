@@ -82,6 +82,7 @@ export class RealTelemetry implements Telemetry {
     }
   }
 
+  /** Returns the reporter for a tool's attempts. Each retry first ends the span of the attempt that failed. */
   toolCall(toolCallId: string): Report {
     const level = `tool ${toolCallId}` as const
     const [callId = '', spans] = [...this.#calls].findLast(([, each]) => each.has(level)) ?? []
@@ -95,6 +96,7 @@ export class RealTelemetry implements Telemetry {
     }
   }
 
+  /** Runs a real attempt. It opens the held spans around it first, and lets each integration wrap it. */
   async #run<T>(callId: string, level: Level, attempt: () => Promise<T>): Promise<T> {
     const spans = this.#calls.get(callId)
     const span = spans?.get(level)
@@ -105,7 +107,10 @@ export class RealTelemetry implements Telemetry {
     await inTrace(this.#pass.trace, () => this.#open(run, 'onStart'))
     await this.#open(spans.get('step'), 'onStepStart')
     await this.#open(span, isModel ? 'onLanguageModelCallStart' : 'onToolExecutionStart')
-    let execute = (): PromiseLike<unknown> => ((this.#pass.trace ??= activeTrace()), attempt())
+    let execute = (): PromiseLike<unknown> => {
+      this.#pass.trace ??= activeTrace()
+      return attempt()
+    }
     for (const integration of this.#integrations) {
       const wrap = Reflect.get(integration, isModel ? 'executeLanguageModelCall' : 'executeTool') as unknown
       const options = { ...span.event, toolCallId: span.event.toolCall?.toolCallId, execute }
@@ -140,6 +145,7 @@ export class RealTelemetry implements Telemetry {
     await this.#notify('onToolExecutionEnd', { ...event, toolOutput, toolExecutionMs: 0 })
   }
 
+  /** Ends a call's open spans when the workflow's task ends, since another process may continue the run. */
   async #pause(callId: string): Promise<void> {
     // The SDK may wait for an approval rule's step before it reads the end of a reply, which a replay does not report.
     const { event, reply, isOpen } = this.#calls.get(callId)?.get('model') ?? {}
@@ -166,10 +172,8 @@ export class RealTelemetry implements Telemetry {
 
 function endOf({ reply }: StoredReply): object {
   const end = Array.isArray(reply) ? (reply as Part[]).find(({ type }) => type === 'finish') : reply
-  const {
-    usage: { inputTokens: input, outputTokens: output },
-    finishReason,
-  } = end as Generated
+  const { usage: used, finishReason } = end as Generated
+  const { inputTokens: input, outputTokens: output } = used
   const usage = {
     inputTokens: input.total,
     inputTokenDetails: {

@@ -17,6 +17,6 @@ test("a failed attempt's empty delta is taken back with its part", () => {
 
 test('a replay neither repeats nor takes back an empty delta', () => {
   const shown = new ShownChunks(thought)
-  expect(thought.flatMap((chunk) => shown.rest(chunk, false) ?? [])).toEqual([])
+  expect(thought.flatMap((chunk) => shown.missingPartOf(chunk, false) ?? [])).toEqual([])
   expect(shown.retract(0)).toBe(false)
 })

@@ -2,6 +2,7 @@
 // again from its start, with other ids and times. So a chunk is recognized by its type and its place within its step.
 // Here a step is the SDK's: the chunks from `start-step` to `finish-step`, for one model call.
 import type { UIMessageChunk as Chunk } from 'ai'
+import { grouped } from '../../core/base/grouped.ts'
 import { digestOf } from '../../core/block/digest.ts'
 
 interface Entry {
@@ -23,15 +24,11 @@ const withText = (chunk: Chunk, text: string): Chunk =>
 /** Makes one chunk of two deltas of the same part. */
 export function joined(first: Chunk, second: Chunk): Chunk | undefined {
   const text = textOf(first)
-  const firstFields = first as Fields
-  const secondFields = second as Fields
-  const isSamePart =
-    first.type === second.type &&
-    firstFields.id === secondFields.id &&
-    firstFields.toolCallId === secondFields.toolCallId
-  return text === undefined || !isSamePart
-    ? undefined
-    : withText({ ...first, ...second } as Chunk, text + textOf(second))
+  const a = first as Fields
+  const b = second as Fields
+  const isSamePart = first.type === second.type && a.id === b.id && a.toolCallId === b.toolCallId
+  if (text === undefined || !isSamePart) return undefined
+  return withText({ ...first, ...second } as Chunk, text + textOf(second))
 }
 
 /** The chunks that earlier passes have written. */
@@ -59,32 +56,35 @@ export class ShownChunks {
     return this.#entries.map(({ chunk }) => chunk)
   }
 
-  /** Returns the part of a chunk that the page lacks. With `hasRunSteps`, new workflow steps may have written it. */
-  rest(given: Chunk, hasRunSteps: boolean): Chunk | undefined {
-    const step = given.type === 'finish-step' ? this.#step++ : this.#step
+  /** Returns the part of a chunk that the page lacks. `hasRunSteps`: this pass has run a workflow step for real. */
+  missingPartOf(given: Chunk, hasRunSteps: boolean): Chunk | undefined {
+    const step = this.#step
+    if (given.type === 'finish-step') this.#step += 1
     if (this.#entries.length === 0) return given
     const chunk = this.#withKnownId(given)
     if (isData(chunk)) return this.#matchData(chunk, step, hasRunSteps) ? undefined : chunk
     const entries = this.#byKey.get(keyOf(chunk, step)) ?? []
     const text = textOf(chunk)
-    const isStepFinished = step < this.#openStep
-    // An empty delta carries metadata, such as the signature of a thought.
-    const empty =
-      text === '' ? entries.find((each) => each.matched === 0 && textOf(each.chunk) === '') : undefined
-    if (empty !== undefined) return void (empty.matched = 1)
-    if (text !== undefined) {
-      const rest = text.slice(consume(entries, text.length))
-      const isClosed = this.#byKey.has(
-        keyOf({ ...chunk, type: chunk.type.replace('delta', 'end') } as Chunk, step),
-      )
-      return isStepFinished || isClosed || (rest === '' && text !== '') ? undefined : withText(chunk, rest)
-    }
+    if (text !== undefined) return this.#missingText(chunk, text, step, entries)
     const entry = entries.find(({ matched }) => matched === 0)
     if (entry !== undefined) this.#match(entry, given)
     // After a restart from a tool's step, its result may differ.
     if (chunk.type === 'tool-output-available' && chunk.preliminary !== true)
       return entry !== undefined && digestOf(entry.chunk) === digestOf(chunk) ? undefined : chunk
-    return isStepFinished || (entry !== undefined && chunk.type !== 'message-metadata') ? undefined : chunk
+    // Metadata may differ between passes, so it is sent again while its step is unfinished.
+    const isShown = entry !== undefined && chunk.type !== 'message-metadata'
+    return isShown || step < this.#openStep ? undefined : chunk
+  }
+
+  /** Cuts off the start of a delta that the page has. A text or step that has ended on the page gets no more. */
+  #missingText(chunk: Chunk, text: string, step: number, entries: readonly Entry[]): Chunk | undefined {
+    // An empty delta carries metadata, such as the signature of a thought.
+    const empty = text === '' && entries.find((each) => each.matched === 0 && textOf(each.chunk) === '')
+    if (empty) return void (empty.matched = 1)
+    const missing = text.slice(consume(entries, text.length))
+    const endKey = keyOf({ ...chunk, type: chunk.type.replace('delta', 'end') } as Chunk, step)
+    if (step < this.#openStep || this.#byKey.has(endKey)) return undefined
+    return missing === '' && text !== '' ? undefined : withText(chunk, missing)
   }
 
   /**
@@ -106,11 +106,7 @@ export class ShownChunks {
   }
 
   #index(): void {
-    this.#byKey = new Map()
-    for (const entry of this.#entries) {
-      const key = keyOf(entry.chunk, entry.step)
-      if (this.#byKey.get(key)?.push(entry) === undefined) this.#byKey.set(key, [entry])
-    }
+    this.#byKey = grouped(this.#entries, ({ chunk, step }) => keyOf(chunk, step))
     this.#openStep = this.#entries.filter(({ chunk }) => chunk.type === 'finish-step').length
   }
 
@@ -165,16 +161,13 @@ function consume(entries: readonly Entry[], length: number): number {
   return length - left
 }
 
-/**
- * Drops the chunks that cannot be matched: errors, which a replay repeats, and the overlapping steps of merged
- * streams.
- */
+/** Drops the chunks that cannot be matched: errors, and the overlapping steps of merged streams. */
 function matchableChunks(chunks: readonly Chunk[]): Chunk[] {
-  let open = -1
-  let cut = Infinity
+  let openStepAt = -1
+  let lastKeptAt = Infinity
   for (const [at, { type }] of chunks.entries()) {
-    if (type === 'start-step' && open !== -1) cut = Math.min(cut, open)
-    if (type === 'start-step' || type === 'finish-step') open = type === 'start-step' ? at : -1
+    if (type === 'start-step' && openStepAt !== -1) lastKeptAt = Math.min(lastKeptAt, openStepAt)
+    if (type === 'start-step' || type === 'finish-step') openStepAt = type === 'start-step' ? at : -1
   }
-  return chunks.filter((chunk, at) => chunk.type !== 'error' && (at <= cut || isData(chunk)))
+  return chunks.filter((chunk, at) => chunk.type !== 'error' && (at <= lastKeptAt || isData(chunk)))
 }

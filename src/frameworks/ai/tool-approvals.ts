@@ -3,6 +3,8 @@
 // and each call waits for its token just before it runs.
 import type { ToolApprovalConfiguration, ToolApprovalStatus, ToolSet, UIMessageChunk } from 'ai'
 import { asSchema } from 'ai'
+import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
+import { mapValues } from '../../core/base/map-values.ts'
 import { digestOf } from '../../core/block/digest.ts'
 import { withEffect } from '../../core/block/step-origin.ts'
 import { ifError, invalidArgument } from '../../core/contracts/errors.ts'
@@ -18,18 +20,17 @@ type Question = Parameters<Extract<Policy, (...args: never) => unknown>>[0]
 type Verdict = Exclude<ApprovalAnswer, boolean>
 type Rule<Result> = Result | ((...args: never[]) => Result | PromiseLike<Result>)
 
+type ApprovalRule = Rule<ToolApprovalStatus>
+
 export class ToolApprovals {
   readonly #turn: Turn
-  /**
-   * The calls that need an approval, each with the rule's reason. None is removed, so a repeated id cannot slip
-   * through.
-   */
+  /** The calls that need an approval, with the rule's reason. None is removed, so a repeated id cannot slip through. */
   readonly #needsApproval = new Map<string, string | undefined>()
 
   /** The calls that were approved while the SDK evaluated their rule. Their tools are not ours, and would not wait. */
   readonly #approved = new Set<string>()
 
-  /** False in a stored run whose history has no steps for tools that were changed or added after `durable`. */
+  /** True, except in runs of older releases. Those have no steps for tools changed or added after `durable`. */
   readonly #findsLateTools: boolean
 
   constructor(turn: Turn) {
@@ -47,42 +48,40 @@ export class ToolApprovals {
       handles(toolName) ? ownProperty(actualTools, toolName) : undefined
     if (typeof policy === 'function')
       return (question) => this.#decide(question.toolCall, toolOf(question), policy, [question])
-    const fields = Object.fromEntries(
-      Object.entries(policy).map(([name, rule]) => [
-        name,
-        this.#fieldFor(name, rule, ownProperty(tools, name)),
-      ]),
-    )
+    const fields = mapValues(policy, (rule, name) => this.#fieldFor(name, rule, ownProperty(tools, name)))
     const decide = async (question: Question): Promise<ToolApprovalStatus> => {
-      const { toolCall, messages, runtimeContext } = question
-      const { toolName, toolCallId, input } = toolCall
+      const { toolName } = question.toolCall
       // The application may have changed a rule on the returned function.
-      const field = ownProperty<Rule<ToolApprovalStatus>>(
-        Object.fromEntries(Object.entries(decide)),
-        toolName,
-      )
+      const field = ownProperty<ApprovalRule>({ ...(decide as object) }, toolName)
       const isUnchanged = field === ownProperty(fields, toolName)
       const rule = isUnchanged ? ownProperty(policy, toolName) : field
-      const tool = ownProperty(question.tools, toolName)
-      const needs = rule === undefined || rule === null ? tool?.needsApproval : undefined
-      const context = typeof (rule ?? needs) === 'function' ? await contextOf(question, tool) : undefined
-      const args = [input, { toolCallId, messages, toolContext: context, runtimeContext }]
-      if (rule && handles(toolName) && (isUnchanged || this.#findsLateTools))
-        return await this.#decide(toolCall, tool, rule, args)
-      if (rule) return typeof rule === 'function' ? await Reflect.apply(rule, undefined, args) : rule
-      const isNeeded =
-        typeof needs === 'function' ? await needs.call(tool, input, { toolCallId, messages, context }) : needs
-      return isNeeded ? 'user-approval' : 'not-applicable'
+      return await this.#applyRule(question, rule, handles(toolName) && (isUnchanged || this.#findsLateTools))
     }
     return Object.defineProperties(decide, Object.getOwnPropertyDescriptors(fields))
   }
 
+  /** Evaluates a tool's rule, or else its `needsApproval`. Without `isDurableRule`, that is done as in the SDK. */
+  async #applyRule(
+    question: Question,
+    rule: ApprovalRule,
+    isDurableRule: boolean,
+  ): Promise<ToolApprovalStatus> {
+    const { toolCall, messages, runtimeContext } = question
+    const { toolName, toolCallId, input } = toolCall
+    const tool = ownProperty(question.tools, toolName)
+    const needs = tool?.needsApproval
+    const context = typeof (rule ?? needs) === 'function' ? await contextOf(question, tool) : undefined
+    const args = [input, { toolCallId, messages, toolContext: context, runtimeContext }]
+    if (rule && isDurableRule) return await this.#decide(toolCall, tool, rule, args)
+    if (rule) return typeof rule === 'function' ? await Reflect.apply(rule, undefined, args) : rule
+    if (rule !== undefined && rule !== null) return 'not-applicable'
+    const isNeeded =
+      typeof needs === 'function' ? await needs.call(tool, input, { toolCallId, messages, context }) : needs
+    return isNeeded ? 'user-approval' : 'not-applicable'
+  }
+
   /** The rule that the SDK finds in a copy of the policy. Without `#findsLateTools`, it also asks for the approval. */
-  #fieldFor(
-    toolName: string,
-    rule: Rule<ToolApprovalStatus>,
-    tool: Tool | undefined,
-  ): Rule<ToolApprovalStatus> {
+  #fieldFor(toolName: string, rule: ApprovalRule, tool: Tool | undefined): ApprovalRule {
     if (!rule || tool === undefined) return rule
     if (typeof rule !== 'function' && statusOf(rule).type === 'user-approval')
       this.#assertHasApprover(toolName)
@@ -126,23 +125,20 @@ export class ToolApprovals {
     await show(this.#turn, `request for ${name}`, [
       { type: 'tool-approval-request', approvalId, toolCallId, reason },
     ])
+    const ask = async (step: RunningStep) =>
+      void (await onApproval?.({ ...call, token, expiresAtMs, reason }, step))
     if (onApproval !== undefined)
-      await workflow.step(
-        `ask for ${name}`,
-        async (step) => {
-          await onApproval({ ...call, token, expiresAtMs, reason }, step)
-        },
-        { attempts: this.#turn.pass?.attempts },
-      )
+      await workflow.step(`ask for ${name}`, ask, { attempts: this.#turn.pass?.attempts })
     const verdict = (await wait().then(verdictOf, ifError('timeout'))) ?? timedOut
     await show(this.#turn, `answer for ${name}`, answerChunks(approvalId, toolCallId, verdict))
     return verdict
   }
 
+  /** Evaluates a rule as a step. A denial is shown at once, and a needed approval is noted for `pass`. */
   async #decide(
     { toolName, toolCallId, input }: ToolCall,
     tool: Tool | undefined,
-    rule: Rule<ToolApprovalStatus>,
+    rule: ApprovalRule,
     args: unknown[],
   ): Promise<ToolApprovalStatus> {
     const call = { toolName, toolCallId, input }

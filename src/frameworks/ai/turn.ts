@@ -32,9 +32,7 @@ export interface Pipe {
   onFailure(error: unknown): void
 }
 
-/**
- * Writes chunks to `live` in a step of its own, so trouble with the stream never repeats a tool or hides its result.
- */
+/** Writes chunks to `live` in a step of its own, so the stream's trouble never repeats a tool or hides its result. */
 export async function show(
   { workflow, live, pass }: Turn,
   name: string,
@@ -51,16 +49,22 @@ export async function show(
 
 /** Writes a chunk. One that is too large is shortened, or else left out. */
 export function writeFitting(write: (chunk: UIMessageChunk) => void, chunk: UIMessageChunk): void {
-  for (let next: UIMessageChunk | undefined = chunk; next !== undefined; )
-    try {
-      return write(next)
-    } catch (error) {
-      if (!isAlthingError(error, 'too-large')) throw error
-      next = next === chunk ? shortened(chunk, error.message) : undefined
-    }
+  const problem = tryWrite(write, chunk)
+  const short = problem && shortened(chunk, problem)
+  if (short) tryWrite(write, short)
 }
 
-/** Leaves out a tool chunk's data. The chunk must stay: the page needs a tool's first chunk, and waits for its last. */
+/** Returns the error's message if the chunk is too large. */
+function tryWrite(write: (chunk: UIMessageChunk) => void, chunk: UIMessageChunk): string | undefined {
+  try {
+    return void write(chunk)
+  } catch (error) {
+    if (!isAlthingError(error, 'too-large')) throw error
+    return error.message
+  }
+}
+
+/** Leaves out a tool chunk's data. The chunk must stay: the page needs a tool's first chunk, and awaits its last. */
 export function shortened(chunk: UIMessageChunk, omitted: string): UIMessageChunk | undefined {
   if ('output' in chunk) return { ...chunk, output: { omitted } }
   if ('input' in chunk) return { ...chunk, input: { omitted } }

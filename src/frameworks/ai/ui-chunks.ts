@@ -23,6 +23,7 @@ export class UiChunks {
     this.#stream = new ReadableStream({ start: (controller) => void (this.#parts = controller) })
   }
 
+  /** Takes the model's next part. A delta that continues the last text skips the SDK, and copies `#template`. */
   add(part: Part): void {
     if (part.type === 'raw') return
     const last = this.#last as TextDelta

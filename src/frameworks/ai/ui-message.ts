@@ -66,11 +66,8 @@ export class OpenApprovals {
     const errorText = 'The call was stopped. It may have taken effect.'
     return [...this.#calls.values()].flatMap(({ toolCallId, approved }): Chunk[] => {
       if (approved === undefined) return []
-      return [
-        approved
-          ? { type: 'tool-output-error', toolCallId, errorText }
-          : { type: 'tool-output-denied', toolCallId },
-      ]
+      if (approved) return [{ type: 'tool-output-error', toolCallId, errorText }]
+      return [{ type: 'tool-output-denied', toolCallId }]
     })
   }
 }
@@ -95,18 +92,13 @@ function chunksOfPart(part: Part, index: number): Chunk[] {
 
 function chunksOfTool(part: ToolPart): Chunk[] {
   const { toolCallId, input, approval, providerExecuted, title, toolMetadata, state } = part
-  const shared = {
-    toolCallId,
-    providerExecuted,
-    toolMetadata,
-    dynamic: part.type === 'dynamic-tool' || undefined,
-  }
+  const dynamic = part.type === 'dynamic-tool' || undefined
+  const shared = { toolCallId, providerExecuted, toolMetadata, dynamic }
   const call = { ...shared, title, toolName: getToolName(part), providerMetadata: part.callProviderMetadata }
-  const result = {
-    ...shared,
-    providerMetadata: 'resultProviderMetadata' in part ? part.resultProviderMetadata : undefined,
-  }
-  // With `tool-input-available`, the page would run a tool of its own again.
+  const resultMetadata = 'resultProviderMetadata' in part ? part.resultProviderMetadata : undefined
+  const result = { ...shared, providerMetadata: resultMetadata }
+  // A finished call must not get `tool-input-available`, on which the page would run its own tool again. So its input
+  // comes in a `tool-input-error`, which the result below replaces.
   const chunks: Chunk[] =
     state === 'output-available' || state === 'output-error'
       ? [
@@ -115,22 +107,9 @@ function chunksOfTool(part: ToolPart): Chunk[] {
         ]
       : [{ type: 'tool-input-available', ...call, input }]
   if (approval !== undefined) {
-    const {
-      id: approvalId,
-      approved,
-      reason,
-      requestReason,
-      descriptor: approvalDescriptor,
-      ...rest
-    } = approval
-    chunks.push({
-      ...rest,
-      type: 'tool-approval-request',
-      toolCallId,
-      approvalId,
-      approvalDescriptor,
-      reason: requestReason,
-    })
+    const { id: approvalId, approved, reason, requestReason, descriptor, ...rest } = approval
+    const request = { toolCallId, approvalId, approvalDescriptor: descriptor, reason: requestReason }
+    chunks.push({ ...rest, type: 'tool-approval-request', ...request })
     if (approved !== undefined) chunks.push({ type: 'tool-approval-response', approvalId, approved, reason })
   }
   if (state === 'output-available')

@@ -50,13 +50,13 @@ export function createExpressMiddleware<Native extends IncomingMessage = Incomin
   options: MiddlewareOptions<Native>,
 ): NodeMiddleware<Native> {
   const middleware = createNodeMiddleware(options)
-  let isHandled = false
+  let hasOutageHandler = false
   const withAlthing = (...given: Parameters<typeof middleware>): void => {
     const request: Native & { althing?: unknown; app?: ExpressApp } = given[0]
     request.althing ??= options.althing
-    if (!isHandled) {
-      isHandled = true
-      // By now the app has its routes and error handlers, which come first.
+    if (!hasOutageHandler) {
+      hasOutageHandler = true
+      // The first request adds the outage handler to the outermost app, after all of the app's own error handlers.
       let { app } = request
       while (app?.parent !== undefined) app = app.parent
       app?.use?.(createOutageHandler())

@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import type { FastifyInstance } from 'fastify'
 import { unfinishedText } from '../../core/block/shutdown-budget.ts'
 import type { Althing } from '../../blocks/althing.ts'
+import { incompleteShutdown } from '../shutdown/shutdown-steps.ts'
 import { createFastifyMiddleware, type FastifyMiddleware } from './fastify-plugin.ts'
 import { drainMs, type MiddlewareOptions } from '../request-guard.ts'
 
@@ -30,11 +31,7 @@ export function createFastifyPlugin<Native = { readonly raw: IncomingMessage }>(
       if (althing.isLeaving) return
       const report = await althing.drain({ grace: drainMs }).catch(() => undefined)
       for (const work of report?.unfinished ?? [])
-        althing.world.logger.log(
-          'error',
-          'graceful shutdown did not complete; work in flight may have been interrupted',
-          { problem: unfinishedText(work) },
-        )
+        althing.world.logger.log('error', incompleteShutdown, { problem: unfinishedText(work) })
     })
     middleware(instance, given, done)
   }

@@ -29,52 +29,53 @@ export function fastifyMiddlewareOf<Native>(
 
   async function handle(request: FastifyRequest, reply: FastifyReply, next: () => void): Promise<void> {
     const send = (ownReply: WebReply): void => sendReply(reply, ownReply)
-    const admission = await guard.enter(
-      webRequestOf(request.raw, request),
-      nativeOf(request),
-      webClientOf(reply.raw),
-    )
-    if (!(admission instanceof Visit)) {
-      send(admission)
-      return
-    }
-    for (const [name, value] of Object.entries(admission.headers)) {
-      const before = reply.getHeader(name)
-      reply.header(name, before === undefined ? value : `${String(before)}, ${value}`)
-    }
-    visits.set(request, admission)
-    endWith(reply.raw, admission, () => request.routeOptions.url)
-    admission.run(next, (late) => {
-      if (!reply.sent && !reply.raw.headersSent && !replyEarly(reply.raw, late)) send(late)
+    const webRequest = webRequestOf(request.raw, request)
+    const visitOrReply = await guard.enter(webRequest, nativeOf(request), webClientOf(reply.raw))
+    if (!(visitOrReply instanceof Visit)) return send(visitOrReply)
+    const visit = visitOrReply
+    appendHeaders(reply, visit.headers)
+    visits.set(request, visit)
+    endWith(reply.raw, visit, () => request.routeOptions.url)
+    visit.run(next, (deadlineReply) => {
+      if (!reply.sent && !reply.raw.headersSent && !replyEarly(reply.raw, deadlineReply)) send(deadlineReply)
     })
   }
 
-  const plugin: FastifyMiddleware = Object.assign(
-    (instance: unknown, _: unknown, registered: () => void): void => {
-      const app = instance as FastifyInstance
-      app.addHook('onRequest', (request, reply, done) => {
-        handle(request, reply, () => done()).catch(done)
-      })
-      // Enter the request's scope again. Reading the body has lost the async context.
-      app.addHook('preValidation', (request, _reply, done) => {
-        const visit = visits.get(request)
-        if (visit === undefined) done()
-        else visit.within(done)
-      })
-      // The error handler runs next. Fastify's own keeps this status, and the app's may set another.
-      app.addHook('onError', (_request, reply, error, done) => {
-        const outage = outageReply(error)
-        if (outage !== undefined)
-          reply.code(outage.status).header('retry-after', outage.headers['retry-after'])
-        done()
-      })
-      registered()
-    },
-    guard.drainable,
-  )
+  const plugin = (instance: unknown, _: unknown, registered: () => void): void => {
+    const app = instance as FastifyInstance
+    app.addHook('onRequest', (request, reply, done) => {
+      handle(request, reply, () => done()).catch(done)
+    })
+    // Enter the request's scope again. Reading the body has lost the async context.
+    app.addHook('preValidation', (request, _reply, done) => {
+      const visit = visits.get(request)
+      if (visit === undefined) done()
+      else visit.within(done)
+    })
+    // The error handler runs next. Fastify's own keeps this status, and the app's may set another.
+    app.addHook('onError', (_request, reply, error, done) => {
+      const outage = outageReply(error)
+      if (outage !== undefined) reply.code(outage.status).header('retry-after', outage.headers['retry-after'])
+      done()
+    })
+    registered()
+  }
   // Fastify would otherwise apply the hooks to the routes inside the plugin, of which there are none.
   const marks = { [Symbol.for('skip-override')]: true, [Symbol.for('fastify.display-name')]: 'althing' }
-  return Object.assign(plugin, marks)
+  return Object.assign(plugin, guard.drainable, marks)
+}
+
+export interface HeaderTarget {
+  getHeader(name: string): unknown
+  header(name: string, value: string): unknown
+}
+
+/** Adds headers to a response of Fastify or Express. It appends, since another rate limit may have set the same. */
+export function appendHeaders(reply: HeaderTarget, headers: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(headers)) {
+    const before = reply.getHeader(name)
+    reply.header(name, before === undefined ? value : `${String(before)}, ${value}`)
+  }
 }
 
 /** The parts of Fastify's reply that `sendReply` uses. */

@@ -45,47 +45,46 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
 ): HonoMiddleware {
   const guard = new RequestGuard(options)
 
-  const middleware = async (
-    context: HonoContext,
-    next: () => Promise<void>,
-  ): Promise<Response | undefined> => {
+  const middleware = async (context: HonoContext, next: () => Promise<void>) => {
     const variables = context as HonoVariables
     if (variables.get?.('althing') === undefined) variables.set?.('althing', options.althing)
     const { signal } = context.req.raw
-    const admission = await guard.enter(webRequestOf(context), context as Native, {
+    const visitOrReply = await guard.enter(webRequestOf(context), context as Native, {
       connection: incomingOf(context.env)?.socket,
       onGone: (cancel) => (signal.aborted ? cancel() : signal.addEventListener('abort', cancel)),
     })
-    if (!(admission instanceof Visit)) return responseOf(context, admission)
-    const leave = (): void => admission.end(true)
+    if (!(visitOrReply instanceof Visit)) return responseOf(context, visitOrReply)
+    const visit = visitOrReply
+    const leave = (): void => visit.end(true)
     if (signal.aborted) leave()
     else signal.addEventListener('abort', leave, { once: true })
     const deadlineReply = createDeferred<WebReply>()
-    const isWithin = (): boolean => {
+    // Whether the calling code runs inside a visit of this request whose deadline is no later than this one's.
+    const isWithinDeadline = (): boolean => {
       const scope = currentScope()
-      return scope instanceof Visit && scope.native === context && scope.deadlineMs <= admission.deadlineMs
+      return scope instanceof Visit && scope.native === context && scope.deadlineMs <= visit.deadlineMs
     }
     // Of two middlewares with one deadline, the outer one answers.
-    const handled = admission.run(
+    const handled = visit.run(
       () => next().then(() => undefined),
-      isWithin() ? () => {} : deadlineReply.resolve,
+      isWithinDeadline() ? () => {} : deadlineReply.resolve,
     )
     // After the deadline, nothing else handles the handler's errors.
     handled.catch(() => {})
     try {
       const reply = await Promise.race([handled, deadlineReply.promise])
       if (reply !== undefined) {
-        if (replyEarly(context, reply)) splitContext(context, isWithin, handled)
+        // The idempotency middleware still records the handler's answer, so the context must hold both responses.
+        if (replyEarly(context, reply)) splitContext(context, isWithinDeadline, handled)
         return responseOf(context, reply)
       }
       restateOutage(context)
     } finally {
       signal.removeEventListener('abort', leave)
       // Only now does `routePath` name the route that answered.
-      admission.end(false, { status: context.res?.status, route: context.req.routePath })
+      visit.end(false, { status: context.res?.status, route: context.req.routePath })
     }
-    for (const [name, value] of Object.entries(admission.headers))
-      context.header(name, value, { append: true })
+    for (const [name, value] of Object.entries(visit.headers)) context.header(name, value, { append: true })
     return undefined
   }
   return Object.assign(middleware, guard.drainable)

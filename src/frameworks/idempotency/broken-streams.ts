@@ -17,18 +17,18 @@ export function watchForBrokenStream(response: ServerResponse, reply: object, on
     needsClient = true
     check()
   }
-  const stopped = (source: Readable): void => {
+  const onSourceStopped = (source: Readable): void => {
     if (!source.readableEnded) dependOnClient()
   }
-  const closed = (): void => {
+  const onClosed = (): void => {
     isClosed = true
     if (!response.writableEnded) onRefusedPipeline(response, dependOnClient)
     check()
   }
-  if (response.closed) closed()
-  else response.once('close', closed)
-  response.on('pipe', (source: Readable) => source.once('close', () => stopped(source)))
-  response.on('unpipe', stopped)
+  if (response.closed) onClosed()
+  else response.once('close', onClosed)
+  response.on('pipe', (source: Readable) => source.once('close', () => onSourceStopped(source)))
+  response.on('unpipe', onSourceStopped)
   beforeCall(response, 'destroy', onBroken)
   beforeCall(response, 'sendFile', dependOnClient)
   if (reply === response) return

@@ -31,6 +31,7 @@ export function createHonoIdempotency<Native extends HonoExchange = HonoExchange
     const request = webRequestOf(context)
     if (!requests.appliesTo(request)) return await next()
     let handled: Promise<void> | undefined
+    // Resolving this lets the response go out before it is stored: a stream, or the 504 of a deadline.
     const releaseResponse = createDeferred<undefined>()
     const answering = requests.answer({
       ...request,
@@ -38,13 +39,14 @@ export function createHonoIdempotency<Native extends HonoExchange = HonoExchange
       body: async () => ({ value: parsed(Buffer.from(await context.req.arrayBuffer())) }),
       isAnswered: () => hasEarlyReply(context),
       handle: async () => {
+        // This tells a deadline that the handler's answer is still needed. `lateResponseOf` then returns it.
         onEarlyReply(context, () => {})
         handled = next()
         await handled
         const late = lateResponseOf(context)
         if (late !== undefined) releaseResponse.resolve(undefined)
         const { status, headers, body } = ((await late) ?? context.res).clone()
-        const recorded = startOf(body).then(
+        const recorded = readFirstBytes(body).then(
           (bytes) => ({ status, headers: Object.fromEntries(headers), body: bytes }),
           () => cutAnswer(status),
         )
@@ -84,7 +86,7 @@ function parsed(bytes: Buffer): unknown {
   }
 }
 
-async function startOf(body: ReadableStream<Uint8Array> | null): Promise<Uint8Array> {
+async function readFirstBytes(body: ReadableStream<Uint8Array> | null): Promise<Uint8Array> {
   const bytes = await readStart(body?.values({ preventCancel: true }) ?? null, maxBodyBytes + 1)
   // Cancelling a copy settles only when the original has been read.
   body?.cancel().catch(() => {})

@@ -23,10 +23,7 @@ export interface IdempotencyOptions<Native> {
   readonly althing: Pick<Althing, 'world' | 'transactions'>
   /** Identifies the caller, for example by user id. A request with a key but no caller gets 401. */
   readonly caller: (request: Native) => string | number | undefined | Promise<string | number | undefined>
-  /**
-   * Returns a value that distinguishes requests to the same URL. Uploads require it. Default: the parsed
-   * body.
-   */
+  /** Returns a value that distinguishes requests to the same URL. Uploads require it. Default: the parsed body. */
   readonly fingerprint?: (request: Native) => unknown
   /** Rejects mutating requests without an `Idempotency-Key` with 400. Default false. */
   readonly required?: boolean
@@ -78,9 +75,21 @@ interface StoredAnswer extends Omit<Answer, 'body'> {
 /** Adapters may stop collecting a body beyond this. */
 export const maxBodyBytes = 256 * 1024
 
+const optionNames = ['althing', 'caller', 'fingerprint', 'required', 'keepFor', 'waitTimeout', 'timeout']
 const safeMethods = ['GET', 'HEAD', 'OPTIONS']
 const unstoredHeaders = ['set-cookie', 'date', 'connection', 'keep-alive', 'transfer-encoding']
 const statuses: Readonly<Record<string, number>> = { running: 409, mismatch: 422, 'not-stored': 410 }
+const messages = {
+  noCaller: 'a request with an Idempotency-Key needs a known caller: authenticate first',
+  unparsedBody:
+    'an Idempotency-Key cannot be bound to this body: the server must parse it first, or set `fingerprint`',
+  notPermitted: 'this server lacks permission to store an Idempotency-Key; see its log',
+  unavailable: 'the Idempotency-Key cannot be checked now, because the store is unavailable; retry later',
+  notChecked:
+    'could not check or store an idempotency key; the request is rejected unless its handler has already run',
+  lateNotStored:
+    'could not store the response of a slow request under its idempotency key; a retry will not get that response',
+}
 const notStoredError = new Error('the response is a failure, so it is not stored under its idempotency key')
 const lateOperation = 'http, answered late'
 /** The caller of each framework request that has taken its key. A request may pass this middleware twice. */
@@ -93,15 +102,7 @@ export class IdempotentRequests<Native> {
 
   /** Throws `invalid-argument` or `missing-guarantee`. */
   constructor(options: IdempotencyOptions<Native>) {
-    assertKnownOptions(options, [
-      'althing',
-      'caller',
-      'fingerprint',
-      'required',
-      'keepFor',
-      'waitTimeout',
-      'timeout',
-    ])
+    assertKnownOptions(options, optionNames)
     const { althing, caller, keepFor = '1d', waitTimeout = 0, timeout = '5m' } = options
     if (althing?.transactions === undefined)
       throw invalidArgument('althing', althing, 'the result of `open()`')
@@ -125,45 +126,29 @@ export class IdempotentRequests<Native> {
   /** Returns the reply to send in place of the handler's, or `undefined` if the handler has run. */
   async answer(exchange: Exchange<Native>): Promise<HttpResponse | undefined> {
     const { method, target, headers, native } = exchange
-    const { fingerprint } = this.#options
     // The standard puts the key in quotes; most clients do not.
     const key = String(headers['idempotency-key'] ?? '').replace(/^"(.*)"$/, '$1')
     if (!/^[ -~]{1,255}$/.test(key))
       return refuse(400, invalidArgument('Idempotency-Key', key, '1 to 255 printable ASCII characters'))
     const caller: unknown = (await this.#options.caller(native)) ?? ''
-    if (caller === '')
-      return refuse(
-        401,
-        refusal(
-          'unauthenticated',
-          'a request with an Idempotency-Key needs a known caller: authenticate first',
-        ),
-      )
+    if (caller === '') return refuse(401, refusal('unauthenticated', messages.noCaller))
     // As text, all objects would be the same caller.
     if (typeof caller !== 'string' && typeof caller !== 'number')
       throw invalidArgument('the result of caller', typeof caller, 'a string or a number')
-    const isUpload = /^multipart\//i.test(String(headers['content-type']))
-    const body =
-      fingerprint === undefined
-        ? isUpload
-          ? undefined
-          : await exchange.body()
-        : { value: await fingerprint(native) }
-    if (body === undefined)
-      return refuse(
-        415,
-        refusal(
-          'invalid-argument',
-          'an Idempotency-Key cannot be bound to this body: the server must parse it first, or set `fingerprint`',
-        ),
-      )
-    return await this.#once(exchange, {
-      key,
-      caller: String(caller),
-      request: [method, target, digestOf(body.value)],
-    })
+    const body = await this.#fingerprintOf(exchange)
+    if (body === undefined) return refuse(415, refusal('invalid-argument', messages.unparsedBody))
+    const request = [method, target, digestOf(body.value)]
+    return await this.#once(exchange, { key, caller: String(caller), request })
   }
 
+  /** The value that tells requests to one URL apart. An upload or unparsed body has none, without `fingerprint`. */
+  async #fingerprintOf(exchange: Exchange<Native>): ReturnType<Exchange<Native>['body']> {
+    const { fingerprint } = this.#options
+    if (fingerprint !== undefined) return { value: await fingerprint(exchange.native) }
+    return /^multipart\//i.test(String(exchange.headers['content-type'])) ? undefined : await exchange.body()
+  }
+
+  /** Runs the handler if the key is new, and otherwise replays what is stored under it. */
   async #once(exchange: Exchange<Native>, identity: Identity): Promise<HttpResponse | undefined> {
     const { transactions, world } = this.#options.althing
     let hasRun = holders.get(exchange.native as object) === identity.caller
@@ -178,70 +163,45 @@ export class IdempotentRequests<Native> {
       })
       if (hasRun) return undefined
       if (stored.isPending !== true) return replayOf(stored)
-      return replayOf(
-        await transactions.once(lateOperation, identity, () =>
-          Promise.reject<StoredAnswer>(stored.isCut ? interrupted(stored.status) : unanswered()),
-        ),
-      )
+      // The first request was too slow. Its answer may have been stored since, under `lateOperation`.
+      const noAnswer = () =>
+        Promise.reject<StoredAnswer>(stored.isCut ? interrupted(stored.status) : unanswered())
+      return replayOf(await transactions.once(lateOperation, identity, noAnswer))
     } catch (thrown) {
       const error = asAlthingError(thrown)
       const status = statuses[String(error.details?.['idempotency'])]
       if (!hasRun && status !== undefined) return refuse(status, error)
       if (thrown !== notStoredError)
-        world.logger.log(
-          outageLevel(world.logger, error),
-          'could not check or store an idempotency key; the request is rejected unless its handler has already run',
-          { error: errorText(thrown) },
-        )
+        world.logger.log(outageLevel(world.logger, error), messages.notChecked, { error: errorText(thrown) })
       if (hasRun) return undefined
       // The server lacks the permission, not its client, so no retry helps. Only the log names the keys.
       if (error.code === 'permission-denied' || error.code === 'unauthenticated')
-        return refuse(
-          500,
-          refusal(error.code, 'this server lacks permission to store an Idempotency-Key; see its log'),
-        )
-      return refuse(
-        503,
-        refusal(
-          'unavailable',
-          'the Idempotency-Key cannot be checked now, because the store is unavailable; retry later',
-        ),
-      )
+        return refuse(500, refusal(error.code, messages.notPermitted))
+      return refuse(503, refusal('unavailable', messages.unavailable))
     }
   }
 
-  /**
-   * Runs the handler and returns what to store, or rejects to free the key. After `timeout`, it returns a pending
-   * mark.
-   */
+  /** Runs the handler, and returns what to store under the key. It rejects to free the key for a retry. */
   async #outcome(exchange: Exchange<Native>, identity: Identity): Promise<StoredAnswer> {
     const handling = exchange.handle()
     const { transactions, world } = this.#options.althing
     const { timeout, keepFor } = this.#times
-    const answer = await Promise.race([
-      handling,
-      settledWithin(world, handling, timeout).then(() => 'late' as const),
-    ])
+    const timedOut = settledWithin(world, handling, timeout).then(() => 'late' as const)
+    const answer = await Promise.race([handling, timedOut])
     if (typeof answer === 'object') {
       if (isFailure(answer)) throw notStoredError
       return storable(answer)
     }
+    // The answer is late or lost. Only the user's own `timeout` frees the key. Otherwise it is marked as pending.
     const partialAnswer = exchange.abandoned?.()
     const freesKey = answer === 'late' && partialAnswer === undefined && this.#options.timeout !== undefined
     const storeLate = async (late: Answer | undefined): Promise<void> => {
       if (late === undefined || (freesKey && isFailure(late))) return
-      await transactions.once(freesKey ? 'http' : lateOperation, { ...identity, keepFor }, () =>
-        storable(late),
-      )
+      const operation = freesKey ? 'http' : lateOperation
+      await transactions.once(operation, { ...identity, keepFor }, () => storable(late))
     }
     handling.then(storeLate).catch((error: unknown) => {
-      world.logger.log(
-        'warn',
-        'could not store the response of a slow request under its idempotency key; a retry will not get that response',
-        {
-          error: errorText(error),
-        },
-      )
+      world.logger.log('warn', messages.lateNotStored, { error: errorText(error) })
     })
     if (freesKey) throw unanswered()
     return { ...storable(partialAnswer ?? refuse(409, unanswered())), isPending: true }

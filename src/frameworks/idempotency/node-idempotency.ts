@@ -54,10 +54,8 @@ export function createNodeIdempotency<Native extends ParsedRequest = ParsedReque
     const isAnswered = (): boolean => hasEarlyReply(response) || response.writableEnded
     const handle = (): Promise<Answer | undefined> => {
       const broken = createDeferred<Answer>()
-      const recorded = Promise.race([
-        recordResponse(response, earlierHeaders, stored.promise),
-        broken.promise,
-      ])
+      const recording = recordResponse(response, earlierHeaders, stored.promise)
+      const recorded = Promise.race([recording, broken.promise])
       watchForBrokenStream(response, reply, () => broken.resolve(cutAnswer(response.statusCode)))
       next()
       return recorded.then((answer) => (answer.status >= 400 && isTimedOut(native) ? undefined : answer))
@@ -86,10 +84,7 @@ interface NestContext {
   switchToHttp(): { getRequest(): unknown; getResponse(): unknown }
 }
 
-/**
- * Creates a NestJS interceptor that replays the stored response for a repeated `Idempotency-Key`. It runs
- * after guards.
- */
+/** Creates a NestJS interceptor that replays the stored response to a repeated `Idempotency-Key`, after guards. */
 export function createNestIdempotency<Native extends ParsedRequest = ParsedRequest>(
   options: IdempotencyOptions<Native>,
 ): { intercept<Handled>(context: NestContext, next: { handle(): Handled }): Promise<Handled> } {
@@ -106,7 +101,7 @@ export function createNestIdempotency<Native extends ParsedRequest = ParsedReque
   }
 }
 
-/** Fastify's `handlerTimeout` or `connect-timeout` has answered, and the handler's own answer will be dropped. */
+/** Whether Fastify's `handlerTimeout` or `connect-timeout` has answered, so the handler's own answer is dropped. */
 function isTimedOut(request: object): boolean {
   const { timedout, signal } = request as { readonly timedout?: boolean; readonly signal?: AbortSignal }
   return timedout === true || signal?.reason?.code === 'FST_ERR_HANDLER_TIMEOUT'

@@ -25,12 +25,13 @@ export function recordResponse(
   earlierHeaders: OutgoingHttpHeaders,
   stored: Promise<void>,
 ): Promise<HttpResponse> {
-  let client = writersOf(response)
+  // The methods that really write to the client. After an early reply, they discard everything.
+  let clientWriters = writersOf(response)
   onEarlyReply(response, (reply) => {
     // Fastify keeps earlier headers, such as for CORS, apart from the response.
     const earlier = Object.entries(earlierHeaders).filter(([name]) => !response.hasHeader(name))
     for (const [name, value] of earlier) if (value !== undefined) response.setHeader(name, value)
-    client = divert(response, client, reply)
+    clientWriters = sendEarlyReply(response, clientWriters, reply)
   })
   const recorded = createDeferred<HttpResponse>()
   const chunks: Uint8Array[] = []
@@ -45,13 +46,13 @@ export function recordResponse(
   response.writeHead = (status: number, ...rest: unknown[]) => {
     setHead(response, status, rest)
     headers = ownHeaders(response.getHeaders(), earlierHeaders)
-    return client.writeHead.call(response, status)
+    return clientWriters.writeHead.call(response, status)
   }
   response.write = (...given: unknown[]) => {
     copy(given)
     if (!response.headersSent) response.writeHead(response.statusCode)
     // A closed connection never drains, and a piped answer would wait for that.
-    return Reflect.apply(client.write, response, given) || response.destroyed
+    return Reflect.apply(clientWriters.write, response, given) || response.destroyed
   }
   response.end = (...given: unknown[]) => {
     copy(given)
@@ -63,7 +64,7 @@ export function recordResponse(
     // Frameworks look at this to know that the handler has answered.
     Object.defineProperty(response, 'writableEnded', { value: true, configurable: true })
     stored
-      .then(() => Reflect.apply(client.end, response, given))
+      .then(() => Reflect.apply(clientWriters.end, response, given))
       .catch((error: Error) => response.destroy(error))
     return response
   }
@@ -75,7 +76,7 @@ function writersOf({ writeHead, write, end }: Writers): Writers {
 }
 
 /** Sends an early `reply` to the client, while the handler's response still looks unsent. Returns no-op writers. */
-function divert(response: ServerResponse, client: Writers, reply: WebReply): Writers {
+function sendEarlyReply(response: ServerResponse, clientWriters: Writers, reply: WebReply): Writers {
   const { statusCode } = response
   const recorder = writersOf(response)
   const fields = fieldMethods(response, response.getHeaders())
@@ -88,7 +89,7 @@ function divert(response: ServerResponse, client: Writers, reply: WebReply): Wri
     return response
   }
   for (const name of bodyFields) response.removeHeader(name)
-  replaceResponse(Object.assign(response, client), reply)
+  replaceResponse(Object.assign(response, clientWriters), reply)
   detach(response)
   mark('writableEnded', false)
   Object.assign(response, recorder, fields, { statusCode })

@@ -1,3 +1,5 @@
+// In a thread, a checkpoint has the key `c/NAMESPACE/ID`, and its tasks' writes are under `w/NAMESPACE/ID/`. In a
+// durable run, both go through its `GraphAttempt`, which decides when they are stored.
 import { isDeepStrictEqual } from 'node:util'
 import type { RunnableConfig } from '@langchain/core/runnables'
 import {
@@ -87,10 +89,9 @@ export class AlthingSaver extends BaseCheckpointSaver {
     const thread = this.#threads.get(thread_id)
     const key = thread.prefix + keyOf('c', checkpoint_ns, checkpoint_id || '')
     const newest = (prefix: string) => ({ ...prefixRange(prefix), order: 'descending', limit: 1 }) as const
-    const [[kv] = [], [written] = []] = await thread.find(checkpoint_id ? { key } : newest(key), {
-      ...newest(thread.prefix + keyOf('w', checkpoint_ns, '')),
-      keysOnly: true,
-    })
+    const lastWrite = { ...newest(thread.prefix + keyOf('w', checkpoint_ns, '')), keysOnly: true }
+    const [[kv] = [], [written] = []] = await thread.find(checkpoint_id ? { key } : newest(key), lastWrite)
+    // Ids sort by time, so the namespace's last write shows whether this checkpoint can have any.
     const hasWrites = kv !== undefined && (written?.key ?? '') > writesKeyOf(thread, kv)
     return kv && (await this.#tupleOf(thread, thread_id, kv, hasWrites))
   }
@@ -113,11 +114,8 @@ export class AlthingSaver extends BaseCheckpointSaver {
           const id = nameOfSegment(end.slice(end.lastIndexOf('/') + 1))
           if (remaining <= 0 || (before && id >= before) || (checkpoint_id && id !== checkpoint_id)) continue
           const tuple = await this.#tupleOf(thread, threadId, kv, true)
-          if (
-            !filter.every(([name, value]) =>
-              isDeepStrictEqual(Reflect.get(tuple.metadata ?? {}, name), value),
-            )
-          )
+          const metadata = tuple.metadata ?? {}
+          if (!filter.every(([name, value]) => isDeepStrictEqual(Reflect.get(metadata, name), value)))
             continue
           remaining -= 1
           yield tuple
@@ -183,31 +181,21 @@ export class AlthingSaver extends BaseCheckpointSaver {
     const checkpoint_ns = nameOfSegment(kv.key.split('/').at(-2) ?? '')
     const record = await thread.open<CheckpointRecord>(kv)
     const { rest, channels, parent } = record.about
-    const [[[metadata, ...values] = []], pendingWrites] = await Promise.all([
-      thread.valuesOf([record]),
+    const [[metadata, ...values], pendingWrites] = await Promise.all([
+      thread.valuesOf([record]).then(([values = []]) => values),
       hasWrites ? writesUnder(thread, writesKeyOf(thread, kv)) : [],
     ])
-    const checkpoint = {
-      ...rest,
-      channel_values: Object.fromEntries(channels.map((name, index) => [name, values[index]])),
-    }
+    const channel_values = Object.fromEntries(channels.map((name, index) => [name, values[index]]))
+    const checkpoint = { ...rest, channel_values }
     // Before version 4, a checkpoint's sends were writes of its parent.
     if (rest.v < 4 && parent !== undefined) {
       const earlier = await writesUnder(thread, `${thread.prefix}${keyOf('w', checkpoint_ns, parent)}/`)
-      checkpoint.channel_values[sends] = earlier
-        .filter(([, name]) => name === sends)
-        .map(([, , value]) => value)
+      channel_values[sends] = earlier.filter(([, name]) => name === sends).map(([, , value]) => value)
       checkpoint.channel_versions[sends] = Math.max(1, ...Object.values(rest.channel_versions).map(Number))
     }
-    const configOf = (checkpoint_id: string) => ({
-      configurable: { thread_id, checkpoint_ns, checkpoint_id },
-    })
-    const tuple = {
-      config: configOf(rest.id),
-      checkpoint,
-      metadata: metadata as CheckpointMetadata,
-      pendingWrites,
-    }
+    const configOf = (id: string) => ({ configurable: { thread_id, checkpoint_ns, checkpoint_id: id } })
+    const config = configOf(rest.id)
+    const tuple = { config, checkpoint, metadata: metadata as CheckpointMetadata, pendingWrites }
     return parent === undefined ? tuple : { ...tuple, parentConfig: configOf(parent) }
   }
 }
@@ -228,6 +216,7 @@ async function writesUnder(thread: Thread, prefix: string): Promise<PendingWrite
   const found = new Map<string, { order: Buffer; index: number; write: PendingWrite }>()
   for (const [at, { about }] of records.entries())
     for (const [position, channel] of about.channels.entries()) {
+      // As in LangGraph, each replacing channel has a fixed negative index.
       const index = replacingChannels.includes(channel) ? -1 - replacingChannels.indexOf(channel) : position
       const key = `${about.task} ${index}`
       const order = Buffer.from(`${about.path}\0${about.task}`)

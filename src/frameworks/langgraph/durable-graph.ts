@@ -8,8 +8,9 @@ import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-con
 import type { WorkflowOptions } from '../../blocks/workflows/engine/workflow-options.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { checkedName } from '../../core/block/names.ts'
-import { ifError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { ifError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { thrownBy } from '../agents/tool-step.ts'
 import { AlthingSaver } from './althing-saver.ts'
 import { type InvokableTool, storable, wrapToolNodes } from './durable-tools.ts'
 import {
@@ -88,13 +89,8 @@ export function durableGraph<Of extends Graph>(
     throw invalidArgument('graph', typeof graph, 'a graph that was compiled with an AlthingSaver')
   for (const field of ['perKey', 'output'])
     if (field in options) throw invalidArgument(field, 'a value', 'left out')
-  return new GraphRuns(
-    althing,
-    name,
-    graph as unknown as AnyGraph,
-    threads,
-    options,
-  ) as unknown as DurableGraph<Of>
+  const runs = new GraphRuns(althing, name, graph as unknown as AnyGraph, threads, options)
+  return runs as unknown as DurableGraph<Of>
 }
 
 class GraphRuns {
@@ -130,19 +126,14 @@ class GraphRuns {
     const { runId, signal, ...rest } = config ?? {}
     const given: unknown = rest.configurable?.['thread_id']
     const threadId = checkedName('thread_id', typeof given === 'number' ? String(given) : (given as string))
+    const expected = 'data, since another process may run the graph; pass code to graph.withConfig'
     for (const [name, value] of Object.entries({ ...rest.configurable, ...rest.context }))
       if (typeof value === 'function' || typeof (value as Partial<Graph>)?.invoke === 'function')
-        throw invalidArgument(
-          name,
-          'code',
-          'data, since another process may run the graph; pass code to graph.withConfig',
-        )
+        throw invalidArgument(name, 'code', expected)
     const call = await this.#threads.parts.codec.split([rest, ...storable(input)])
     const hasAnswer = isCommand(input) && input.resume !== undefined && input.resume !== null
-    return await this.runs.start(
-      { threadId, isStream, hasAnswer, call },
-      { id: runId, key: threadId, signal },
-    )
+    const request = { threadId, isStream, hasAnswer, call }
+    return await this.runs.start(request, { id: runId, key: threadId, signal })
   }
 
   async invoke(input: unknown, config: Config): Promise<unknown> {
@@ -150,15 +141,13 @@ class GraphRuns {
   }
 
   async stream(input: unknown, config: Config): Promise<unknown> {
-    return IterableReadableStream.fromAsyncGenerator(
-      this.follow((await this.start(input, config, true)).id, config),
-    )
+    const { id } = await this.start(input, config, true)
+    return IterableReadableStream.fromAsyncGenerator(this.follow(id, config))
   }
 
   async result(id: string, { signal }: Config = {}): Promise<unknown> {
     const { threadId, key } = await this.runs.result(id, { signal }).catch((error: unknown) => {
-      while (isAlthingError(error, 'failed') && error.cause) error = error.cause
-      throw error
+      throw thrownBy(error)
     })
     const found = await this.#threads.get(threadId).read(key)
     if (found === undefined) throw refusal('not-found', `the thread of run ${id} was deleted`)
@@ -166,6 +155,7 @@ class GraphRuns {
   }
 
   async *follow(id: string, { signal }: Config = {}): AsyncGenerator<unknown> {
+    // This throws `not-found` for an unknown run, whose stream would never begin.
     await this.runs.state(id, { signal })
     const seen: string[] = []
     let at = 0
@@ -175,8 +165,9 @@ class GraphRuns {
       if (event.type !== 'chunk') continue
       // After a crash, the stream begins again with the chunks that it has kept.
       const text = JSON.stringify(event.data)
-      if (seen[at++] === text) continue
-      seen.splice(at - 1, Infinity, text)
+      const index = at++
+      if (seen[index] === text) continue
+      seen.splice(index, Infinity, text)
       yield await chunkSerializer.loadsTyped('json', text)
     }
     signal?.throwIfAborted()

@@ -26,12 +26,8 @@ const tasks = new WeakMap<object, { readonly counts: Map<string, number>; turn: 
  */
 export function idempotencyKey(config: Pick<RunnableConfig, 'configurable'>): string {
   const { [keyName]: call, thread_id, checkpoint_ns } = config?.configurable ?? {}
-  if (thread_id === undefined || !checkpoint_ns)
-    throw invalidArgument(
-      'config',
-      typeof config,
-      'the config of a tool or node, in a graph with a thread_id',
-    )
+  const expected = 'the config of a tool or node, in a graph with a thread_id'
+  if (thread_id === undefined || !checkpoint_ns) throw invalidArgument('config', typeof config, expected)
   const callId = (config as { toolCall?: { id?: string } }).toolCall?.id
   return digestOf([thread_id, checkpoint_ns, call ?? callId]).slice(0, 32)
 }
@@ -74,13 +70,9 @@ async function call(
   if (attempt === undefined) return await tool.invoke(input as never, given as never)
   const task = tasks.get(configurable[scratchpad]) ?? { counts: new Map(), turn: Promise.resolve() }
   tasks.set(configurable[scratchpad], task)
-  // Some models reuse a call's id. A node's retry counts from the start again.
-  const name = digestOf([
-    configurable['checkpoint_ns'],
-    configurable[keyName],
-    tool.name,
-    JSON.stringify(input),
-  ])
+  // A call is named by its node, tool and input, plus a count of such calls, which restarts when the node is retried.
+  const { checkpoint_ns, [keyName]: outerCall } = configurable
+  const name = digestOf([checkpoint_ns, outerCall, tool.name, JSON.stringify(input)])
   const counted = `${name} ${getConfig()?.executionInfo?.nodeAttempt}`
   task.counts.set(counted, (task.counts.get(counted) ?? 0) + 1)
   const key = `t/${name.slice(0, 32)}.${task.counts.get(counted)}`
@@ -89,15 +81,13 @@ async function call(
   task.turn = turn.catch(() => {})
   const [stored] = await turn
   if (stored !== undefined) return revived(stored)
-  // For the same reason, the result of a tool that uses one of those is not stored: a replay must run it.
+  // A tool that uses any of those writes to the task's scratchpad. Its result is not stored, since a replay must run
+  // it.
   let usedScratchpad = false
   const set = (target: object, field: PropertyKey, value: unknown) =>
     (usedScratchpad = Reflect.set(target, field, value))
-  const toolConfig = {
-    ...configurable,
-    [keyName]: key,
-    [scratchpad]: new Proxy(configurable[scratchpad], { set }),
-  }
+  const watchedScratchpad = new Proxy(configurable[scratchpad], { set })
+  const toolConfig = { ...configurable, [keyName]: key, [scratchpad]: watchedScratchpad }
   const invoke = () => tool.invoke(input as never, { ...given, configurable: toolConfig } as never)
   const output = await configs.runWithConfig({ ...ambient, configurable: toolConfig }, invoke)
   if (!usedScratchpad) await attempt.remember(key, storable(output))

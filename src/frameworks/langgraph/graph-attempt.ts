@@ -1,7 +1,7 @@
 // Decides when the checkpoints of a durable graph are stored (docs/decisions/0219-a-graph-is-one-step.md). The graph
 // is one workflow step. After a crash, the next attempt resumes it without input, which LangGraph treats as a
 // person's consent to an interrupt. So a checkpoint is held until the graph moves past it, and interrupts and errors
-// are stored only together with the run's output.
+// are stored only together with the run's output. A subgraph's namespace is `PARENT|NODE:TASK`; the root's is empty.
 import type { RunnableConfig } from '@langchain/core/runnables'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
@@ -64,7 +64,9 @@ export class GraphAttempt {
     const { thread } = this.#context
     const [run, token, attempt] = this.#owner
     await thread.commit([], async (owner) => {
-      const isNewest = owner?.[0] === run ? (token - owner[1] || attempt - owner[2]) >= 0 : await isRunning()
+      const [ownerRun, ownerToken = 0, ownerAttempt = 0] = owner ?? []
+      const isLaterAttempt = token > ownerToken || (token === ownerToken && attempt >= ownerAttempt)
+      const isNewest = ownerRun === run ? isLaterAttempt : await isRunning()
       return isNewest ? this.#owner : Promise.reject(takenOver())
     })
     const progress = (await thread.read<Progress>(this.key))?.about
@@ -75,19 +77,22 @@ export class GraphAttempt {
 
   /** Holds a checkpoint back. It ends a step of the graph, so the held checkpoints of its subgraphs can be stored. */
   hold(namespace: string, checkpoint: Promise<Change>): Promise<unknown> {
-    this.#ready.push(
-      ...this.#take((held) => held !== namespace && held.startsWith(namespace && `${namespace}|`)),
-    )
+    const subgraphPrefix = namespace === '' ? '' : `${namespace}|`
+    this.#ready.push(...this.#take((held) => held !== namespace && held.startsWith(subgraphPrefix)))
     this.#held.set(namespace, [...(this.#held.get(namespace) ?? []), checkpoint])
     return checkpoint
   }
 
   /** Queues a task's writes. It does not wait for them, so they share a commit with the next checkpoint. */
   write(namespace: string, task: string, channels: string[], change: Promise<Change>): Promise<unknown> {
-    // A subgraph with `checkpointer: true` has no task in its namespace.
-    const isOver = (held: string) => held.includes(task) || (held > namespace && !held.includes(':'))
+    // The task's subgraphs have ended too. One with `checkpointer: true` has no task in its namespace.
+    const isSubgraphOfTask = (held: string) =>
+      held.includes(task) || (held > namespace && !held.includes(':'))
     if (channels.includes('__interrupt__') || channels.includes('__error__')) this.#finalChanges.push(change)
-    else this.#save([...this.#take((held) => held === namespace || isOver(held)), change]).catch(() => {})
+    else
+      this.#save([...this.#take((held) => held === namespace || isSubgraphOfTask(held)), change]).catch(
+        () => {},
+      )
     return change
   }
 
@@ -98,14 +103,13 @@ export class GraphAttempt {
 
   async recall(key: string): Promise<unknown[] | undefined> {
     const { thread, world } = this.#context
-    const found = await this.#orStop(insist(world, this.stopped.signal, () => thread.read(key)))
+    const found = await this.#stopOnError(insist(world, this.stopped.signal, () => thread.read(key)))
     return found?.values
   }
 
   remember(key: string, values: readonly unknown[]): Promise<void> {
-    return this.#save([
-      changeOf(this.#context.codec, { key, about: 0, values: values.map((value) => [value]) }),
-    ])
+    const change = { key, about: 0, values: values.map((value) => [value] as const) }
+    return this.#save([changeOf(this.#context.codec, change)])
   }
 
   /** Writes a chunk to the live stream. Each checkpoint ends a part, and a retry replaces only the unfinished part. */
@@ -126,14 +130,11 @@ export class GraphAttempt {
     this.#part.chunks.enqueue(chunk)
   }
 
-  /**
-   * Stores everything that is left. Without an output the graph has failed, and its input is used up if a node saw
-   * it.
-   */
+  /** Stores all that is left. Without an output the graph has failed, and its input is used up if a node saw it. */
   async finish(output?: readonly [unknown]): Promise<void> {
     const changes = [...this.#ready.splice(0), ...this.#take(() => true), ...this.#finalChanges.splice(0)]
     await this.#saved
-    if (output !== undefined || changes.length > 0) await this.#orStop(this.#commit(changes, { output }))
+    if (output !== undefined || changes.length > 0) await this.#stopOnError(this.#commit(changes, { output }))
   }
 
   #take(isWanted: (namespace: string) => boolean): Promise<Change>[] {
@@ -148,21 +149,23 @@ export class GraphAttempt {
     return (this.#saved = this.#saved.then(async () => {
       // By then, the chunks that came before these changes have left LangGraph's stream.
       await new Promise<void>((resolve) => this.#context.world.timers.immediate(resolve))
-      if (this.#ready.length > 0) await this.#orStop(this.#commit(this.#ready.splice(0)))
+      if (this.#ready.length > 0) await this.#stopOnError(this.#commit(this.#ready.splice(0)))
     }))
   }
 
+  /** Stores changes with the run's progress. A checkpoint first ends the current part of the live stream. */
   async #commit(due: readonly Promise<Change>[], end?: { readonly output: readonly [unknown] | undefined }) {
     const { thread, world, codec } = this.#context
     const changes = await Promise.all(due)
-    const has = (prefix: string): boolean => changes.some(({ key }) => key.startsWith(prefix))
-    const part = end || has('c/') ? this.#part : undefined
+    const hasCheckpoint = changes.some(({ key }) => key.startsWith('c/'))
+    const hasRootCheckpoint = changes.some(({ key }) => key.startsWith('c//'))
+    const part = end || hasCheckpoint ? this.#part : undefined
     if (part !== undefined) {
       this.#part = undefined
       this.#parts += 1
       part.chunks.close()
     }
-    const hasBegun = this.#hasBegun || has('c//') || end !== undefined
+    const hasBegun = this.#hasBegun || hasRootCheckpoint || end !== undefined
     const about = { hasBegun, parts: this.#parts, isDone: end?.output !== undefined }
     if (end || part || hasBegun !== this.#hasBegun)
       changes.push(await changeOf(codec, { key: this.key, about, values: end?.output ? [end.output] : [] }))
@@ -176,7 +179,7 @@ export class GraphAttempt {
     await insist(world, this.stopped.signal, () => thread.commit(changes, admit))
   }
 
-  #orStop<Result>(work: Promise<Result>): Promise<Result> {
+  #stopOnError<Result>(work: Promise<Result>): Promise<Result> {
     work.catch((error: unknown) => this.stopped.abort(error))
     return work
   }

@@ -14,6 +14,9 @@ export interface Segment {
   readonly texts: string[]
 }
 
+const continues = ([heap, , , to]: Span, [nextHeap, , from]: Span): boolean =>
+  heap === nextHeap && to === from
+
 /** A shorter value is repeated in each checkpoint, unless it is in a list. */
 const maxInlineChars = 200
 
@@ -56,10 +59,7 @@ export class ItemHeaps {
     }
   }
 
-  /**
-   * Returns a function that replaces items by spans, for one commit. Pass its `segments` to `add` once they are
-   * stored.
-   */
+  /** Returns `pack`, which replaces items by spans for one commit. Pass its `segments` to `add` once stored. */
   packer(lengths: Map<string, number>) {
     const segments = new Map<string, Segment>()
     const added = new Map<string, Span>()
@@ -92,12 +92,12 @@ export class ItemHeaps {
   }
 }
 
+/** Merges neighbouring spans of one heap. */
 function joined(items: readonly Stored[]): Stored[] {
   const all: Stored[] = []
   for (const item of items) {
     const last = all.at(-1)
-    if (Array.isArray(item) && Array.isArray(last) && last[0] === item[0] && last[3] === item[2])
-      last[3] = item[3]
+    if (Array.isArray(item) && Array.isArray(last) && continues(last, item)) last[3] = item[3]
     else all.push(Array.isArray(item) ? [...item] : item)
   }
   return all

@@ -48,17 +48,13 @@ export async function runGraph(
   }
   const interrupts = request.hasAnswer ? await workflow.step('find interrupts', findInterrupts) : []
   const key = await workflow.step('graph', async (step) => {
-    const attempt = new GraphAttempt({
-      ...threads.parts,
-      threadId,
-      thread: threads.get(threadId),
-      live,
-      step,
-    })
+    const thread = threads.get(threadId)
+    const attempt = new GraphAttempt({ ...threads.parts, threadId, thread, live, step })
     try {
       const progress = await attempt.claim(async () => (await runs.status(workflow.id)).state === 'running')
       if (progress?.isDone) return attempt.key
       const [config, ...given] = await callOf()
+      // A null input makes LangGraph resume from the thread's latest checkpoint.
       const input = progress?.hasBegun ? null : addressed(revived(given), interrupts)
       const configurable = { ...config.configurable, thread_id: threadId, [attemptKey]: attempt }
       if (progress?.hasBegun)
@@ -85,30 +81,21 @@ function addressed(input: unknown, interrupts: readonly string[]): unknown {
   if (interrupts.length === 0) return input
   const { resume, update, goto } = input as Command
   const ids = typeof resume === 'object' ? Object.keys(resume ?? {}) : []
+  // The answer is already keyed by the ids of interrupts.
   if (ids.length > 0 && ids.every((id) => /^[0-9a-f]{32}$/.test(id))) return input
   return new Command({ update, goto, resume: Object.fromEntries(interrupts.map((id) => [id, resume])) })
 }
 
-/**
- * A callback that holds each node back until its checkpoint is stored. The node's idempotency keys derive from that.
- */
+/** A callback that holds each node back until its checkpoint, the source of its idempotency keys, is stored. */
 function checkpointGate(attempt: GraphAttempt, step: RunningStep & WithStepLife): CallbackHandlerMethods {
-  const handleChainStart: CallbackHandlerMethods['handleChainStart'] = (
-    _chain,
-    _input,
-    _id,
-    _parent,
-    tags,
-    metadata,
-  ) => {
+  const handleChainStart: CallbackHandlerMethods['handleChainStart'] = (...[, , , , tags, metadata]) => {
     const task = metadata?.['langgraph_checkpoint_ns']
     if (typeof task !== 'string' || metadata?.['langgraph_node'] === '__start__') return undefined
     if (!tags?.some((tag) => tag.startsWith('graph:step:'))) return undefined
     step[stepLife]?.().touch()
     // If the commit fails, the attempt is over, and the node never starts.
-    return attempt
-      .release(task.slice(0, Math.max(0, task.lastIndexOf('|'))))
-      .catch(() => new Promise(() => {}))
+    const namespace = task.slice(0, Math.max(0, task.lastIndexOf('|')))
+    return attempt.release(namespace).catch(() => new Promise(() => {}))
   }
   return { handleChainStart, awaitHandlers: true } as CallbackHandlerMethods
 }

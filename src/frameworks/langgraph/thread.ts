@@ -1,6 +1,9 @@
 // The stored records of one LangGraph thread (docs/decisions/0218-a-thread-stores-each-message-once.md). Its "head"
 // is one key that every commit replaces by compare-and-swap. That numbers new items, fences old workers and detects a
-// deletion. Values refer to shared items, which `item-heaps.ts` manages.
+// deletion. Values refer to shared items, such as messages, in the "heaps" of `item-heaps.ts`.
+//
+// Keys: `h/THREAD` is the head, and `d/TIME/THREAD` its entry for the sweep. Under `t/THREAD/` are checkpoints
+// (`c/`), their writes (`w/`), segments of items (`v/HEAP/START`), and the pieces of large records (`p/`).
 import { detached } from '../../core/base/async-context.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -59,7 +62,11 @@ type PendingCommit = {
 const pieceBytes = 256 * 1024
 const maxOperations = 100
 const maxConflicts = 100
-export const sortable = (count: number): string => count.toString(36).padStart(9, '0')
+const maxChangesPerCommit = 2 ** 16
+const sortableDigits = 9
+export const sortable = (count: number): string => count.toString(36).padStart(sortableDigits, '0')
+
+const segmentKey = (heap: string, start: number): string => `v/${encodeURIComponent(heap)}/${sortable(start)}`
 
 export async function changeOf(codec: ValueCodec, change: Change<unknown>): Promise<Change> {
   const values = change.values.map(async ([value, heap]) => [await codec.split(value), heap] as const)
@@ -108,6 +115,7 @@ export class Thread {
     return this.#hasExpired ? ranges.map(() => []) : await Promise.all(complete)
   }
 
+  /** Decodes a record. A large one is stored in pieces, and its key holds only their name. */
   async open<Record>(kv: KeyValue): Promise<Record> {
     const record = recordIn<Record | string>(kv)
     if (typeof record !== 'string') return record
@@ -176,21 +184,20 @@ export class Thread {
 
   async #loadItems(trees: readonly Stored[]): Promise<ItemHeaps> {
     const { heaps } = this
-    const folder = (heap: string): string => `${this.prefix}v/${encodeURIComponent(heap)}/`
     for (let spans = heaps.missing(trees); spans.length > 0; spans = heaps.missing(trees)) {
       const some = spans.slice(0, maxOperations)
       const { chars } = heaps
-      const found = await this.find(
-        ...some.map(([heap, segment, , to]) => ({
-          key: folder(heap) + sortable(segment),
-          end: folder(heap) + sortable(to),
-        })),
-      )
+      const keyAt = (heap: string, index: number): string => this.prefix + segmentKey(heap, index)
+      const ranges = some.map(([heap, segment, , to]) => ({
+        key: keyAt(heap, segment),
+        end: keyAt(heap, to),
+      }))
+      const found = await this.find(...ranges)
       for (const [at, [heap]] of some.entries())
         for (const kv of found[at] ?? [])
-          heaps.add({ heap, start: parseInt(kv.key.slice(-9), 36), texts: await this.open(kv) })
-      if (heaps !== this.heaps || (heaps.chars === chars && heaps.missing(some).length > 0))
-        throw deletedMeanwhile()
+          heaps.add({ heap, start: parseInt(kv.key.slice(-sortableDigits), 36), texts: await this.open(kv) })
+      const foundNothing = heaps.chars === chars && heaps.missing(some).length > 0
+      if (foundNothing || heaps !== this.heaps) throw deletedMeanwhile()
     }
     return heaps
   }
@@ -238,16 +245,16 @@ export class Thread {
     const lengths = new Map(former?.lengths)
     const { pack, segments } = heaps.packer(lengths)
     const changes = [...batch].flatMap((pending) => pending.changes)
-    // A node's writes can then point to the items of the checkpoint that follows them.
+    // Values with a heap are packed first, so that a node's writes can point to the items of the next checkpoint.
     const shared = changes.map(({ values }) => values.map(([tree, heap]) => heap && pack(tree, heap)))
     const records = changes.flatMap(({ key, about, values }, at) =>
-      this.#puts(key.endsWith('/') ? key + sortable(commits * 2 ** 16 + at) : key, {
+      this.#puts(key.endsWith('/') ? key + sortable(commits * maxChangesPerCommit + at) : key, {
         about,
         values: values.map(([tree], index) => shared[at]?.[index] || pack(tree)),
       }),
     )
     const items = [...segments.values()].flatMap(({ heap, start, texts }) =>
-      this.#puts(`v/${encodeURIComponent(heap)}/${sortable(start)}`, texts),
+      this.#puts(segmentKey(heap, start), texts),
     )
     const untilMs = keepMs && Math.ceil(world.clock.wallMs() + keepMs)
     const head = { commits, lengths: [...lengths], owner, untilMs, dueMs: former?.dueMs ?? untilMs }

@@ -11,7 +11,7 @@ const maxCachedChars = 16 * 1024 * 1024
 /** The cache's charge for a thread, besides its items. */
 const threadChars = 2_000
 
-/** The threads of one checkpointer. It caches the items of the most recent ones, and deletes those that have expired. */
+/** The threads of one checkpointer. It caches the items of the most recent ones, and deletes those that expire. */
 export class Threads {
   readonly parts: ThreadParts
   readonly #cached = new Map<string, { readonly thread: Thread; readonly chars: number }>()
@@ -25,6 +25,7 @@ export class Threads {
     openedStores.get(store)?.attached.add({ close: async () => timer.cancel() })
   }
 
+  /** Returns the thread, and makes it the newest in the cache. The oldest go once their items exceed the limit. */
   get(id: unknown): Thread {
     const segment = keySegment('thread_id', typeof id === 'number' ? String(id) : (id as string))
     const found = this.#cached.get(segment)
@@ -51,11 +52,8 @@ export class Threads {
 
   async #sweep(): Promise<void> {
     const { store, world, root } = this.parts
-    const due = {
-      key: `${root}d/`,
-      end: `${root}d/${sortable(Math.floor(world.clock.wallMs()))}`,
-      limit: 100,
-    }
+    const end = `${root}d/${sortable(Math.floor(world.clock.wallMs()))}`
+    const due = { key: `${root}d/`, end, limit: 100 }
     try {
       for await (const { key } of keysIn(store, due))
         await new Thread(this.parts, key.slice(key.lastIndexOf('/') + 1)).sweep(key)

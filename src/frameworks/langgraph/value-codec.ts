@@ -26,9 +26,7 @@ const maxDepth = 3
 
 export class ValueCodec {
   readonly #serializer: () => Serializer
-  /**
-   * The text of each object that was serialized. A node may change one in place, so it is compared with a copy first.
-   */
+  /** The text of each serialized object. A node may change one in place, so it is compared with a copy first. */
   readonly #serialized = new WeakMap<object, { readonly text: string; readonly template: unknown }>()
 
   constructor(serializer: () => Serializer) {
@@ -49,12 +47,13 @@ export class ValueCodec {
 
   join(tree: Tree<Item>): unknown {
     if (typeof tree === 'string') return this.#load(tree)
-    if (tree instanceof Item) return tree.template === undefined ? this.#learn(tree) : this.#copyOf(tree)
+    if (tree instanceof Item) return tree.template === undefined ? this.#parseItem(tree) : this.#copyOf(tree)
     if ('items' in tree) return settled(tree.items.map((item) => this.join(item)))
     const fields = Object.entries(tree.fields).map(async ([name, field]) => [name, await this.join(field)])
     return Promise.all(fields).then(Object.fromEntries)
   }
 
+  /** Serializes a leaf as `TYPE:TEXT`, or as `TYPE=BASE64` if it is binary. */
   #dump(value: unknown): string | Promise<string> {
     const seen = this.#serialized.get(value as object)
     if (seen !== undefined && isSame(value, seen.template)) return seen.text
@@ -74,7 +73,7 @@ export class ValueCodec {
     return this.#serializer().loadsTyped(text.slice(0, at), new Uint8Array(bytes))
   }
 
-  async #learn(item: Item): Promise<unknown> {
+  async #parseItem(item: Item): Promise<unknown> {
     const value = await this.#load(item.text)
     item.template = templateOf(value)
     if (item.template !== undefined) this.#serialized.set(value as object, item)

@@ -25,7 +25,7 @@ const mistakes: readonly (readonly [origin: RegExp, advice: string])[] = [
   ],
 ]
 /** These functions run their callbacks as part of the caller's own work. */
-const callsBack =
+const runsCallbacks =
   /^Promise$|\.(then|catch|finally|map|flatMap|forEach|filter|find\w*|some|every|reduce|sort|toSorted|from)$/
 const definesWorkflow = /\bworkflows\s*\.open$/
 const takesContext = /^\w+\s*:\s*WorkflowContext\b/
@@ -57,7 +57,7 @@ function create(context: RuleContext): Record<string, (node: Node) => void> {
       origin === 'Date' && args.length > 0 ? undefined : mistakes.find(([each]) => each.test(origin))?.[1]
     const message =
       advice && `${text}() is outside a step, so each replay of the workflow calls it again; ${advice}`
-    const runs = [callee, ...(callsBack.test(text) ? args : [])].map((each) => functionOf(context, each))
+    const runs = [callee, ...(runsCallbacks.test(text) ? args : [])].map((each) => functionOf(context, each))
     if (owner !== undefined) callsOf.set(owner, [...(callsOf.get(owner) ?? []), { node, message, runs }])
   }
   const report = (): void => {

@@ -96,9 +96,6 @@ function lost(): LockFailure {
 }
 
 export function lockReply({ status, error }: LockFailure): WebReply {
-  return errorReply(
-    status,
-    error,
-    status === 409 || error.code === 'unavailable' ? { 'retry-after': '1' } : {},
-  )
+  const mayRetry = status === 409 || error.code === 'unavailable'
+  return errorReply(status, error, mayRetry ? { 'retry-after': '1' } : {})
 }

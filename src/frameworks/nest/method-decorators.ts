@@ -87,7 +87,7 @@ export function Cached<Given extends readonly unknown[]>(
   const wrap = wrapping<Cache<unknown>, Given>(
     cacheToken(cache),
     async (values, given, call, method, owner) => {
-      // Classes of lazy modules are not there at the start.
+      // The check at start-up misses the classes of lazy modules, so each call checks too.
       if (key === undefined && isAmbiguous(values, cache, method, owner)) return await call()
       return await values.getOrLoad(key?.(...given) ?? `${method}${keyOfArguments(...given)}`, call, keep)
     },
@@ -116,7 +116,7 @@ function cachedOf(target: object): readonly CachedMethod[] {
   return (metadata().getMetadata(cachedKey, target) as readonly CachedMethod[] | undefined) ?? []
 }
 
-/** Whether several instances share this method's cache keys. Numbering them would break when a deploy reorders them. */
+/** Registers the instance, and returns whether several share this method's cache keys. None is then cached. */
 function isAmbiguous(values: object, cache: string, method: string, instance: object): boolean {
   const known = owners.get(values) ?? new Map<string, object | null>()
   const isOnly =
@@ -153,11 +153,10 @@ function wrapping<Injected, Given extends readonly unknown[]>(
     async function wrapped(this: object, ...given: Given): Promise<unknown> {
       const method = methodName(this, key)
       const injected = Reflect.get(this, property) as Injected | undefined
-      if (injected === undefined)
-        throw refusal(
-          'invalid-argument',
-          `${method} needs the ${token}, which was not injected: let NestJS create the class instead of calling new`,
-        )
+      if (injected === undefined) {
+        const advice = 'let NestJS create the class instead of calling new'
+        throw refusal('invalid-argument', `${method} needs the ${token}, which was not injected: ${advice}`)
+      }
       return await around(injected, given, () => Reflect.apply(original, this, given), method, this)
     }
     // Decorators below this one, such as `@Get`, have marked the function.

@@ -43,10 +43,7 @@ type Provider = NestModule['providers'][number]
 /** Puts the middleware before all routes, lets every provider inject `Althing`, and runs the methods that have `@Process`, `@Cron` or `@WorkflowMethod`. */
 // oxlint-disable-next-line no-extraneous-class -- the form that NestJS knows
 export class AlthingModule {
-  /**
-   * Registers an open Althing instance, which you must close yourself. Throws `invalid-argument` if an option
-   * is invalid.
-   */
+  /** Registers an open Althing instance, which you must close yourself. Throws `invalid-argument` for a bad option. */
   static forRoot(options: AlthingModuleOptions): NestModule {
     const guard = NestRoot.guardOf(options)
     return rootModule(provider(rootToken, [], () => new NestRoot(options, guard, false)))

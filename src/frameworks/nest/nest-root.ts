@@ -76,7 +76,8 @@ export class NestRoot {
       await this.#guard.drainable.drain(withinMs)
       await workers.stop(withinMs)
     }
-    // NestJS destroys global modules last, so the app ends its pool first. It would wait for our connections for ever.
+    // If the store uses the app's pool, the app may end it before this global module is destroyed, and would wait for
+    // ever for our connections. So ending the pool first drains and closes Althing.
     const { borrowed } = this.althing.raw
     const leavePool = () => drain().then(() => this.althing.close())
     const restore = borrowed && deferDisconnect(borrowed, () => leavePool().catch(() => {}))

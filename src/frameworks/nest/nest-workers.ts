@@ -46,11 +46,9 @@ export function Process(queue: string, options: ProcessOptions = {}): MethodDeco
   return (target, method) => addWorkerMethod(target, { method, queue, options })
 }
 
-/**
- * Runs the method on a schedule, on one instance per occurrence. Throws `invalid-argument` if an option is
- * invalid.
- */
+/** Runs the method on a schedule, on one instance per occurrence. Throws `invalid-argument` for an invalid option. */
 export function Cron(options: CronOptions): MethodDecorator {
+  // This only checks the options.
   cronDefinition(statedSchedule({ ...options, run: () => {} }))
   return (target, method) => addWorkerMethod(target, { method, cron: options })
 }
@@ -115,11 +113,8 @@ export class NestWorkers {
   async stop(withinMs: number): Promise<void> {
     const running = this.#running.splice(0)
     if (running.length === 0) return
-    await settledWithin(
-      this.#althing.world,
-      Promise.allSettled(running.map((each) => each.drain())),
-      withinMs,
-    )
+    const draining = Promise.allSettled(running.map((each) => each.drain()))
+    await settledWithin(this.#althing.world, draining, withinMs)
     await Promise.allSettled(running.map(async (each) => await each.close()))
   }
 
@@ -139,12 +134,8 @@ export class NestWorkers {
   }
 
   #startWorkflow(wrapper: Wrapper, name: string, method: WorkerMethod['method']): void {
-    const options = this.#declared<WorkflowOptions>(
-      workflowOptionsToken(name),
-      'WorkflowMethod',
-      'workflow',
-      name,
-    )
+    const token = workflowOptionsToken(name)
+    const options = this.#declared<WorkflowOptions>(token, 'WorkflowMethod', 'workflow', name)
     if (!wrapper.isDependencyTreeStatic())
       throw refusal(
         'invalid-argument',

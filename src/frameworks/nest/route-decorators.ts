@@ -3,6 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import { HttpException, Inject, UseInterceptors } from '@nestjs/common'
 import { nameRank } from '../../core/base/name-rank.ts'
 import { IpNetworks } from '../../blocks/gateway/clients/ip-address.ts'
+import { appendHeaders, type HeaderTarget } from '../fastify/fastify-plugin.ts'
 import type { IdempotencyOptions } from '../idempotency/idempotent-requests.ts'
 import { createNestIdempotency, type ParsedRequest } from '../idempotency/node-idempotency.ts'
 import { webRequestOf } from '../node-middleware.ts'
@@ -12,12 +13,6 @@ import type { NestRoot } from './nest-root.ts'
 import { rootToken } from './tokens.ts'
 
 type Interceptor = ReturnType<typeof createNestIdempotency>
-
-/** The parts of an Express or Fastify response that we use. */
-interface Answer {
-  getHeader(name: string): unknown
-  header(name: string, value: string): unknown
-}
 
 /** For a route or a controller: a request with an `Idempotency-Key` is handled once. */
 export function Idempotent<Native extends ParsedRequest = ParsedRequest>(
@@ -32,6 +27,7 @@ export function RateLimit<Native = ParsedRequest>(
 ): MethodDecorator & ClassDecorator {
   return intercepting((root, place, use) => {
     const { althing, trustedProxies } = root
+    // The default name is the route's, within 64 characters. Shared limits with the same one are numbered.
     const derived = place.replace(/[^\w.]/g, '_').slice(-64)
     const rank = rules.name === undefined && rules.shared === true ? nameRank(root, derived, use) : 0
     const name = rules.name ?? (rank === 0 ? derived : `${derived}:${rank + 1}`.slice(-64))
@@ -41,18 +37,10 @@ export function RateLimit<Native = ParsedRequest>(
         if (context.getType() !== 'http') return next.handle()
         const http = context.switchToHttp()
         const request = http.getRequest() as IncomingMessage & { readonly raw?: IncomingMessage }
-        const visit = new Visit(
-          althing.world,
-          webRequestOf(request.raw ?? request, request),
-          request as Native,
-          () => {},
-        )
+        const webRequest = webRequestOf(request.raw ?? request, request)
+        const visit = new Visit(althing.world, webRequest, request as Native, () => {})
         const refused = await limit.enter(visit)
-        const answer = http.getResponse() as Answer
-        for (const [field, value] of Object.entries(visit.headers)) {
-          const before = answer.getHeader(field)
-          answer.header(field, before === undefined ? value : `${String(before)}, ${value}`)
-        }
+        appendHeaders(http.getResponse() as HeaderTarget, visit.headers)
         if (refused === undefined) return next.handle()
         throw new HttpException(JSON.parse(Buffer.from(refused.body).toString()), refused.status)
       },

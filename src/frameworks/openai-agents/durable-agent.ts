@@ -1,3 +1,5 @@
+// Wraps the agents, tools, guardrails and sessions of the OpenAI Agents SDK. `stepped` makes each of their calls a
+// workflow step inside a durable run, and leaves it unchanged outside one.
 import { isDeepStrictEqual } from 'node:util'
 import {
   Agent,
@@ -94,12 +96,9 @@ function durableTool(given: Tool): Tool {
   if (given.type === 'hosted_tool') return given
   if (given.type !== 'function')
     throw invalidArgument(`tool ${given.name}`, given.type, 'a function tool or a hosted tool')
-  if ('on' in given)
-    throw invalidArgument(
-      `tool ${given.name}`,
-      'agent.asTool()',
-      'durableAgent(agent).asTool(), so that its calls are steps',
-    )
+  // Only the result of `agent.asTool()` has `on`.
+  const expected = 'durableAgent(agent).asTool(), so that its calls are steps'
+  if ('on' in given) throw invalidArgument(`tool ${given.name}`, 'agent.asTool()', expected)
   const named = (toolCallId = ''): string => nameOf({ toolName: given.name, toolCallId })
   const { needsApproval, invoke } = given
   const check: typeof needsApproval = async (context, json, id) =>
@@ -155,12 +154,8 @@ export function durableSession(session: Session): Session {
     // An earlier attempt may have added them just before its crash.
     const isRetry = (current.getStore()?.step?.attempt ?? 1) > 1
     const last = isRetry ? await session.getItems(items.length, ...more) : []
-    if (
-      !isDeepStrictEqual(
-        ...([last, items].map((each) => JSON.parse(JSON.stringify(each))) as [unknown, unknown]),
-      )
-    )
-      await session.addItems(items, ...more)
+    const asJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value))
+    if (!isDeepStrictEqual(asJson(last), asJson(items))) await session.addItems(items, ...more)
   }
   const methods = [
     'getSessionId',

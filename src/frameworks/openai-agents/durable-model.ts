@@ -20,8 +20,8 @@ export function durableModel(model: Model): Model {
     async getResponse(request) {
       const turn = current.getStore()?.turn
       if (turn === undefined) return await model.getResponse(request)
-      const reply = await modelStep(turn, request, {}, async (sent) => {
-        const response = await model.getResponse(sent)
+      const reply = await modelStep(turn, request, {}, async (attemptRequest) => {
+        const response = await model.getResponse(attemptRequest)
         return { usage: response.usage, reply: response }
       })
       return { ...reply, usage: new Usage(reply.usage) }
@@ -42,15 +42,15 @@ async function* streamOf(turn: Turn, model: Model, request: ModelRequest): Async
   let out!: ReadableStreamDefaultController<StreamEvent>
   const stream = new ReadableStream<StreamEvent>({ start: (controller) => void (out = controller) })
   let sentCount = 0
-  const attempt: Attempt<StreamEvent[]> = async (sent, step) => {
+  const attempt: Attempt<StreamEvent[]> = async (attemptRequest, step) => {
     const reply = [] as StreamEvent[]
     // Each event counts as a heartbeat of the step.
     const life = (step as WithStepLife)[stepLife]?.()
     let finalUsage: Partial<Usage> | undefined
     turn.onAttempt()
     try {
-      for await (const event of model.getStreamedResponse(sent)) {
-        sent.signal?.throwIfAborted()
+      for await (const event of model.getStreamedResponse(attemptRequest)) {
+        attemptRequest.signal?.throwIfAborted()
         life?.touch()
         reply.push(event)
         if (event.type === 'response_done') finalUsage = event.response.usage as Partial<Usage>
@@ -88,17 +88,12 @@ async function modelStep<Reply>(
     withAnySignal([step.signal, request.signal], async (signal) => {
       const call = () => current.run({ step }, attempt, { ...request, signal }, step)
       const input = [request.systemInstructions, request.input, request.tools]
-      const estimate = {
-        input,
-        maxOutputTokens: request.modelSettings.maxTokens,
-        during: step,
-        signal,
-        tokensOf,
-      }
-      const answer = await (budget
+      const maxOutputTokens = request.modelSettings.maxTokens
+      const estimate = { input, maxOutputTokens, during: step, signal, tokensOf }
+      const calling = budget
         ? Budget.callModel<Awaited<ReturnType<typeof attempt>>>(budget, estimate, call)
         : call()
-      ).catch((error: unknown) => {
+      const answer = await calling.catch((error: unknown) => {
         // `reject` makes the error final: a call that the application has aborted is not retried.
         throw request.signal?.aborted === true ? reject(error as Error) : finalIfRefused(error)
       })
@@ -106,12 +101,8 @@ async function modelStep<Reply>(
     })
   // A model changes nothing, unless its provider runs tools.
   const effect = request.tools.some(({ type }) => type === 'hosted_tool') ? 'external' : 'none'
-  const options = withEffect(effect, {
-    attempts: turn.attempts,
-    ...limits,
-    ...turn.modelStep,
-    [leafStep]: true,
-  })
+  const settings = { attempts: turn.attempts, ...limits, ...turn.modelStep, [leafStep]: true }
+  const options = withEffect(effect, settings)
   const stored = await workflow
     .step('model', run, options)
     .catch((error: unknown) => Promise.reject(thrownBy(error)))

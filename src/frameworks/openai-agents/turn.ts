@@ -65,6 +65,7 @@ export function stepped<Given extends unknown[], Result>(
     const { output, changes = [] } = await workflow
       .step(typeof name === 'string' ? name : name(...given), run, options)
       .catch((error: unknown) => Promise.reject(thrownBy(error)))
+    // A replay skips the function, so it applies the stored changes to the context instead.
     if (!hasRun) for (const [field, text] of changes) Reflect.set(context as object, field, JSON.parse(text))
     return output as Awaited<Result>
   }

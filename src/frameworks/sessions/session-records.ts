@@ -41,9 +41,7 @@ const maxCached = 10_000
 const handlePrefix = 'sha256:'
 const everyKey = '*'
 
-/**
- * Stores web sessions. An id is enough to impersonate its user, so only its hash reaches the store, logs and backups.
- */
+/** Stores web sessions. An id can impersonate its user, so only its hash reaches the store, logs and backups. */
 export class SessionRecords {
   readonly #store: Store
   readonly #world: Pick<World, 'clock'>
@@ -68,9 +66,9 @@ export class SessionRecords {
   async get(id: string): Promise<SessionData | undefined> {
     const key = hashOf(id)
     if (this.#writing.size > 0) await Promise.all([this.#writing.get(key), this.#writing.get(everyKey)])
-    const record = this.#read(await this.#storage.get(key))
+    const record = this.#decode(await this.#storage.get(key))
     if (record === undefined) return undefined
-    this.#cacheExpiry(key, record.untilMs)
+    remember(this.#expiries, key, record.untilMs)
     const session = sessionIn(record)
     const { expires, originalMaxAge } = session.cookie ?? {}
     remember(this.#readCookies, `${key} ${endMsOf(expires)}`, { expires, originalMaxAge })
@@ -86,12 +84,8 @@ export class SessionRecords {
   async #set(id: string, hash: string, session: SessionData): Promise<void> {
     // @fastify/session saves unchanged sessions too. Those only need a later expiry.
     const { isModified } = session
-    if (
-      typeof isModified === 'function' &&
-      isModified.call(session) === false &&
-      (await this.touch(id, session))
-    )
-      return
+    const isUnchanged = typeof isModified === 'function' && isModified.call(session) === false
+    if (isUnchanged && (await this.touch(id, session))) return
     const life = this.#lifeOf(session)
     if (life.fromMs <= this.#world.clock.wallMs()) return await this.destroy(id)
     await this.#write(hash, session, life)
@@ -105,13 +99,14 @@ export class SessionRecords {
   }
 
   async #extend(key: string, cookie: SessionCookie | undefined): Promise<boolean> {
-    const read = this.#readCookies.get(`${key} ${endMsOf(cookie?.originalExpires)}`)
-    const isUnchanged = read !== undefined && isSameLife(read, cookie ?? {})
+    const cookieAsRead = this.#readCookies.get(`${key} ${endMsOf(cookie?.originalExpires)}`)
+    const isUnchanged = cookieAsRead !== undefined && isSameLife(cookieAsRead, cookie ?? {})
     for (;;) {
       const kv = await this.#storage.get(key)
-      const record = this.#read(kv)
-      if (kv === undefined || record === undefined) return read !== undefined
-      this.#cacheExpiry(key, record.untilMs)
+      const record = this.#decode(kv)
+      // A session that this request has read, and that is gone now, was destroyed. It must not be stored again.
+      if (kv === undefined || record === undefined) return cookieAsRead !== undefined
+      remember(this.#expiries, key, record.untilMs)
       // Another request may have changed the stored cookie meanwhile, as for "remember me".
       const kept = isUnchanged ? renewed(record.session.cookie, this.#world.clock.wallMs()) : cookie
       const life = this.#lifeOf({ cookie: kept })
@@ -133,7 +128,7 @@ export class SessionRecords {
   async all(): Promise<readonly SessionData[]> {
     await Promise.all(this.#writing.values())
     return [...(await this.#storage.all())].flatMap(([hash, kv]) => {
-      const record = this.#read(kv)
+      const record = this.#decode(kv)
       const id = handlePrefix + hash
       return record === undefined ? [] : [{ ...sessionIn(record), id }]
     })
@@ -153,11 +148,8 @@ export class SessionRecords {
   }
 
   #lifeOf({ cookie }: SessionData): SessionLife {
-    const maxLifeMs = limitsOf(this.#store.capabilities).leaseTtlMsMax
-    return sessionLife(cookie, this.#world.clock.wallMs(), {
-      idleMs: this.#rules.idleMs,
-      lifeMsMax: maxLifeMs,
-    })
+    const lifeMsMax = limitsOf(this.#store.capabilities).leaseTtlMsMax
+    return sessionLife(cookie, this.#world.clock.wallMs(), { idleMs: this.#rules.idleMs, lifeMsMax })
   }
 
   async #write(
@@ -168,7 +160,7 @@ export class SessionRecords {
   ): Promise<boolean> {
     const value = this.#bytesOf({ untilMs: toMs, session })
     const succeeded = await this.#storage.put(key, value, toMs - this.#world.clock.wallMs(), revision)
-    if (succeeded) this.#cacheExpiry(key, toMs)
+    if (succeeded) remember(this.#expiries, key, toMs)
     return succeeded
   }
 
@@ -181,14 +173,10 @@ export class SessionRecords {
   }
 
   /** Returns `undefined` if the session is missing or has expired. */
-  #read(kv: StoredSession | undefined): SessionRecord | undefined {
+  #decode(kv: StoredSession | undefined): SessionRecord | undefined {
     const { untilMs, session } = (kv && objectFromBytes<SessionRecord>(kv.value)) ?? {}
     if (typeof untilMs !== 'number' || typeof session !== 'object' || session === null) return undefined
     return untilMs > this.#world.clock.wallMs() ? { untilMs, session } : undefined
-  }
-
-  #cacheExpiry(key: string, untilMs: number): void {
-    remember(this.#expiries, key, untilMs)
   }
 }
 

@@ -3,7 +3,7 @@ import type { PlainKeys } from '../../core/contracts/plain-keys.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { writtenAt } from '../../core/block/key-operations.ts'
-import { firstKeyOf, readWholeRange } from '../../core/block/range-pages.ts'
+import { firstKeyOf, pagesIn, readWholeRange } from '../../core/block/range-pages.ts'
 import { EntryLeases } from '../../core/leases/entry-leases.ts'
 
 export interface StoredSession {
@@ -31,6 +31,7 @@ export function sessionStorage(store: Store, world: World, name: string): Sessio
   return store.plainKeys === undefined ? inStore : new PlainSessions(store.plainKeys, inStore, name)
 }
 
+/** Keeps sessions in store keys that expire by leases. A destroyed session leaves a tombstone under `ended`. */
 class StoreSessions implements SessionStorage {
   readonly #store: Store
   readonly #world: World
@@ -89,18 +90,13 @@ class StoreSessions implements SessionStorage {
   }
 
   async clear(): Promise<void> {
-    const { key, end } = this.#live
-    for (let more = true; more; ) {
-      const found = await this.#store.range({ key, end, limit: keysPerStep, skipCount: true, keysOnly: true })
-      const last = found.kvs.at(-1)
-      if (last === undefined) return
-      await this.#store.txn({ then: [{ op: 'delete', key, end: `${last.key}\u0000` }] })
-      more = found.more
-    }
+    const { key } = this.#live
+    for await (const kvs of pagesIn(this.#store, { ...this.#live, limit: keysPerStep, keysOnly: true }))
+      await this.#store.txn({ then: [{ op: 'delete', key, end: `${kvs.at(-1)?.key}\u0000` }] })
   }
 }
 
-/** Keeps sessions in the engine's plain keys. One that is already in the store, as after a migration, stays there. */
+/** Keeps sessions in plain keys, such as Redis's own. A session that is already in the store stays there. */
 class PlainSessions implements SessionStorage {
   readonly #keys: PlainKeys
   readonly #inStore: StoreSessions
@@ -149,10 +145,9 @@ class PlainSessions implements SessionStorage {
 
   async clear(): Promise<void> {
     await this.#inStore.clear()
-    for await (const { partition, keys } of this.#keys.scan(this.#live))
-      await this.#keys.write(
-        partition,
-        keys.map((key) => ({ op: 'delete', key })),
-      )
+    for await (const { partition, keys } of this.#keys.scan(this.#live)) {
+      const deletes = keys.map((key) => ({ op: 'delete', key }) as const)
+      await this.#keys.write(partition, deletes)
+    }
   }
 }

@@ -44,9 +44,7 @@ export interface SessionStore {
   clear(callback?: Done): void
 }
 
-/**
- * Creates a shared session store for `@fastify/session`. Throws `invalid-argument` if an option is invalid.
- */
+/** Creates a shared session store for `@fastify/session`. Throws `invalid-argument` if an option is invalid. */
 export function createSessionStore(options: SessionStoreOptions): SessionStore {
   assertKnownOptions(options, [...Object.keys(sessionStoreDefaults), 'althing'])
   const { althing, name, idle, maxBytes } = withDefaults(sessionStoreDefaults, options)
@@ -57,29 +55,20 @@ export function createSessionStore(options: SessionStoreOptions): SessionStore {
     idleMs: durationArgument('idle', idle, 1_000),
     maxBytes: wholeNumber('maxBytes', maxBytes, 1, limitsOf(raw.capabilities).valueBytesMax),
   })
+  const touch = async (id: string, session: SessionData) => void (await records.touch(id, session))
+  const count = async () => (await records.all()).length
   return {
     get: (id, callback) => toCallback(records.get(id), callback),
     set: (id, session, callback) => toCallback(records.set(id, session as SessionData), callback),
-    touch: (id, session, callback) =>
-      toCallback(
-        records.touch(id, session as SessionData).then(() => undefined),
-        callback,
-      ),
+    touch: (id, session, callback) => toCallback(touch(id, session as SessionData), callback),
     destroy: (id, callback) => toCallback(records.destroy(id), callback),
     all: (callback) => toCallback(records.all(), callback as (error: unknown, sessions?: unknown) => void),
-    length: (callback) =>
-      toCallback(
-        records.all().then((sessions) => sessions.length),
-        callback,
-      ),
+    length: (callback) => toCallback(count(), callback),
     clear: (callback) => toCallback(records.clear(), callback),
   }
 }
 
-function toCallback<T>(
-  result: Promise<T>,
-  callback: ((error: unknown, value?: T) => void) | undefined,
-): void {
+function toCallback<T>(result: Promise<T>, callback?: (error: unknown, value?: T) => void): void {
   result.then(
     (value) => (value === undefined ? callback?.(null) : callback?.(null, value)),
     (error: unknown) => callback?.(error),

@@ -18,9 +18,8 @@ const pollMs = 10
 const maxAcceptTurns = 512
 
 /**
- * Ends the connections of one server without failing a request. `server.close()` cannot do that. It resets idle
- * connections while a request may be on its way, keeps serving busy ones, and waits for ever for streams and
- * WebSockets.
+ * Ends a server's connections without failing a request. `server.close()` resets idle connections while a request may
+ * be on its way, keeps serving busy ones, and waits for ever for streams and WebSockets.
  */
 export class ServerDrain {
   readonly #server: HttpServer
@@ -41,7 +40,7 @@ export class ServerDrain {
     this.#world = world
     const follow = (request: IncomingMessage, response: ServerResponse): void =>
       this.#follow(request, response)
-    // A first listener would change how a server of HTTP/2 treats its streams.
+    // An HTTP/2 server without a `request` listener gets none from us, since that would change how it treats streams.
     const isFollowed = server.closeAllConnections !== undefined || server.listenerCount('request') > 0
     if (isFollowed) server.prependListener('request', follow)
     server.on('connection', (socket) => {
@@ -61,16 +60,16 @@ export class ServerDrain {
 
   /** Requests in flight, without event feeds. An HTTP/2 session counts as one. */
   get requests(): number {
-    return this.#open.length + this.#sessions.size
+    return this.#openResponses.length + this.#sessions.size
   }
 
   /** The method and path of each open request. Queries are left out, because they can hold secrets. */
   get unanswered(): string[] {
-    const requests = this.#open.map(({ req }) => `${req.method} ${req.url?.split('?')[0]}`)
+    const requests = this.#openResponses.map(({ req }) => `${req.method} ${req.url?.split('?')[0]}`)
     return [...requests, ...Array.from(this.#sessions, () => 'an HTTP/2 session')]
   }
 
-  get #open(): ServerResponse[] {
+  get #openResponses(): ServerResponse[] {
     return [...this.#responses.values()].filter(
       (each) => !each.writableFinished && !this.#polls.has(each) && !isEventFeed(each),
     )
@@ -89,11 +88,8 @@ export class ServerDrain {
   async finish(signal: AbortSignal): Promise<void> {
     this.#listensForPolls = this.#isPolled
     if (!this.#listensForPolls) return await this.#finishRequests(signal)
-    await pollUntil(this.#world, () => this.#open.length === 0, {
-      everyMs: pollMs,
-      timeoutMs: Infinity,
-      signal,
-    })
+    const isAnswered = (): boolean => this.#openResponses.length === 0
+    await pollUntil(this.#world, isAnswered, { everyMs: pollMs, timeoutMs: Infinity, signal })
   }
 
   /** Serves socket.io's polling clients until they have left, or for `timeoutMs`. */
@@ -109,6 +105,7 @@ export class ServerDrain {
     return this.#polls.size > 0 || this.#world.clock.monotonicMs() - this.#pollEndedMs < idleMs
   }
 
+  /** Stops listening, gives idle connections `idleMs` to send a last request, and then waits for all answers. */
   async #finishRequests(signal: AbortSignal): Promise<void> {
     await this.#stopListening()
     for (const session of this.#sessions) session.close()
@@ -128,7 +125,7 @@ export class ServerDrain {
 
   /** Closes the answers that their clients can resume elsewhere. */
   closeResumable(): void {
-    for (const response of this.#open)
+    for (const response of this.#openResponses)
       if (/\r\nx-althing-resumable:/i.test(headOf(response))) response.socket?.destroySoon()
   }
 
@@ -141,10 +138,10 @@ export class ServerDrain {
 
   /** Accepts the connections that wait in the kernel, one in each turn of the event loop. Closing would reset them. */
   async #stopListening(): Promise<void> {
-    for (let turn = 0, quiet = 0; quiet < 2 && turn < maxAcceptTurns; turn++) {
+    for (let turn = 0, quietTurns = 0; quietTurns < 2 && turn < maxAcceptTurns; turn++) {
       const before = this.#accepted
       await new Promise<void>((resolve) => this.#world.timers.immediate(resolve))
-      quiet = before === this.#accepted ? quiet + 1 : 0
+      quietTurns = before === this.#accepted ? quietTurns + 1 : 0
     }
     if (this.#server.listening) Server.prototype.close.call(this.#server)
   }

@@ -34,6 +34,9 @@ const closeMs = 2_000
 /** The time for the last output of drained work to reach its clients. */
 const flushMs = 1_000
 const timerSlackMs = 50
+const keepsProcessAlive = true
+export const incompleteShutdown =
+  'graceful shutdown did not complete; work in flight may have been interrupted'
 
 /** Runs a graceful shutdown: leave, drain, close. A step that fails or hangs is reported, and later ones still run. */
 export class ShutdownSteps {
@@ -43,7 +46,7 @@ export class ShutdownSteps {
   readonly #graceOver = new AbortController()
   readonly #inFlight = new Set<string>()
   readonly #problems: string[] = []
-  readonly #cut: UnfinishedWork[] = []
+  readonly #unfinished: UnfinishedWork[] = []
   #draining: Promise<void> | undefined
   #endMs = Infinity
 
@@ -60,19 +63,17 @@ export class ShutdownSteps {
     const { althing, servers, close, graceMs } = this.#plan
     const { world } = althing
     this.#endMs = world.clock.monotonicMs() + graceMs
-    const timer = world.timers.after(
-      graceMs,
-      () => this.hurry(`the grace time of ${graceMs} ms ran out`),
-      true,
-    )
+    const onGraceOver = (): void => this.hurry(`the grace time of ${graceMs} ms ran out`)
+    const timer = world.timers.after(graceMs, onGraceOver, keepsProcessAlive)
     await this.#leave()
     this.#closing.abort()
-    await untilAborted(this.#finish(), this.#graceOver.signal).catch(() => {})
+    await untilAborted(this.#drainAll(), this.#graceOver.signal).catch(() => {})
     timer.cancel()
     this.#graceOver.abort()
-    // This returns at once now. After an early second signal, it still has to collect the unfinished work.
+    // The grace period is over, so this returns at once. If a second signal came early, it collects the unfinished
+    // work.
     await this.#drainBlocks()
-    for (const work of this.#cut) this.#report(unfinishedText(work))
+    for (const work of this.#unfinished) this.#report(unfinishedText(work))
     for (const server of servers) server.cut()
     const { borrowed } = althing.raw
     // The last step reports a failure of `althing.close()`.
@@ -80,7 +81,7 @@ export class ShutdownSteps {
     await this.#close(close)
     restore?.()
     await this.#close([{ name: 'althing.close()', run: () => althing.close() }])
-    return { problems: [...this.#problems], ...(this.#cut.length > 0 && { cut: this.#cut }) }
+    return { problems: [...this.#problems], ...(this.#unfinished.length > 0 && { cut: this.#unfinished }) }
   }
 
   /** Ends the grace time now. */
@@ -90,7 +91,7 @@ export class ShutdownSteps {
     const unfinished = [...(requests > 0 ? [`requests (${requests})`] : []), ...this.#inFlight]
     this.#report(unfinished.length === 0 ? reason : `${reason}; not finished: ${unfinished.join(', ')}`)
     const ids = this.#plan.servers.flatMap((server) => server.unanswered)
-    if (ids.length > 0) this.#cut.push({ block: 'http', name: 'requests', ids })
+    if (ids.length > 0) this.#unfinished.push({ block: 'http', name: 'requests', ids })
     this.#endMs = 0
     this.#graceOver.abort()
   }
@@ -104,10 +105,10 @@ export class ShutdownSteps {
     for (const server of servers) server.endKeepAlive()
     const left = this.#attempt({ name: 'althing.leave()', run: () => althing.leave() })
     await settledWithin(althing.world, left, Math.min(leaveMs, (this.#leftMs - delayMs) / 2))
-    await pause(althing.world, delayMs, this.#graceOver.signal, true)
+    await pause(althing.world, delayMs, this.#graceOver.signal, keepsProcessAlive)
   }
 
-  async #finish(): Promise<void> {
+  async #drainAll(): Promise<void> {
     const { althing, servers, drain } = this.#plan
     const { signal } = this.#graceOver
     const requests = Promise.all(servers.map((server) => server.finish(signal)))
@@ -126,7 +127,7 @@ export class ShutdownSteps {
       // The signal must come first, so that the report names the reason.
       const grace = Math.ceil(this.#leftMs) + timerSlackMs
       const { unfinished } = await this.#plan.althing.drain({ grace, signal: this.#graceOver.signal })
-      this.#cut.push(...unfinished)
+      this.#unfinished.push(...unfinished)
     }
     this.#draining ??= this.#attempt({ name: 'althing.drain()', run })
     return this.#draining
@@ -137,7 +138,11 @@ export class ShutdownSteps {
     const endMs = clock.monotonicMs() + Math.max(closeMs, this.#leftMs)
     for (const step of steps) {
       const isLate = await new Promise<boolean>((resolve) => {
-        const timer = timers.after(Math.max(0, endMs - clock.monotonicMs()), () => resolve(true), true)
+        const timer = timers.after(
+          Math.max(0, endMs - clock.monotonicMs()),
+          () => resolve(true),
+          keepsProcessAlive,
+        )
         void this.#attempt(step).then(() => {
           timer.cancel()
           resolve(false)
@@ -160,12 +165,6 @@ export class ShutdownSteps {
 
   #report(problem: string, thrown: unknown = problem): void {
     this.#problems.push(problem)
-    logUserError(
-      this.#plan.althing.world,
-      'error',
-      'graceful shutdown did not complete; work in flight may have been interrupted',
-      thrown,
-      { problem },
-    )
+    logUserError(this.#plan.althing.world, 'error', incompleteShutdown, thrown, { problem })
   }
 }

@@ -13,10 +13,7 @@ type WebApp = { close(): unknown } & ({ readonly server: HttpServer } | { getHtt
 
 /** Options for {@link shutdown}. */
 export interface ShutdownOptions {
-  /**
-   * The instance returned by `open()`. Its registrations, workers, consumers and schedules are drained
-   * automatically.
-   */
+  /** The instance returned by `open()`. Its registrations, workers, consumers and schedules drain automatically. */
   readonly althing: Althing
   /** The `node:http`, `node:https` or `node:http2` servers to drain on shutdown. Default: none. */
   readonly servers?: readonly HttpServer[]
@@ -89,6 +86,7 @@ export function shutdown(options: ShutdownOptions): Stop {
     (stopped ??= steps.run().finally(() => {
       if (signalledMs === undefined) for (const each of signals) process.off(each, onSignal)
     }))
+  // The first signal starts the shutdown. A second one ends the grace period at once.
   const onSignal = (signal: NodeJS.Signals): void => {
     if (signalledMs === undefined) {
       signalledMs = clock.monotonicMs()
@@ -141,8 +139,8 @@ function stepsOf(method: 'drain' | 'close', given: readonly object[] | undefined
   return listOf(method, given).map((each, at) => {
     const name = `${method}[${at}]`
     // Middleware is a function that has the method.
-    const own: unknown = Reflect.get(Object(each), method)
-    const work = typeof own === 'function' ? own : each
+    const ownMethod: unknown = Reflect.get(Object(each), method)
+    const work = typeof ownMethod === 'function' ? ownMethod : each
     if (typeof work !== 'function')
       throw invalidArgument(name, typeof each, `a function, or an object with \`${method}()\``)
     return { name, run: () => Reflect.apply(work, each, []) }
