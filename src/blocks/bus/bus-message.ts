@@ -18,7 +18,7 @@ export interface Message<Data = unknown> extends MessageHeader {
 export interface BusHeader extends MessageHeader {
   readonly id: string
   readonly subject: string
-  /** In a published message: the sender's `Broadcast.scope`. */
+  /** In a published message: the sender's store, since several stores may share one server's broadcast channel. */
   readonly scope?: string | undefined
   /** In a request: the one replier that is asked. In an answer: the process that asked. */
   readonly to?: string | undefined
@@ -60,15 +60,14 @@ export function shownMessage<Data>(message: BusMessage): Message<Data> {
 
 /** For how long after its arrival a message is still worth handling. It may be `Infinity`. */
 export function worthMs({ ttlMs, timeoutMs }: BusHeader): number {
-  return Math.min(ttlMs ?? Number.POSITIVE_INFINITY, timeoutMs ?? Number.POSITIVE_INFINITY)
+  return Math.min(ttlMs ?? Infinity, timeoutMs ?? Infinity)
 }
 
 /** The deadline, retry budget and trace for a handler's calls. `atMs` is the arrival, on the monotonic clock. */
 export function scopeOf(header: BusHeader, atMs: number): CallScope | undefined {
   const deadlineMs = atMs + worthMs(header)
-  const { retriesLeft = Number.POSITIVE_INFINITY } = header
+  const { retriesLeft = Infinity } = header
   const trace = parseTraceparent(header.traceparent)
-  if (deadlineMs === Number.POSITIVE_INFINITY && retriesLeft === deadlineMs && !needsScope(trace))
-    return undefined
+  if (deadlineMs === Infinity && retriesLeft === Infinity && !needsScope(trace)) return undefined
   return { deadlineMs, retriesLeft, trace }
 }

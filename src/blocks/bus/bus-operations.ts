@@ -58,15 +58,7 @@ export const operations = {
     summary: 'show each exchange, and the queues that are bound to it',
     answer: z.array(exchange),
     run: (bus, _, call) => bus.exchanges(call),
-    show: (found) =>
-      found.length === 0
-        ? 'no queue is bound to an exchange\n'
-        : formatTable([
-            ['EXCHANGE', 'KIND', 'QUEUE', 'RULE'],
-            ...found.flatMap(({ name, kind, bindings }) =>
-              bindings.map(({ queue, rule }) => [name, kind, queue, shownRule(rule)]),
-            ),
-          ]),
+    show: showExchanges,
   }),
   repliers: read({
     http: 'GET /bus/repliers',
@@ -120,13 +112,12 @@ export const operations = {
     show: ({ bound }, { name, queue }) =>
       textLines([bound ? `${queue} is bound to ${name}` : `${queue} already has this binding to ${name}`]),
   }),
-  unbind: operationsOn((context) => context).change({
+  unbind: change({
     http: 'POST /bus/exchanges/{name}/unbind',
     summary: 'remove a binding; jobs already in the queue remain',
     input: binding,
     answer: z.object({ unbound: z.boolean().describe('false: there was no such binding') }),
-    run: async (context, { name, queue, rule }, call) => {
-      const bus = new BusOverview(context.store, context.world)
+    run: async (bus, { name, queue, rule }, call) => {
       const kind = await bus.kindOf(name)
       if (kind === undefined) {
         await checkNameExists('exchange', name, () => bus.exchanges(call))
@@ -142,6 +133,14 @@ export const operations = {
         unbound ? `${queue} is not bound to ${name} any more` : `${queue} has no such binding to ${name}`,
       ]),
   }),
+}
+
+function showExchanges(exchanges: readonly z.infer<typeof exchange>[]): string {
+  if (exchanges.length === 0) return 'no queue is bound to an exchange\n'
+  const rows = exchanges.flatMap(({ name, kind, bindings }) =>
+    bindings.map(({ queue, rule }) => [name, kind, queue, shownRule(rule)]),
+  )
+  return formatTable([['EXCHANGE', 'KIND', 'QUEUE', 'RULE'], ...rows])
 }
 
 function ruleFrom(kind: string, rule: string | undefined): BindingRule {

@@ -1,4 +1,5 @@
 import { prefixRange } from '../../core/base/bytes.ts'
+import { endingWith } from '../../core/base/ending-with.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
@@ -43,11 +44,7 @@ export class BusOverview {
     await this.#withBus((bus) => bus.publish(subject, data, options))
   }
 
-  async request(
-    subject: string,
-    data: unknown,
-    options: { readonly signal?: AbortSignal },
-  ): Promise<unknown> {
+  async request(subject: string, data: unknown, options: Pick<CallOptions, 'signal'>): Promise<unknown> {
     return await this.#withBus((bus) => bus.request(subject, data, options))
   }
 
@@ -67,10 +64,6 @@ export class BusOverview {
 
   async #withBus<T>(work: (bus: BusService) => Promise<T>): Promise<T> {
     const bus = new BusService({ store: this.#store, world: this.#world })
-    try {
-      return await work(bus)
-    } finally {
-      await bus.close()
-    }
+    return await endingWith(work(bus), () => bus.close())
   }
 }

@@ -71,10 +71,7 @@ const maxListenMs = 10_000
 /** How long a draining replier keeps its backlog. By then, others that stop with it have left the list. */
 const keepBacklogMs = 1_000
 
-/**
- * Publish/subscribe and request/reply between processes that share a store. Messages reach current
- * subscribers only, at most once.
- */
+/** Publish/subscribe and request/reply between processes. A message reaches current subscribers, at most once. */
 export class BusService extends Service {
   readonly #options: BusOptions
   /** This process's id on the bus. The ids of its messages begin with it. */
@@ -348,10 +345,12 @@ export class BusService extends Service {
     }
   }
 
+  /** Several stores may share one server's broadcast channel. The `scope` names the sender's store. */
   #isOfStore({ scope }: { readonly scope?: string | undefined }): boolean {
     return scope === undefined || scope === this.#broadcast.scope
   }
 
+  /** Passes on a message from the broadcast. One with `to` is a request or an answer; any other was published. */
   #receive(record: Uint8Array): void {
     try {
       const message = decodeMessage(record)

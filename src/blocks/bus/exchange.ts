@@ -2,7 +2,7 @@ import { assertKnownOptions, callOptions } from '../../core/contracts/known-opti
 import { oneOf } from '../../core/contracts/one-of.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
-import { writtenAt } from '../../core/block/key-operations.ts'
+import { kvsOf, writtenAt } from '../../core/block/key-operations.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { checkedHeaders } from '../../core/messages/message.ts'
 import { type JobOptions, jobOptionNames } from '../queues/job-options.ts'
@@ -71,32 +71,19 @@ export class Exchange {
     this.#open = open
   }
 
-  /**
-   * Binds a queue, so that it receives later messages that match `rule`. Returns false if the binding already
-   * exists.
-   */
+  /** Binds a queue, so that it gets later messages that match `rule`. Returns false if the binding exists. */
   async bind(queue: string, rule?: BindingRule, options?: CallOptions): Promise<boolean> {
     const isSame = this.#matcherOf(queue, rule)
     const binding: Binding = rule === undefined ? { queue } : { queue, rule }
-    return await changeBindings(
-      this.#store,
-      this.name,
-      this.kind,
-      (bindings) => (bindings.some(isSame) ? bindings : [...bindings, binding]),
-      callOptions(options),
-    )
+    const add = (bindings: readonly Binding[]) => (bindings.some(isSame) ? bindings : [...bindings, binding])
+    return await changeBindings(this.#store, this.name, this.kind, add, callOptions(options))
   }
 
   /** Removes a binding, and returns whether it existed. */
   async unbind(queue: string, rule?: BindingRule, options?: CallOptions): Promise<boolean> {
     const isSame = this.#matcherOf(queue, rule)
-    return await changeBindings(
-      this.#store,
-      this.name,
-      this.kind,
-      (bindings) => bindings.filter((each) => !isSame(each)),
-      callOptions(options),
-    )
+    const remove = (bindings: readonly Binding[]) => bindings.filter((each) => !isSame(each))
+    return await changeBindings(this.#store, this.name, this.kind, remove, callOptions(options))
   }
 
   /** Atomically adds a job to every queue with a matching binding. Each job has the subject in its header. */
@@ -117,25 +104,20 @@ export class Exchange {
         continue
       }
       const writes: (JobWrites & { readonly queue: string })[] = []
+      const jobOptions = { ...options, subject, fence: undefined }
       for (const queue of queues)
-        writes.push({
-          queue,
-          ...(await this.#queue(queue).writes(data, { ...options, subject, fence: undefined })),
-        })
+        writes.push({ queue, ...(await this.#queue(queue).writes(data, jobOptions)) })
       const isUnchanged = writtenAt(key, cached.modRevision)
-      const { succeeded, replies } = await writeTxn(
-        this.#store,
-        {
-          compare: [isUnchanged, ...writes.flatMap(({ compare }) => compare)],
-          then: writes.flatMap(({ then }) => then),
-          else: [{ op: 'range', key }],
-        },
-        { signal, timeoutMs, fence },
-      )
-      if (succeeded) return { status: 'added', jobs: writes.map(({ queue, id }) => ({ queue, id })) }
-      const [found] = replies
+      const txn = {
+        compare: [isUnchanged, ...writes.flatMap(({ compare }) => compare)],
+        then: writes.flatMap(({ then }) => then),
+        else: [{ op: 'range', key } as const],
+      }
+      const reply = await writeTxn(this.#store, txn, { signal, timeoutMs, fence })
+      if (reply.succeeded) return { status: 'added', jobs: writes.map(({ queue, id }) => ({ queue, id })) }
+      // Either the cached bindings were outdated, or else a job with this id exists.
       const before = cached.modRevision
-      cached = this.#cache(found?.op === 'range' ? found.kvs[0] : undefined)
+      cached = this.#cache(kvsOf(reply)[0])
       if (cached.modRevision === before) return { status: 'duplicate' }
       isFresh = true
     }

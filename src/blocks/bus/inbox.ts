@@ -33,6 +33,8 @@ interface Waiting {
 
 const maxBytes = 64 * 1024 * 1024
 const logEveryMs = 10_000
+/** A replier yields to the event loop this often, so that it sees new requests arrive. */
+const replierSliceMs = 10
 
 // The messages that wait for one bus subscription's handler, highest priority first. Messages that do not fit are
 // dropped and counted, so that a slow handler affects nobody else.
@@ -41,9 +43,10 @@ export class Inbox {
   readonly #waiting = new Heap<Waiting>(isBefore)
   /** Messages beyond `maxMessages`. A burst comes in one loop turn, so the handler gets that turn to make room. */
   readonly #surplus = new Heap<Waiting>((a, b) => a.order < b.order)
-  readonly #backlog: Backlog | undefined
+  /** Detects overload. Only a replier has one. */
+  readonly #overload: Backlog | undefined
   readonly #slices: TimeSlices
-  #isTrimDue = false
+  #isDropScheduled = false
   #order = 0
   #bytes = 0
   #active = 0
@@ -60,8 +63,8 @@ export class Inbox {
 
   constructor(options: InboxOptions) {
     this.#options = options
-    this.#backlog = options.place && new Backlog(options.place)
-    this.#slices = new TimeSlices(options.world, options.place === undefined ? Infinity : 10, {
+    this.#overload = options.place && new Backlog(options.place)
+    this.#slices = new TimeSlices(options.world, options.place === undefined ? Infinity : replierSliceMs, {
       canStart: () => this.#canStart,
       startNext: (nowMs) => this.#startNext(nowMs),
     })
@@ -71,17 +74,19 @@ export class Inbox {
     const { world, place } = this.#options
     const atMs = world.clock.monotonicMs()
     const waiting = { message, order: ++this.#order, atMs, onDropped }
-    if (this.#isClosed) return this.#backlog && onDropped?.(this.#backlog.error)
+    if (this.#isClosed) return this.#overload && onDropped?.(this.#overload.error)
     const ahead = this.#waiting.size + this.#surplus.size
-    this.#count(waiting, 1)
+    this.#countWaiting(waiting, 1)
     if (this.#bytes > maxBytes) {
       place?.countShed(atMs)
       this.#drop(waiting)
     } else this.#add(waiting)
-    // A message that did not fit counts too, or a full inbox would never seem to grow.
-    if (this.#backlog?.arrived(atMs, ahead, atMs + worthMs(message.header), message.header.from) === true) {
+    // A dropped message counts as an arrival too, or a full inbox would never seem to grow.
+    const expiresMs = atMs + worthMs(message.header)
+    if (this.#overload?.arrived(atMs, ahead, expiresMs, message.header.from) === true) {
+      // The replier is overloaded. `shed` picks the requests to refuse, and the others go back.
       const all = [...popAll(this.#waiting), ...popAll(this.#surplus)]
-      const shed = this.#backlog.shed(atMs, all, (each) => each.message.header.from)
+      const shed = this.#overload.shed(atMs, all, (each) => each.message.header.from)
       for (const each of all) if (!shed.has(each)) this.#add(each)
       for (const each of shed) this.#drop(each)
     }
@@ -107,7 +112,7 @@ export class Inbox {
   /** Removes the messages that have not started, and returns them. */
   takeBacklog(): BusMessage[] {
     const backlog = [...popAll(this.#waiting), ...popAll(this.#surplus)]
-    for (const each of backlog) this.#count(each, -1)
+    for (const each of backlog) this.#countWaiting(each, -1)
     this.#resolveIfIdle()
     return backlog.map(({ message }) => message)
   }
@@ -132,11 +137,11 @@ export class Inbox {
   #add(waiting: Waiting): void {
     if (this.#waiting.size < this.#options.maxMessages) return this.#waiting.push(waiting)
     this.#surplus.push(waiting)
-    if (!this.#isTrimDue) this.#options.world.timers.immediate(() => this.#dropSurplus())
-    this.#isTrimDue = true
+    if (!this.#isDropScheduled) this.#options.world.timers.immediate(() => this.#dropSurplus())
+    this.#isDropScheduled = true
   }
 
-  #count({ message }: Waiting, change: 1 | -1): void {
+  #countWaiting({ message }: Waiting, change: 1 | -1): void {
     this.#bytes += change * message.body.length
     if (this.#options.place !== undefined) this.#options.place.waiting += change
   }
@@ -147,18 +152,19 @@ export class Inbox {
     this.#resolveIfIdle()
   }
 
+  /** Starts the first waiting message, unless its TTL or its sender's timeout has passed. */
   #startNext(nowMs: number): void {
     const { place } = this.#options
     const next = this.#waiting.pop() as Waiting
     const admitted = this.#surplus.pop()
     if (admitted !== undefined) this.#waiting.push(admitted)
-    this.#count(next, -1)
+    this.#countWaiting(next, -1)
     const { header } = next.message
     const isLate = nowMs - next.atMs > worthMs(header)
     if (place !== undefined) place[isLate ? 'expired' : 'admitted']++
     if (isLate) return this.#resolveIfIdle()
     if (place !== undefined) place.waitedMs += nowMs - next.atMs
-    this.#backlog?.started(nowMs)
+    this.#overload?.started(nowMs)
     this.#active++
     void detached(() => withinScope(scopeOf(header, next.atMs), () => this.#handle(next.message)))
   }
@@ -195,7 +201,7 @@ export class Inbox {
     const { world, place } = this.#options
     // The handler has only yielded to the event loop, and has not had its whole turn.
     if (this.#canStart) return world.timers.immediate(() => this.#dropSurplus())
-    this.#isTrimDue = false
+    this.#isDropScheduled = false
     for (const each of popAll(this.#surplus)) {
       place?.countShed(world.clock.monotonicMs())
       this.#drop(each)
@@ -203,8 +209,8 @@ export class Inbox {
   }
 
   #drop(waiting: Waiting): void {
-    this.#count(waiting, -1)
-    if (this.#backlog !== undefined) waiting.onDropped?.(this.#backlog.error)
+    this.#countWaiting(waiting, -1)
+    if (this.#overload !== undefined) waiting.onDropped?.(this.#overload.error)
     this.dropped++
     const { world, pattern } = this.#options
     const nowMs = world.clock.monotonicMs()

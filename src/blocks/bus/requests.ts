@@ -70,15 +70,14 @@ export class Requests {
     const { subject } = header
     const scope = currentScope()
     const askedMs = world.clock.monotonicMs()
-    const scopeLeftMs = Math.max(0, (scope?.deadlineMs ?? Number.POSITIVE_INFINITY) - askedMs)
+    const scopeLeftMs = Math.max(0, (scope?.deadlineMs ?? Infinity) - askedMs)
     const timeoutMs = Math.min(question.timeoutMs, Math.ceil(scopeLeftMs))
     const id = newId()
     let outcome: 'none' | 'unknown' = 'none'
     const late = (): AlthingError =>
       new AlthingError('timeout', `${subject} was not answered within ${timeoutMs} ms`, { outcome })
-    const pending = this.#bursts.begin(
-      question.isDefaultTimeout && scopeLeftMs === Infinity ? {} : { timeoutMs },
-    )
+    const mayWaitInBurst = question.isDefaultTimeout && scopeLeftMs === Infinity
+    const pending = this.#bursts.begin(mayWaitInBurst ? {} : { timeoutMs })
     const limit = new WaitLimit()
       .endWith(signal)
       .endWith(scope?.signal)
@@ -87,22 +86,17 @@ export class Requests {
     this.#awaitedAnswers.set(id, answered)
     const gone = new Set<string>()
     const retriesLeft = Number.isFinite(scope?.retriesLeft) ? scope?.retriesLeft : undefined
-    const work = async (): Promise<BusMessage> => {
+    const askUntilAnswered = async (): Promise<BusMessage> => {
       for (;;) {
         const candidates = await repliers.find(subject, gone, { signal: limit.signal })
         const replier = candidates[this.#roundRobin % candidates.length]
-        if (replier === undefined)
-          throw refusal('unavailable', `no reply handler is subscribed to the subject ${subject}`, {
-            subject,
-          })
+        if (replier === undefined) throw noReplier(subject)
         this.#roundRobin++
         const { id: to, address } = replier
         const replyTo = address && this.#parts.address
         outcome = 'unknown'
-        const leftMs = pending.waitsInBurst
-          ? timeoutMs
-          : Math.ceil(askedMs + timeoutMs - world.clock.monotonicMs())
-        const budget = { timeoutMs: Math.max(0, leftMs), retriesLeft }
+        const leftMs = Math.max(0, Math.ceil(askedMs + timeoutMs - world.clock.monotonicMs()))
+        const budget = { timeoutMs: pending.waitsInBurst ? timeoutMs : leftMs, retriesLeft }
         await send({ ...header, id, to, from: self, replyTo, ...budget }, data, address, limit.signal)
         const answer = await answered.promise
         if (answer.header.hasLeft !== true) return answer
@@ -113,7 +107,7 @@ export class Requests {
       }
     }
     try {
-      const answer = await untilAborted(work(), limit.signal, ({ reason }) => reason)
+      const answer = await untilAborted(askUntilAnswered(), limit.signal, ({ reason }) => reason)
       pending.answered()
       if (answer.header.error !== undefined) throw errorFromJson(answer.header.error)
       return dataOf(answer)
@@ -135,6 +129,7 @@ export class Requests {
   take(message: BusMessage): void {
     const { id, to = '', from } = message.header
     const { self } = this.#parts
+    // Only a request names its sender. It is addressed to a replier, whose id begins with its process's id.
     if (from === undefined) {
       if (to === self) this.#awaitedAnswers.get(id)?.resolve(message)
       return
@@ -170,7 +165,7 @@ export class Requests {
     if (answers.length > 0) await settledWithin(this.#parts.world, Promise.all(answers), handBackMs)
   }
 
-  /** Refusals travel with the next answer, which would otherwise wait behind their write. */
+  /** Refuses a request shortly. Refusals travel with the next answer, which would otherwise wait behind their write. */
   #refuse(question: BusMessage, error: AlthingError): void {
     this.#refusals.push([question, error])
     this.#refusalTimer ??= this.#parts.world.timers.after(refusalLingerMs, () => this.#sendRefusals())
@@ -198,6 +193,10 @@ export class Requests {
       })
     }
   }
+}
+
+function noReplier(subject: string): AlthingError {
+  return refusal('unavailable', `no reply handler is subscribed to the subject ${subject}`, { subject })
 }
 
 function sentError(error: unknown): AlthingError {

@@ -10,10 +10,7 @@ export type ExchangeKind = (typeof exchangeKinds)[number]
 /** Matches messages that have all, or any, of these headers. */
 export type HeaderRule = { readonly all: Headers } | { readonly any: Headers }
 
-/**
- * Selects a queue's messages: a subject, a pattern or headers, depending on the exchange's kind. Omit it for
- * `fanout`.
- */
+/** Selects a queue's messages: a subject, a pattern or headers, by the exchange's kind. Omit it for `fanout`. */
 export type BindingRule = string | HeaderRule | undefined
 
 export interface Binding {
@@ -42,11 +39,10 @@ export type Routes = (subject: string, headers: Headers) => readonly string[]
 
 export function routesOf(kind: ExchangeKind, bindings: readonly Binding[]): Routes {
   if (kind === 'headers')
-    return (_, headers) => [
-      ...new Set(
-        bindings.filter(({ rule }) => matchesHeaders(rule as HeaderRule, headers)).map(({ queue }) => queue),
-      ),
-    ]
+    return (_, headers) => {
+      const matching = bindings.filter(({ rule }) => matchesHeaders(rule as HeaderRule, headers))
+      return [...new Set(matching.map(({ queue }) => queue))]
+    }
   const tree = new SubjectTree<string>()
   for (const { queue, rule } of bindings) tree.add(kind === 'fanout' ? '>' : (rule as string), queue)
   return (subject) => [...tree.matching(subject)]

@@ -26,6 +26,7 @@ export class StoredBroadcast implements Broadcast {
   readonly #leftoverKeys = new Set<string>()
   readonly #outbox: Outbox
   #leasing: Promise<KeptLease> | undefined
+  /** The revision of the last broadcast. Direct messages carry it, so that listeners deliver that one first. */
   #broadcastRevision = 0
   #isClosed = false
 
@@ -74,7 +75,8 @@ export class StoredBroadcast implements Broadcast {
 
   async #writeOnce(batch: readonly Outgoing[]): Promise<void> {
     const lease = (await this.#lease()).id
-    const maxKeys = limitsOf(this.#store.capabilities).txnOperationsMax >> 1
+    // Half of the transaction is for puts, and half for deleting leftover keys.
+    const maxKeys = Math.floor(limitsOf(this.#store.capabilities).txnOperationsMax / 2)
     const direct = this.#directValues(batch, maxKeys)
     const values = direct ?? new Map([[messagesPrefix + this.#id, batchOf(batch)]])
     const stale = [...this.#leftoverKeys].filter((key) => !values.has(key)).slice(0, maxKeys)

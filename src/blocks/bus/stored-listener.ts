@@ -6,6 +6,7 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 import { directPrefix, messagesPrefix } from './bus-keys.ts'
 import { messagesIn } from './outbox.ts'
 
+const missedMessage = 'missed messages on the bus because they arrived too fast; they are not redelivered'
 const headBytes = 8
 /** Bounds the memory of held messages, and their delay if the other watch is stuck. */
 const maxHoldMs = 1_000
@@ -58,12 +59,7 @@ export class StoredListener {
       const onBatch = (batch: WatchBatch): void => {
         resolve()
         // The keys of a resync are skipped, since they may have been delivered before.
-        if (batch.kind === 'resync')
-          this.#world.logger.log(
-            'warn',
-            'missed messages on the bus because they arrived too fast; they are not redelivered',
-            { reason: batch.reason },
-          )
+        if (batch.kind === 'resync') this.#world.logger.log('warn', missedMessage, { reason: batch.reason })
         if (batch.kind !== 'events') return take(batch.revision)
         for (const event of batch.events) if (event.type === 'put') take(event.kv.modRevision, event.kv.value)
       }
@@ -80,6 +76,7 @@ export class StoredListener {
     })
   }
 
+  /** Delivers the held messages that follow broadcasts up to this revision. The timer restarts on any progress. */
   #release(upTo: number): void {
     const firstHeld = this.#held.findIndex(({ afterRevision }) => afterRevision > upTo)
     for (const { batch } of this.#held.splice(0, firstHeld < 0 ? Infinity : firstHeld)) this.#deliver(batch)

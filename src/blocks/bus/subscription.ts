@@ -55,19 +55,16 @@ export class Subscription {
   async drain(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     assertKnownOptions(options, ['signal'])
     this.#ended ??= this.#end()
-    await untilAborted(
-      this.#ended.then(() => this.#inbox.drain()).then(() => this.#hooks.release?.()),
-      options.signal,
-    )
+    const drained = this.#ended.then(() => this.#inbox.drain()).then(() => this.#hooks.release?.())
+    await untilAborted(drained, options.signal)
   }
 
   /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
     const drained = this.drain()
-    return budget.wait(
-      Promise.all([drained, this.#ended?.then(() => this.#hooks.shareBacklog?.(drained))]),
-      () => [{ block: 'bus', name: this.pattern, ids: this.#inbox.unfinished }],
-    )
+    const shared = this.#ended?.then(() => this.#hooks.shareBacklog?.(drained))
+    const unfinished = () => [{ block: 'bus', name: this.pattern, ids: this.#inbox.unfinished }]
+    return budget.wait(Promise.all([drained, shared]), unfinished)
   }
 
   /**

@@ -4,9 +4,7 @@ import { textHash } from '../../core/base/text-hash.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 
 export interface BloomFilterOptions {
-  /**
-   * The expected number of distinct keys, from 1 to 100,000,000. Adding more raises the false positive rate.
-   */
+  /** The expected number of distinct keys, from 1 to 100,000,000. Adding more raises the false positive rate. */
   readonly keys: number
   /** The target false positive rate, from 0.000001 to 0.5. Default 0.01, which uses 1.2 bytes per key. */
   readonly falsePositiveRate?: number | undefined
@@ -24,9 +22,8 @@ export class BloomFilter {
   constructor(options: BloomFilterOptions) {
     const { keys, falsePositiveRate = 0.01 } = options
     wholeNumber('keys', keys, 1, 100_000_000)
-    if (!(falsePositiveRate >= 0.000_001 && falsePositiveRate <= 0.5)) {
+    if (!(falsePositiveRate >= 0.000_001 && falsePositiveRate <= 0.5))
       throw invalidArgument('falsePositiveRate', falsePositiveRate, 'a number from 0.000001 to 0.5')
-    }
     const bitsPerKey = -Math.log2(falsePositiveRate)
     this.#bytes = new Uint8Array(headBytes + Math.ceil((keys * bitsPerKey) / Math.LN2 / 8))
     this.#bytes.set([version, Math.round(bitsPerKey)])
@@ -36,9 +33,8 @@ export class BloomFilter {
   static fromBytes(bytes: Uint8Array): BloomFilter {
     const [savedVersion, bitsPerKey = 0] = bytes
     const hasValidHead = savedVersion === version && bitsPerKey >= 1 && bitsPerKey <= maxBitsPerKey
-    if (!hasValidHead || bytes.length <= headBytes) {
+    if (!hasValidHead || bytes.length <= headBytes)
       throw invalidArgument('bytes', `${bytes.length} bytes`, 'what `toBytes` of a BloomFilter returned')
-    }
     const filter = new BloomFilter({ keys: 1 })
     // Not `slice`, which on a Buffer shares the memory.
     filter.#bytes = new Uint8Array(bytes)
@@ -61,7 +57,7 @@ export class BloomFilter {
   /** Returns false if the key was definitely never added, and true if it probably was. */
   mayHave(key: string): boolean {
     const isSet = (at: number, bit: number): boolean => ((this.#bytes[at] as number) & bit) !== 0
-    // A saved filter may hold every non-string key as the empty string, and its bytes do not show that.
+    // Filters saved by older releases hold every non-string key as the empty string, so that counts as a match too.
     return this.#visit(keyText(key), isSet) || (typeof key !== 'string' && this.#visit('', isSet))
   }
 

@@ -78,7 +78,8 @@ export class CacheService extends Service {
     const openBehind = () => this.#writeBehind(name, options, shared)
     const wrapsOtherFunction = (call: object) => (other: TwoLevelCache<unknown>) =>
       other.name === name && (other.wrapped.call ?? call) !== call
-    // Two functions may have the same code, such as bound methods. Then only a random stamp keeps them apart.
+    // A wrapped function's results are stamped with its code. Two bound methods have the same code, so they need a
+    // salt.
     const saltFor = (call: object) => ([...this.#open].some(wrapsOtherFunction(call)) ? randomId(world) : '')
     const unsaved = new UnsavedWrites(parts, name)
     const cache = new TwoLevelCache<Value>(

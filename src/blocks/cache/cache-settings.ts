@@ -117,8 +117,7 @@ export function newEntry<Value>(
   stamp?: string,
 ): NewEntry {
   const defaultTtlMs = value === undefined || value === null ? settings.missTtlMs : settings.ttlMs
-  const ttlMs = Math.floor(
-    durationArgument('ttl', ttl ?? defaultTtlMs) * (1 - random.float() * settings.jitter),
-  )
+  const fullTtlMs = durationArgument('ttl', ttl ?? defaultTtlMs)
+  const ttlMs = Math.floor(fullTtlMs * (1 - random.float() * settings.jitter))
   return { value, ttlMs, extraMs: Math.max(settings.staleForMs, settings.graceForMs), tags, stamp }
 }

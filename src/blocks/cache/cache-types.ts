@@ -61,24 +61,15 @@ export interface CacheOptions<Value> {
   readonly schema?: StandardSchema<Value> | undefined
   /** How long a value is fresh. Default '5m'. */
   readonly ttl?: Duration
-  /**
-   * The fraction, from 0 to 1, by which each TTL is randomly shortened, so that entries do not expire
-   * together. Default 0.1.
-   */
+  /** The fraction (0 to 1) by which each TTL is randomly shortened, so entries do not expire together. Default 0.1. */
   readonly jitter?: number
-  /**
-   * Return false for keys that certainly do not exist, to skip their lookup and load. A `BloomFilter` of all
-   * keys suits this.
-   */
+  /** Return false for keys that certainly do not exist, to skip their lookup and load. A `BloomFilter` suits this. */
   readonly mayExist?: (key: string) => boolean
   /** How long the absence of a value is cached. Default `'1m'`. */
   readonly missTtl?: Duration
   /** Reading a value older than this reloads it in the background. Default: the `ttl`. */
   readonly refreshAfter?: Duration
-  /**
-   * How long an expired value is still served while one process reloads it (stale-while-revalidate). Default
-   * 0.
-   */
+  /** How long an expired value is still served while one process reloads it (stale-while-revalidate). Default 0. */
   readonly staleFor?: Duration
   /** How long an expired value is still served if the load fails (stale-if-error). Default 0. */
   readonly graceFor?: Duration
@@ -92,15 +83,9 @@ export interface CacheOptions<Value> {
    * Default: `waitTimeout` if you set that, and otherwise `'5m'`.
    */
   readonly loadWait?: Duration
-  /**
-   * The maximum number of concurrent loads in this process. Further loads wait, and are rejected under
-   * overload. Default: no limit.
-   */
+  /** The most concurrent loads in this process. More wait, and are rejected under overload. Default: no limit. */
   readonly maxLoads?: number
-  /**
-   * The longest time for which a value is still served after another process changed or deleted it. Default
-   * `'5s'`.
-   */
+  /** The longest time that a value is still served after another process changed or deleted it. Default `'5s'`. */
   readonly maxStale?: Duration
   /** Limits for the in-process level, or `false` to disable it. */
   readonly memory?: MemoryOptions<Value> | false
@@ -150,19 +135,13 @@ export interface CacheStatistics {
   readonly misses: number
   /** The number of loads from the source. */
   readonly loads: number
-  /**
-   * The number of values that this process loaded itself, after it timed out waiting for the shared cache or
-   * for another process's load.
-   */
+  /** The loads that this process ran itself, after a timeout of the shared cache or of another process's load. */
   readonly loadsAlone: number
   /** The number of loads that threw. */
   readonly loadsFailed: number
   /** The number of stale values served after their TTL expired. */
   readonly staleHits: number
-  /**
-   * The highest possible staleness of any value served from memory, in milliseconds. It never exceeds
-   * `maxStale`.
-   */
+  /** The highest possible staleness of a value served from memory, in milliseconds. It never exceeds `maxStale`. */
   readonly stalenessMsMax: number
   /** The most frequently read keys, hottest first. */
   readonly hotKeys: readonly HotKey[]
@@ -222,10 +201,7 @@ export interface Cache<Value> extends AsyncDisposable {
   invalidateTag(tag: string, options?: GetOptions & Fenced): Promise<number>
   /** Deletes all entries. */
   clear(options?: GetOptions & Fenced): Promise<void>
-  /**
-   * Loads the keys that are not cached yet. If a load fails, it rejects with the first error after all have
-   * ended.
-   */
+  /** Loads the keys that are not cached yet. If a load fails, it rejects with the first error after all have ended. */
   warm(keys: Iterable<string>, options?: WarmOptions): Promise<void>
   /**
    * Returns a memoized version of a function, which keeps its results in this cache.

@@ -31,12 +31,13 @@ export class ChangeFeed {
   /** When the last working subscription ended. Reset once a new one works. */
   brokeAtMs = Number.NEGATIVE_INFINITY
   readonly #options: ChangeFeedOptions
+  /** The number of the last change received from each partition. `#polled` has those that are still to come. */
   #received: readonly number[] = []
   #polled: { readonly newest: readonly number[]; readonly atMs: number } | undefined
   #everyMs = Number.POSITIVE_INFINITY
   #isUsed = false
   #isPolling = false
-  #following: AbortController | undefined
+  #subscription: AbortController | undefined
 
   constructor(options: ChangeFeedOptions) {
     this.#options = options
@@ -60,15 +61,16 @@ export class ChangeFeed {
     while (this.#isUsed && !signal.aborted) {
       this.#isUsed = false
       const atMs = world.clock.monotonicMs()
-      const following = this.#following
-      const heard = [...this.#received]
+      const following = this.#subscription
+      const receivedBefore = [...this.#received]
       try {
         const newest = await source.newest({ signal, timeoutMs: this.#everyMs * 2 })
-        if (following !== undefined && following === this.#following) {
+        if (following !== undefined && following === this.#subscription) {
+          // With a lossy source, the oldest unconfirmed poll stays, so that a missing change shows by its age.
           const outstanding = source.isLossy ? this.#polled : undefined
           const isLost = outstanding !== undefined && atMs - outstanding.atMs > lostAfterMs
-          // The store may also have lost changes that were already received.
-          if (isLost || isBehind(newest, heard)) following.abort()
+          // If the store is behind what was received, it has lost changes. Either way, the feed starts a new epoch.
+          if (isLost || isBehind(newest, receivedBefore)) following.abort()
           else this.#polled = outstanding ?? { newest, atMs }
           this.#noteIfComplete()
         }
@@ -108,7 +110,7 @@ export class ChangeFeed {
     const began = (heard: readonly number[]): void => {
       this.#received = heard
       this.#polled = undefined
-      this.#following = following
+      this.#subscription = following
       this.epoch++
       this.completeAtMs = atMs
       this.brokeAtMs = Number.NEGATIVE_INFINITY
@@ -121,8 +123,8 @@ export class ChangeFeed {
           .finally(() => following.abort()),
       )
     } finally {
-      if (this.#following !== undefined) this.brokeAtMs = world.clock.monotonicMs()
-      this.#following = undefined
+      if (this.#subscription !== undefined) this.brokeAtMs = world.clock.monotonicMs()
+      this.#subscription = undefined
       this.epoch++
     }
   }

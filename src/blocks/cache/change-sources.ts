@@ -67,6 +67,7 @@ export class PlainChanges implements ChangeSource {
   async follow(follower: ChangeFollower, signal: AbortSignal): Promise<void> {
     const listening = createDeferred<boolean>()
     const ended = createDeferred<void>()
+    // It subscribes first, and then reads the newest numbers. Messages that come in between wait here.
     const early: PlainNotices[] = []
     let heard: number[] | undefined
     const hear = (message: PlainNotices): void => {
@@ -105,18 +106,15 @@ export class PlainChanges implements ChangeSource {
 }
 
 /** Passes a message's changes to the follower. Returns false at a gap. */
-function passOn(
-  { partition, after, notices }: PlainNotices,
-  heard: number[],
-  follower: ChangeFollower,
-): boolean {
+function passOn(message: PlainNotices, heard: number[], follower: ChangeFollower): boolean {
+  const { partition, after, notices } = message
   const last = heard[partition] ?? -1
   // A message from before the subscription began is not a gap.
   if (after !== last) return notices.every(({ revision }) => revision <= last)
   for (const { revision, value } of notices) {
     heard[partition] = revision
     const change = JSON.parse(value) as CacheChange
-    // Revisions of different partitions do not compare.
+    // A change of the whole cache concerns all partitions, whose revisions do not compare. So it outdates everything.
     follower.hear(change, (change.all ?? change.loads) ? Infinity : revision)
   }
   follower.advanced()

@@ -15,7 +15,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { isOutage } from '../../core/block/last-known.ts'
 import { segmentOf } from './cache-keys.ts'
 import { type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
-import type { KeepOptions, Load } from './cache-types.ts'
+import type { KeepOptions, Load, LoadContext } from './cache-types.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { LocalEntries, LocalEntry } from './local-entries.ts'
 import type { KeyClaim, NewEntry, SharedLevel } from './shared-entries.ts'
@@ -68,7 +68,9 @@ const pollPauses = { minMs: 100, maxMs: 1_000 }
 const retryAfterFailureMs = 1_000
 const maxOverdueKeys = 1_000
 
-/** An entry of another schema or wrapped function counts as long expired, so that a load replaces it. */
+const isFetched = <Value>(end: Fetched<Value> | Loading<Value>): end is Fetched<Value> => 'from' in end
+
+/** Makes an entry count as long expired, so that a load replaces it. It has another schema or wrapped function. */
 function unusable<Value>(found: FoundEntry<Value>): FoundEntry<Value> {
   return { ...found, value: undefined, ageMs: Infinity }
 }
@@ -83,7 +85,7 @@ export class Flight<Value> {
   readonly #parts: FlightParts<Value>
   readonly #request: FlightRequest<Value>
   readonly #loads: AdmissionQueue | undefined
-  readonly #ending = new LazySignal()
+  readonly #stopped = new LazySignal()
   readonly #startedMs: number
   /** The cache's keys whose current load has outlasted `loadWait`. It may hang, so nobody waits that long again. */
   readonly #overdue: Set<string>
@@ -119,9 +121,9 @@ export class Flight<Value> {
     this.result.catch(() => {})
   }
 
-  /** A new caller may join if the flight can load when the caller can, and is known to be current. */
+  /** Whether a new caller may join: the flight must be current, and able to load if the caller can. */
   canBeJoined(canLoad: boolean): boolean {
-    if (this.isRefresh || this.#isOutdated || this.#ending.fired) return false
+    if (this.isRefresh || this.#isOutdated || this.#stopped.fired) return false
     const { feed, settings } = this.#parts
     // The load may never end. Later callers wait for it in a new flight, which can give up.
     if (this.#loading && this.#nowMs() - this.#loading.sinceMs > settings.waitTimeoutMs) return false
@@ -136,14 +138,14 @@ export class Flight<Value> {
       return await untilAborted(this.result, signal)
     } finally {
       this.#callerCount--
-      if (this.#callerCount === 0 && signal?.aborted === true) this.#ending.abort(undefined)
+      if (this.#callerCount === 0 && signal?.aborted === true) this.#stopped.abort(undefined)
     }
   }
 
   /** Fails the flight's callers, and frees the key without waiting for the load. */
   close(reason: Error): void {
     this.#loading?.closed.reject(reason)
-    this.#ending.abort(reason)
+    this.#stopped.abort(reason)
   }
 
   /** Reports a change of the entry at this revision, or without one, that another load ended without a value. */
@@ -157,7 +159,7 @@ export class Flight<Value> {
     this.#changed?.resolve()
   }
 
-  /** Reports a change whose outcome is unknown, and which may still take effect at any moment. */
+  /** Reports a write whose outcome is unknown. It may still take effect, so this flight's value is not cached. */
   doubt(): void {
     this.#isOutdated = true
     this.#isDoubtful = true
@@ -170,20 +172,20 @@ export class Flight<Value> {
   async #run(): Promise<Fetched<Value>> {
     const { key } = this.#request
     const skipsShared = this.#parts.wait.isAway || this.#parts.unsent.covers(key)
-    // Refuses a bad key, as the shared level would.
+    // The shared level would refuse an invalid key, so this does too.
     if (skipsShared) segmentOf(key)
     const outcome = skipsShared ? {} : await this.#readOrClaim()
-    if ('from' in outcome) return outcome
-    const unsaved =
-      outcome.claim?.unsavedJob && (await this.#unsavedEntry(outcome.claim, outcome.claim.unsavedJob))
+    if (isFetched(outcome)) return outcome
+    const { claim } = outcome
+    const unsaved = claim?.unsavedJob ? await this.#unsavedEntry(claim, claim.unsavedJob) : undefined
     return await this.#load(outcome, unsaved ? () => unsaved.value as Value : this.#request.load)
   }
 
-  /** An invalidation has removed a write-behind value, which its job may still have. */
+  /** Reads a write-behind value from the job that has yet to save it, since the source would return an older one. */
   async #unsavedEntry(claim: KeyClaim, job: string): Promise<NewEntry | undefined> {
     const { shared, unsaved } = this.#parts
     try {
-      const entry = await unsaved.entryOf(job, { signal: this.#ending.signal })
+      const entry = await unsaved.entryOf(job, { signal: this.#stopped.signal })
       if (entry === undefined) await shared.unmark(claim.key, job)
       return entry
     } catch (error) {
@@ -192,7 +194,10 @@ export class Flight<Value> {
     }
   }
 
-  /** Reads the shared level until it has a value, or until this process should load it. */
+  /**
+   * Reads the shared level until it has a usable value, or this process has the claim to load one. While another
+   * process has the claim, it waits for a change and reads again. It returns `{}` if the wait or the store fails.
+   */
   async #readOrClaim(): Promise<Fetched<Value> | Loading<Value>> {
     const { world, settings, feed, shared, local, wrapped, unsaved } = this.#parts
     const { key, isRefresh } = this.#request
@@ -230,13 +235,13 @@ export class Flight<Value> {
         if (!this.#canLoad || (isTaken && isRefresh)) return { value: undefined, from: 'nowhere' }
         if (!isTaken) continue
         const pauseMs = backoff.nextMs()
-        endMs = this.#extended(endMs, pauseMs)
+        endMs = this.#extendedDeadline(endMs, pauseMs)
         await this.#nextChange(Math.min(pauseMs, endMs - this.#nowMs()))
       }
     } catch (error) {
-      this.#ending.signal.throwIfAborted()
-      const isMiss = this.#canLoad || (settings.isStoreOptional && isOutage(error))
-      if (!isMiss || isAlthingError(error, 'invalid-argument')) throw error
+      this.#stopped.signal.throwIfAborted()
+      const mayGoOnWithoutStore = this.#canLoad || (settings.isStoreOptional && isOutage(error))
+      if (!mayGoOnWithoutStore || isAlthingError(error, 'invalid-argument')) throw error
       reportFailure(world, 'could not use the shared cache; calling the loader', error)
     }
     return {}
@@ -250,8 +255,8 @@ export class Flight<Value> {
     }
   }
 
-  /** Returns the new end of the wait, after the store has shown that the loader's lease is alive. */
-  #extended(endMs: number, pauseMs: number): number {
+  /** Extends the wait, up to `loadWait`, since the last read has shown that the other process's claim is alive. */
+  #extendedDeadline(endMs: number, pauseMs: number): number {
     const { waitTimeoutMs, loadWaitMs = waitTimeoutMs } = this.#parts.settings
     const { key } = this.#request
     const lastMs = this.#startedMs + loadWaitMs
@@ -267,7 +272,7 @@ export class Flight<Value> {
   /** Most flights end with this read. It takes no signal, since creating one costs more than the read. */
   #read(timeoutMs: number): Promise<Reading<Value>> {
     return new Promise((resolve, reject) => {
-      this.#ending.listen(reject)
+      this.#stopped.listen(reject)
       const { shared, wait } = this.#parts
       wait.settle(shared.read(this.#request.key, { timeoutMs }), resolve, reject)
     })
@@ -275,7 +280,7 @@ export class Flight<Value> {
 
   async #claim(seen: number, timeoutMs: number): Promise<KeyClaim | Reading<Value>> {
     const { shared, wait } = this.#parts
-    const claiming = shared.claimLoad(this.#request.key, seen, { signal: this.#ending.signal, timeoutMs })
+    const claiming = shared.claimLoad(this.#request.key, seen, { signal: this.#stopped.signal, timeoutMs })
     try {
       return await wait.for(claiming)
     } catch (error) {
@@ -301,17 +306,15 @@ export class Flight<Value> {
   }
 
   async #nextChange(withinMs: number): Promise<void> {
-    const { signal } = this.#ending
+    const { signal } = this.#stopped
     this.#changed = createDeferred()
     if (this.#hasChanged) this.#changed.resolve()
     await settledWithin(this.#parts.world, untilAborted(this.#changed.promise, signal), withinMs)
     if (signal.aborted) throw signal.reason
   }
 
-  async #load(
-    { claim, former }: Loading<Value>,
-    load: FlightRequest<Value>['load'],
-  ): Promise<Fetched<Value>> {
+  /** Calls the source, and caches its value. Without a claim, the value is kept only in this process. */
+  async #load({ claim, former }: Loading<Value>, load?: Load<Value | undefined>): Promise<Fetched<Value>> {
     const { name, world, settings, counts, wrapped, unsaved } = this.#parts
     const { key, isRefresh } = this.#request
     if (load === undefined || (isRefresh && claim === undefined)) return { value: undefined, from: 'nowhere' }
@@ -321,30 +324,28 @@ export class Flight<Value> {
     }
     let keep = this.#request.keep
     const startedMs = this.#nowMs()
-    const { signal } = this.#ending
+    const { signal } = this.#stopped
     const closed = createDeferred<never>()
     closed.promise.catch(() => {})
     this.#loading = { sinceMs: startedMs, closed }
     let heedsSignal = false
+    const context: LoadContext = {
+      get signal() {
+        heedsSignal = true
+        return signal
+      },
+      token: claim?.token,
+      keep: (options) => {
+        assertKnownOptions(options, ['ttl', 'tags'])
+        keep = keptAs(keep, options)
+      },
+    }
     counts.loads++
     if (claim === undefined) counts.loadsAlone++
     let stored: Value | undefined
     let value: Value | undefined
     try {
-      const loaded = this.#admitted(() =>
-        load(key, {
-          get signal() {
-            heedsSignal = true
-            return signal
-          },
-          token: claim?.token,
-          keep: (options) => {
-            assertKnownOptions(options, ['ttl', 'tags'])
-            keep = keptAs(keep, options)
-          },
-        }),
-      )
-      stored = await Promise.race([loaded, closed.promise])
+      stored = await Promise.race([this.#admitted(() => load(key, context)), closed.promise])
       // A load that saw its signal fire may have returned a part of the value, or nothing.
       if (heedsSignal) signal.throwIfAborted()
       stored = asStored(stored, valueDialects.internal)
@@ -359,30 +360,31 @@ export class Flight<Value> {
 
   async #failed(error: unknown, { claim, former }: Loading<Value>): Promise<Fetched<Value>> {
     const { name, world } = this.#parts
-    const fallback = this.#staleFallback(former, claim)
+    const fallback = this.#staleFallback({ former, claim })
     await this.#giveUp(claim)
-    const isUnseen = fallback !== undefined || (this.#callerCount === 0 && !this.isRefresh)
+    const reachesNoCaller = fallback !== undefined || (this.#callerCount === 0 && !this.isRefresh)
     const message = "a cache's load function threw; any waiting callers get the stale value"
-    if (isUnseen && !isAbortOf(this.#ending.signal, error))
+    if (reachesNoCaller && !isAbortOf(this.#stopped.signal, error))
       logUserError(world, 'warn', message, error, { cache: name, key: maskedPath(this.#request.key) })
     if (fallback !== undefined) return fallback
     throw error
   }
 
+  /** Runs a load within `maxLoads`. */
   async #admitted<T>(load: () => T): Promise<Awaited<T>> {
     const loads = this.#loads
     if (loads === undefined) return await load()
-    // Refreshes and misses take turns.
+    // Refreshes and misses count as two callers, so that the queue serves them in turns.
     if (!loads.tryEnter())
       await new Promise<void>((start, refuse) => {
-        const { signal } = this.#ending
+        const { signal } = this.#stopped
         const ticket = loads.wait({ caller: this.isRefresh, start, refuse })
         signal.addEventListener('abort', () => {
           if (ticket !== undefined && loads.abandon(ticket)) refuse(signal.reason)
         })
       })
     try {
-      this.#ending.signal.throwIfAborted()
+      this.#stopped.signal.throwIfAborted()
       return await load()
     } finally {
       loads.leave()
@@ -390,10 +392,7 @@ export class Flight<Value> {
   }
 
   /** Returns the stale value, if it may be served in place of one that could not be loaded. */
-  #staleFallback(
-    former: LocalEntry<Value> | undefined,
-    claim: KeyClaim | undefined,
-  ): Fetched<Value> | undefined {
+  #staleFallback({ former, claim }: Loading<Value>): Fetched<Value> | undefined {
     const { local, settings } = this.#parts
     const nowMs = this.#nowMs()
     const isOutdated = claim === undefined || this.#changedRevision > claim.revision

@@ -21,10 +21,11 @@ interface Batch {
 }
 
 export class KeyOrder {
+  /** For each key, the end of its last write or batch. `#batches` has the batch that new writes may still join. */
   readonly #last = new Map<string, Promise<unknown>>()
   readonly #batches = new Map<string, Batch>()
 
-  /** Without a key, the turn follows all earlier ones and blocks no later one. Without a kind, it is never replaced. */
+  /** Takes a turn. Without a key, it follows all earlier ones and blocks none. Without a kind, it is never replaced. */
   enter(key: string | undefined, kind?: WriteKind): KeyTurn {
     if (key === undefined) {
       const before = this.#last.size === 0 ? undefined : Promise.all(this.#last.values()).then(() => false)
@@ -34,8 +35,10 @@ export class KeyOrder {
     if (batch === undefined) this.#batches.delete(key)
     const writes = batch?.writes ?? []
     const index = writes.length
+    // A batch that begins with a `set` may never reach the store, so its last write says what a delete would find.
     const findsEntry = writes[0]?.kind === 'set' ? writes.at(-1)?.kind === 'set' : undefined
     const before = (batch?.opened ?? this.#last.get(key))?.then(() => writes[index + 1]?.isCovered ?? false)
+    // A write is "covered" once it, or a newer one of its batch, has succeeded. Each waits for the next newer one.
     const ended = createDeferred<boolean>()
     const isCovered = Promise.all([before, ended.promise]).then((outcomes) => outcomes.includes(true))
     if (kind !== undefined) writes.push({ kind, isCovered })

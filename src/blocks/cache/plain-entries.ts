@@ -23,12 +23,15 @@ export const plainEntriesPrefix = 'c/'
 const membersPerStep = 200
 const ticketMs = 86_400_000
 
+type StoredJob = { readonly id: string; readonly order: number; readonly ticketRevision: number }
 type Parts = Pick<SharedEntriesParts, 'store' | 'world' | 'claimTtlMs'>
 
-// The shared level of a cache on "plain keys": native Redis keys, outside the store's model. `SharedEntries` documents
-// the methods. A claim lets one process load or write a key. Everything about one key is in one partition:
+// The shared level of a cache on "plain keys": native Redis keys, outside the store's model. `SharedEntries`
+// documents the methods. A claim lets one process load or write a key. A write is a list of steps, which is applied
+// atomically unless an `expect` fails. Its reply is the revision, and then each step's result. One key's data is in
+// one partition:
 //
-//     c/CACHE/KEY   the entry: time written, ttl (perhaps with `.STAMP`), job, tags, a space, and the value's JSON
+//     c/CACHE/KEY   the entry: `WRITTEN,TTL[.STAMP],[JOB:ORDER][,TAG...] JSON`, with times in base 36
 //     l/CACHE/KEY   the claim to load or write it
 //     l/CACHE       the set of claimed keys
 //     t/CACHE/TAG   the set of keys with the tag
@@ -58,29 +61,23 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   }
 
   async read(key: string, call?: CallOptions): Promise<Reading<Value> & { readonly job?: string }> {
-    const entry = this.#entryKey(key)
-    const partition = this.#keys.partitionOf(key)
-    const stored = await this.#keys.get(partition, entry, call)
+    const stored = await this.#get(key, this.#entryKey(key), call)
     if (stored === undefined) return { found: undefined, revision: 0, isTaken: false }
     const { revision, value: text } = stored
     const at = text.indexOf(' ')
     const [written = '', ttl = '', job, ...tags] = text.slice(0, at).split(',')
-    if (tags.length > 0 && !(await this.#isListed(key, revision, tags, call)))
+    if (tags.length > 0 && !(await this.#checkTags(key, revision, tags, call)))
       return await this.read(key, call)
     this.#missesInARow = 0
     const value = at + 1 === text.length ? undefined : (parseExactJson(text.slice(at + 1), 'store') as Value)
     const ageMs = Math.max(0, this.#parts.world.clock.wallMs() - Number.parseInt(written, 36))
     const dot = ttl.indexOf('.')
     const stamp = dot < 0 ? undefined : ttl.slice(dot + 1)
-    return {
-      found: { value, revision, ageMs, ttlMs: Number.parseInt(ttl, 36), stamp, isUnsaved: !!job },
-      revision,
-      isTaken: false,
-      job,
-    }
+    const found = { value, revision, ageMs, ttlMs: Number.parseInt(ttl, 36), stamp, isUnsaved: !!job }
+    return { found, revision, isTaken: false, job }
   }
 
-  /** `mark` is the key's mark of an unsaved value. The first try expects that there is none. */
+  /** `seen` is the entry's expected revision, and `mark` the key's expected mark. The first try expects none. */
   async claimLoad(
     key: string,
     seen: number,
@@ -102,13 +99,13 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     }
     const reading = await this.read(key, call)
     if (reading.revision !== seen) return reading
-    const newest = await this.#keys.get(this.#keys.partitionOf(key), this.#markKey(key), call)
+    const newest = await this.#get(key, this.#markKey(key), call)
     if (newest?.revision === mark?.revision) return { ...reading, isTaken: true }
     return await this.claimLoad(key, seen, call, newest)
   }
 
   async claimWrite(key: string, call?: WriteOptions): Promise<KeyClaim | undefined> {
-    const steps: PlainStep[] = [{ op: 'delete', key: this.#entryKey(key) }, this.#changed({ keys: [key] })]
+    const steps: PlainStep[] = [{ op: 'delete', key: this.#entryKey(key) }, this.#notice({ keys: [key] })]
     for (let seen = 0; ; ) {
       const claim = await this.#claim(key, 'write', seen, steps, call)
       if (claim !== undefined) {
@@ -120,7 +117,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
           })
         return claim
       }
-      const taken = await this.#keys.get(this.#keys.partitionOf(key), this.#claimKey(key), call)
+      const taken = await this.#get(key, this.#claimKey(key), call)
       if (taken?.value === 'write') return undefined
       seen = taken?.revision ?? 0
     }
@@ -128,9 +125,9 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
 
   async giveUp(claim: KeyClaim): Promise<void> {
     const { key } = claim
-    const steps: PlainStep[] = [...this.#ending(claim), { op: 'delete', key: this.#claimKey(key) }]
+    const steps: PlainStep[] = [...this.#endClaim(claim), { op: 'delete', key: this.#claimKey(key) }]
     // If this fails, the claim expires.
-    await this.#write(key, [...steps, this.#changed({ freed: key })]).catch(() => {})
+    await this.#write(key, [...steps, this.#notice({ freed: key })]).catch(() => {})
   }
 
   async put(
@@ -143,7 +140,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     let reply: PlainReply | undefined
     try {
       const isListed = { op: 'expectMember', key: this.#claims, value: key } as const
-      reply = await this.#write(key, [isListed, ...this.#ending(claim), ...this.#puts(key, entry)], call)
+      reply = await this.#write(key, [isListed, ...this.#endClaim(claim), ...this.#puts(key, entry)], call)
       return reply?.[0]
     } finally {
       if (reply === undefined) await this.giveUp(claim)
@@ -157,27 +154,36 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     // Refuses a bad value or key before the job is stored.
     this.#puts(key, pending)
     const ticket = this.#ticketKey(job.id)
-    const discard = { op: 'delete', key: ticket } as const
     const unfenced = { ...call, fence: undefined }
     const issue = { op: 'put', key: ticket, value: '1', ttlMs: this.#pinned(ticketMs) } as const
-    const [issued] = (await this.#write(key, [issue], unfenced)) as PlainReply
+    const [ticketRevision] = (await this.#write(key, [issue], unfenced)) as PlainReply
     let order: number | undefined
     try {
       order = (await writeTxn(this.#parts.store, { compare: job.compare, then: job.then }, call)).revision
-      const puts = this.#puts(key, pending, `${encodeURIComponent(job.id)}:${order}`)
-      puts.push({ op: 'put', key: this.#markKey(key), value: job.id, ttlMs: this.#pinned(pendingMs) })
-      for (let steps: PlainStep[] = [{ op: 'expect', key: ticket, revision: issued }, ...puts]; ; ) {
-        const { revision, job: other = '' } = await this.read(key, unfenced)
-        const isOvertaken = revision > issued && Number(other.split(':')[1]) > order
-        const isUnchanged = { op: 'expect', key: this.#entryKey(key), revision } as const
-        const attempt = isOvertaken ? [discard] : [isUnchanged, ...steps, discard]
-        const reply = await this.#write(key, attempt, unfenced)
-        if (reply !== undefined) return reply[0]
-        if (!(await this.#keys.get(this.#keys.partitionOf(key), ticket, unfenced))) steps = this.#deletes(key)
-      }
+      return await this.#showPending(key, pending, { id: job.id, order, ticketRevision }, unfenced)
     } catch (error) {
-      this.#write(key, [discard]).catch(() => {})
+      this.#write(key, [{ op: 'delete', key: ticket }]).catch(() => {})
       throw order === undefined ? error : withOutcome(asAlthingError(error), 'unknown')
+    }
+  }
+
+  /** Writes a stored job's value and mark. `order`, the job's revision in the store, decides between two writers. */
+  async #showPending(key: string, entry: NewEntry, job: StoredJob, call: WriteOptions): Promise<number> {
+    const ticket = this.#ticketKey(job.id)
+    const discard = { op: 'delete', key: ticket } as const
+    let steps: PlainStep[] = [
+      { op: 'expect', key: ticket, revision: job.ticketRevision },
+      ...this.#puts(key, entry, `${encodeURIComponent(job.id)}:${job.order}`),
+      { op: 'put', key: this.#markKey(key), value: job.id, ttlMs: this.#pinned(pendingMs) },
+    ]
+    for (;;) {
+      const { revision, job: other = '' } = await this.read(key, call)
+      const isOvertaken = revision > job.ticketRevision && Number(other.split(':')[1]) > job.order
+      const isUnchanged = { op: 'expect', key: this.#entryKey(key), revision } as const
+      const reply = await this.#write(key, isOvertaken ? [discard] : [isUnchanged, ...steps, discard], call)
+      if (reply !== undefined) return reply[0]
+      // Without the ticket, the job has already saved the value. So the entry is deleted, and the source is read.
+      if (!(await this.#get(key, ticket, call))) steps = this.#deletes(key)
     }
   }
 
@@ -199,7 +205,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
 
   async unmark(key: string, job: string): Promise<void> {
     const mark = this.#markKey(key)
-    const { value, revision = 0 } = (await this.#keys.get(this.#keys.partitionOf(key), mark)) ?? {}
+    const { value, revision = 0 } = (await this.#get(key, mark)) ?? {}
     if (value === job) await this.#write(key, deleteIfUnchanged(mark, revision))
   }
 
@@ -211,9 +217,9 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   async deleteTagged(tag: string, call?: WriteOptions): Promise<number> {
     const set = this.#tagKey(keySegment('tag', tag))
     await this.#outdateLoads(call)
-    const deleted = await this.#drain(set, (key) => this.#entryKey(key), call)
+    const deleted = await this.#deleteMembers(set, (key) => this.#entryKey(key), call)
     // Processes may hold entries that an evicted set has listed.
-    if (this.#keys.mayEvict) await this.#keys.write(0, [this.#changed({ all: true })], call)
+    if (this.#keys.mayEvict) await this.#keys.write(0, [this.#notice({ all: true })], call)
     return deleted
   }
 
@@ -225,12 +231,12 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
       const deletes = keys.map((key): PlainStep => ({ op: 'delete', key }))
       deleted += deletedBy(await this.#keys.write(partition, deletes, call))
     }
-    await this.#keys.write(0, [this.#changed({ all: true })], call)
+    await this.#keys.write(0, [this.#notice({ all: true })], call)
     return deleted
   }
 
   /** Checks that all of an entry's tags list it. If one does not, it deletes the entry. */
-  async #isListed(key: string, revision: number, tags: string[], call?: CallOptions): Promise<boolean> {
+  async #checkTags(key: string, revision: number, tags: string[], call?: CallOptions): Promise<boolean> {
     const partition = this.#keys.partitionOf(key)
     const entry = this.#entryKey(key)
     const listed = await Promise.all(
@@ -251,9 +257,9 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     return call?.fence !== undefined && this.#keys.partitions > 1
   }
 
-  // Applies a fenced change when the fence is in another partition. Every change of a key ends its claim. So a write
-  // that needs a claim from before its fence was checked cannot follow a change by the next holder. Any claim will
-  // do.
+  // Applies a fenced change when the fence is in another partition, and so cannot be checked atomically. The write
+  // requires a claim from before the check. Every change of a key ends its claim, so this write cannot follow a
+  // change by the fence's next holder. Any process's claim will do.
   async #changeUnderClaim(
     key: string,
     steps: readonly PlainStep[],
@@ -271,7 +277,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
       if (!isClaimed && ownClaim === undefined) continue
       const isListed = { op: 'expectMember', key: this.#claims, value: key } as const
       const ending = ownClaim
-        ? this.#ending(ownClaim)
+        ? this.#endClaim(ownClaim)
         : [{ op: 'expect', key: load, revision: seen } as const]
       let reply: PlainReply | undefined
       try {
@@ -284,12 +290,12 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   }
 
   async #outdateLoads(call?: WriteOptions): Promise<void> {
-    await this.#drain(this.#claims, (key) => this.#claimKey(key), call)
-    await this.#keys.write(0, [this.#changed({ loads: true })], call)
+    await this.#deleteMembers(this.#claims, (key) => this.#claimKey(key), call)
+    await this.#keys.write(0, [this.#notice({ loads: true })], call)
   }
 
   /** Deletes the keys that a set lists, in all partitions, and counts them. */
-  async #drain(set: string, keyOf: (member: string) => string, call?: WriteOptions): Promise<number> {
+  async #deleteMembers(set: string, keyOf: (member: string) => string, call?: WriteOptions): Promise<number> {
     let deleted = 0
     const drain = async (_: unknown, partition: number): Promise<void> => {
       for (let more = true; more; ) {
@@ -299,7 +305,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
           { op: 'delete', key: keyOf(value) },
           { op: 'removeMember', key: set, value },
         ])
-        const reply = await this.#keys.write(partition, [...steps, this.#changed({ keys })], call)
+        const reply = await this.#keys.write(partition, [...steps, this.#notice({ keys })], call)
         deleted += deletedBy(reply)
         more = keys.length === membersPerStep
       }
@@ -352,7 +358,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   }
 
   /** Stops renewing the claim, and returns the steps that require and unlist it. */
-  #ending(claim: KeyClaim): PlainStep[] {
+  #endClaim(claim: KeyClaim): PlainStep[] {
     const { key, revision } = claim
     this.#renewals.get(claim)?.cancel()
     this.#renewals.delete(claim)
@@ -367,11 +373,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     const limit = storeLimits.valueBytesMax
     // A character has at most three bytes, so short values need no measuring.
     if (json.length > limit / 3 && Buffer.byteLength(json) > limit)
-      throw refusal(
-        'too-large',
-        `value has ${Buffer.byteLength(json)} bytes, but at most ${limit} are allowed`,
-        { field: 'value', limit },
-      )
+      throw tooLarge(Buffer.byteLength(json), limit)
     const tags = entry.tags.map((tag) => keySegment('tag', tag))
     const times = `${Math.floor(this.#parts.world.clock.wallMs()).toString(36)},${entry.ttlMs.toString(36)}`
     const stamp = entry.stamp === undefined ? '' : `.${entry.stamp}`
@@ -381,7 +383,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     return [
       { op: 'put', key: this.#entryKey(key), value: `${header} ${json}`, ttlMs: entryTtlMs },
       { op: 'delete', key: this.#claimKey(key) },
-      this.#changed({ keys: [key], unsaved: job ? true : undefined }),
+      this.#notice({ keys: [key], unsaved: job ? true : undefined }),
       ...tags.map((tag): PlainStep => ({ op: 'addMember', key: this.#tagKey(tag), value: key, ttlMs })),
     ]
   }
@@ -395,15 +397,20 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     return [
       { op: 'delete', key: this.#entryKey(key) },
       { op: 'delete', key: this.#claimKey(key) },
-      this.#changed({ keys: [key] }),
+      this.#notice({ keys: [key] }),
     ]
+  }
+
+  /** Reads one of the plain keys that belong to this cache key. */
+  #get(key: string, plainKey: string, call?: CallOptions): Promise<PlainValue | undefined> {
+    return this.#keys.get(this.#keys.partitionOf(key), plainKey, call)
   }
 
   #write(key: string, steps: readonly PlainStep[], call?: WriteOptions): Promise<PlainReply | undefined> {
     return this.#keys.write(this.#keys.partitionOf(key), steps, call)
   }
 
-  #changed(change: Omit<CacheChange, 'cache'>): PlainStep {
+  #notice(change: Omit<CacheChange, 'cache'>): PlainStep {
     return { op: 'notify', value: JSON.stringify({ cache: this.#name, ...change }) }
   }
 
@@ -426,6 +433,13 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   #tagKey(segment: string): string {
     return `t/${this.#segment}/${segment}`
   }
+}
+
+function tooLarge(bytes: number, limit: number): Error {
+  return refusal('too-large', `value has ${bytes} bytes, but at most ${limit} are allowed`, {
+    field: 'value',
+    limit,
+  })
 }
 
 function deleteIfUnchanged(key: string, revision: number): PlainStep[] {

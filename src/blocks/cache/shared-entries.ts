@@ -1,7 +1,7 @@
 import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
-import type { WriteOptions, Compare, LeaseId, Operation } from '../../core/contracts/store.ts'
-import { deleteKey, writtenAt } from '../../core/block/key-operations.ts'
+import type { Compare, LeaseId, Operation, TxnRequest, WriteOptions } from '../../core/contracts/store.ts'
+import { deleteKey, kvsOf, writtenAt } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { JobWrites } from '../queues/queue.ts'
 import { plainCodec } from '../../core/store/codecs.ts'
@@ -66,25 +66,23 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     const entry = this.keys.entry(key)
     const load = this.keys.load(key)
     return await this.#onLease(call, async (lease) => {
-      const { succeeded, revision, replies } = await writeTxn(
-        this.#parts.store,
-        {
-          compare: [writtenAt(entry, seen), writtenAt(load, 0)],
-          then: [
-            { op: 'range', key: this.keys.unsaved(key) },
-            { op: 'put', key: load, value: bytesFromText('load'), lease: lease.id },
-          ],
-          else: [
-            { op: 'range', key: entry },
-            { op: 'range', key: load, keysOnly: true },
-          ],
-        },
-        call,
-      )
-      const [first, taken] = replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
-      if (succeeded)
-        return { key, token: revision, revision, lease, unsavedJob: first && textFromBytes(first.value) }
-      return { found: this.found(first), revision, isTaken: taken !== undefined }
+      const request: TxnRequest = {
+        compare: [writtenAt(entry, seen), writtenAt(load, 0)],
+        then: [
+          { op: 'range', key: this.keys.unsaved(key) },
+          { op: 'put', key: load, value: bytesFromText('load'), lease: lease.id },
+        ],
+        else: [
+          { op: 'range', key: entry },
+          { op: 'range', key: load, keysOnly: true },
+        ],
+      }
+      const reply = await writeTxn(this.#parts.store, request, call)
+      const { revision } = reply
+      if (!reply.succeeded)
+        return { found: this.found(kvsOf(reply)[0]), revision, isTaken: kvsOf(reply, 1).length > 0 }
+      const [mark] = kvsOf(reply)
+      return { key, token: revision, revision, lease, unsavedJob: mark && textFromBytes(mark.value) }
     })
   }
 
@@ -93,21 +91,20 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     const load = this.keys.load(key)
     return await this.#onLease(call, async (lease) => {
       for (let seen = 0; ; ) {
-        const { succeeded, revision, replies } = await writeTxn(
-          this.#parts.store,
-          {
-            compare: [writtenAt(load, seen)],
-            then: [
-              { op: 'put', key: load, value: bytesFromText('write'), lease: lease.id },
-              { op: 'delete', key: this.keys.entry(key) },
-              this.changed({ keys: [key] }),
-            ],
-            else: [{ op: 'range', key: load }],
-          },
-          call,
-        )
-        if (succeeded) return { key, token: revision, revision, lease }
-        const taken = replies[0]?.op === 'range' ? replies[0].kvs[0] : undefined
+        const then: Operation[] = [
+          { op: 'put', key: load, value: bytesFromText('write'), lease: lease.id },
+          deleteKey(this.keys.entry(key)),
+          this.changed({ keys: [key] }),
+        ]
+        const request = {
+          compare: [writtenAt(load, seen)],
+          then,
+          else: [{ op: 'range', key: load } as const],
+        }
+        const reply = await writeTxn(this.#parts.store, request, call)
+        if (reply.succeeded) return { key, token: reply.revision, revision: reply.revision, lease }
+        // A write takes the claim away from a load, but waits for another write.
+        const [taken] = kvsOf(reply)
         if (taken !== undefined && textFromBytes(taken.value) === 'write') return undefined
         seen = taken?.modRevision ?? 0
       }

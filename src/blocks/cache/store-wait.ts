@@ -25,6 +25,7 @@ export class StoreWait {
     this.#unsaved = unsaved
   }
 
+  /** Whether to do without the store: it is down, or it is slow and the source cannot be behind it. */
   get isAway(): boolean {
     return this.#health?.state === 'down' || (this.#health?.state === 'slow' && !this.#unsaved.mayExist)
   }
@@ -47,8 +48,9 @@ export class StoreWait {
     const stop = this.#health.follow(() => this.isAway && giveUp())
     const { clock, timers } = this.#world
     const { brokeAtMs } = this.#feed
-    const isBrief = isRead && brokeAtMs > -Infinity && clock.monotonicMs() - brokeAtMs < afterBreak.forMs
-    const timer = isBrief && !this.#unsaved.mayExist ? timers.after(afterBreak.waitMs, giveUp) : undefined
+    const followsBreak = isRead && brokeAtMs > -Infinity && clock.monotonicMs() - brokeAtMs < afterBreak.forMs
+    const timer =
+      followsBreak && !this.#unsaved.mayExist ? timers.after(afterBreak.waitMs, giveUp) : undefined
     if (this.isAway) giveUp()
     const end = <Outcome>(pass: (outcome: Outcome) => void, outcome: Outcome): void => {
       stop()

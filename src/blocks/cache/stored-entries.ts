@@ -1,4 +1,5 @@
 import { type KeySpan, textFromBytes } from '../../core/base/bytes.ts'
+import { pagesIn } from '../../core/block/range-pages.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { CallOptions, KeyValue, Operation, Store, WriteOptions } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -62,11 +63,8 @@ export class StoredEntries<Value> {
     key: string,
     call?: WriteOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
-    const then = [
-      deleteKey(this.keys.entry(key)),
-      deleteKey(this.keys.load(key)),
-      this.changed({ keys: [key] }),
-    ]
+    const { keys } = this
+    const then = [deleteKey(keys.entry(key)), deleteKey(keys.load(key)), this.changed({ keys: [key] })]
     const { revision, replies } = await writeTxn(this.#store, { then }, call)
     return { revision, deleted: deletedBy(replies[0]) }
   }
@@ -104,15 +102,12 @@ export class StoredEntries<Value> {
   }
 
   async #deleteAll({ key, end }: KeySpan, call?: WriteOptions): Promise<number> {
-    for (let deleted = 0; ; ) {
-      const page = { key, end, limit: keysPerStep, skipCount: true, keysOnly: true }
-      const { kvs, more } = await this.#store.range(page, call)
-      const last = kvs.at(-1)
-      if (last === undefined) return deleted
-      await writeTxn(this.#store, { then: [{ op: 'delete', key, end: `${last.key}\u0000` }] }, call)
+    let deleted = 0
+    for await (const kvs of pagesIn(this.#store, { key, end, limit: keysPerStep, keysOnly: true }, call)) {
+      await writeTxn(this.#store, { then: [{ op: 'delete', key, end: `${kvs.at(-1)?.key}\u0000` }] }, call)
       deleted += kvs.length
-      if (!more) return deleted
     }
+    return deleted
   }
 
   protected changed(change: Omit<CacheChange, 'cache'>): Operation {

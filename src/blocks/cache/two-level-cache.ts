@@ -52,11 +52,13 @@ export interface TwoLevelCacheParts<Value> {
   readonly unsaved: UnsavedWrites
   /** Called once the options have been validated. */
   openBehind(): WriteBehind<Value> | undefined
+  /** Tells the service that the cache has closed. */
   leave(cache: object): void
+  /** A text that keeps this wrapped function's results apart from those of another with the same code. */
   saltFor(call: object): string
 }
 
-/** A write, called when its turn comes. If a newer write has replaced it, it only works out its result. */
+/** A write, called in its turn (`KeyOrder`). If a newer one has replaced it, it only computes its result. */
 type Change<Result> = (call: WriteOptions, isReplaced?: boolean, findsEntry?: boolean) => Promise<Result>
 
 const getOptionNames = ['signal', 'timeout']
@@ -86,7 +88,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     staleHits: 0,
   }
   /** Counts the changes that this process has begun. */
-  #changes = 0
+  #changeCount = 0
   #isClosed = false
 
   constructor(name: string, parts: TwoLevelCacheParts<Value>, options: CacheOptions<Value>) {
@@ -156,19 +158,20 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       else await this.#put(key, entry, call)
       return true
     }
-    if (save !== undefined) return await this.#saving(key, options, put)
+    if (save !== undefined) return await this.#saveInTurn(key, options, put)
     const startedMs = world.clock.monotonicMs()
-    const changeNumber = this.#changes + 1
-    if (await this.#invalidating({ key }, options, put, 'set')) return true
+    const changeNumber = this.#changeCount + 1
+    if (await this.#changeOrDefer({ key }, options, put, 'set')) return true
+    // The store is down. The value is checked as the store would, and is kept only in this process.
     storedJson('value', value, valueDialects.store)
     // Keep the value only if no other change has begun meanwhile, since that may concern this key.
-    if (entry.ttlMs >= 1 && changeNumber === this.#changes)
+    if (entry.ttlMs >= 1 && changeNumber === this.#changeCount)
       this.#local.putAlone(key, parsed ?? asRead(), entry.ttlMs, startedMs)
     return false
   }
 
   /** Runs a write to the source after this process's earlier writes of the key. */
-  async #saving<T>(
+  async #saveInTurn<T>(
     key: string,
     options: WriteOptions,
     write: (call: WriteOptions) => Promise<T>,
@@ -218,7 +221,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       const hasDeleted = !isReplaced && (await this.#delete(key, call))
       return findsEntry ?? hasDeleted
     }
-    return (await this.#invalidating({ key }, options, change, 'delete')) ?? false
+    return (await this.#changeOrDefer({ key }, options, change, 'delete')) ?? false
   }
 
   async #delete(key: string, call: WriteOptions): Promise<boolean> {
@@ -235,45 +238,43 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     assertKnownOptions(options, deleteOptionNames)
     this.#assertOpen()
     const change = (call: WriteOptions) => this.#changingAll(() => this.#parts.shared.deleteTagged(tag, call))
-    return (await this.#invalidating({ tag }, options, change)) ?? 0
+    return (await this.#changeOrDefer({ tag }, options, change)) ?? 0
   }
 
   async clear(options: WriteOptions = {}): Promise<void> {
     assertKnownOptions(options, deleteOptionNames)
     this.#assertOpen()
-    await this.#invalidating({}, options, (call) => this.#changingAll(() => this.#parts.shared.clear(call)))
+    await this.#changeOrDefer({}, options, (call) => this.#changingAll(() => this.#parts.shared.clear(call)))
   }
 
-  // Runs a change in its turn. Resolves with `undefined` if the store is unavailable, and the invalidation is left
-  // for later. A fenced change needs the store. Only a deletion can be sent later, so a `set` waits out a stall.
-  async #invalidating<Result>(
+  // Runs a change after this process's earlier ones of its key. If the store is unavailable, it resolves with
+  // `undefined`, and the invalidation is sent later. A deletion gives up early, but a `set` waits, as its value is
+  // lost.
+  async #changeOrDefer<Result>(
     invalidation: Invalidation,
     options: WriteOptions,
     change: Change<Result>,
     kind?: WriteKind,
   ): Promise<Result | undefined> {
-    this.#changes++
+    this.#changeCount++
     const { isStoreOptional, save } = this.#settings
-    // A write-through `save` may itself invalidate, so it takes no turn. Its claim orders it with deletions.
-    const turn =
-      isStoreOptional && save
-        ? undefined
-        : this.#order.enter(
-            'key' in invalidation ? invalidation.key : undefined,
-            options.fence ? undefined : kind,
-          )
+    const key = 'key' in invalidation ? invalidation.key : undefined
+    // A write-through `save` may itself invalidate, so such a cache takes no turns. Its claims order its writes.
+    const isWriteThrough = isStoreOptional && save !== undefined
+    const turn = isWriteThrough ? undefined : this.#order.enter(key, options.fence ? undefined : kind)
     const inTurn = async (call: WriteOptions): Promise<Result> => {
       const isReplaced = turn?.before !== undefined && (await untilAborted(turn.before, call.signal))
       const result = await change(call, isReplaced, turn?.findsEntry)
       turn?.end(true)
       return result
     }
-    const briefly = (call: WriteOptions) => this.#wait.forChange(call.signal, (signal) => inTurn({ signal }))
+    const unlessStoreIsSlow = (call: WriteOptions) =>
+      this.#wait.forChange(call.signal, (signal) => inTurn({ signal }))
     const needsStore = !isStoreOptional || options.fence !== undefined
     try {
       if (needsStore) return await this.#withCallLimits(options, inTurn)
       return await this.#unsent.settling(invalidation, () =>
-        this.#withCallLimits(options, kind === 'set' ? inTurn : briefly),
+        this.#withCallLimits(options, kind === 'set' ? inTurn : unlessStoreIsSlow),
       )
     } catch (error) {
       if (needsStore) throw error
@@ -281,7 +282,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       const mustInvalidateLater = isInDoubt || isOutage(error) || isAlthingError(error, 'no-space')
       if (this.#isClosed || !mustInvalidateLater) throw error
       this.#unsent.add(invalidation)
-      this.#doubt('key' in invalidation ? invalidation.key : undefined)
+      this.#distrust(key)
       // An outage is hidden from the caller, unless it has used up the caller's own timeout.
       const isOwnTimeout = options.timeout !== undefined && isAlthingError(error, 'timeout')
       if (!isOutage(error) || isOwnTimeout) throw error
@@ -292,7 +293,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   /** After a change with an unknown outcome, stops trusting the entry of this key, or all entries. */
-  #doubt(key?: string): void {
+  #distrust(key?: string): void {
     if (key === undefined) this.#local.clear()
     else this.#local.outdate(key, Number.POSITIVE_INFINITY)
     for (const flight of key === undefined ? this.#flights.all() : this.#flights.of(key)) flight.doubt()
@@ -404,7 +405,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     try {
       this.#outdate(key, (await change()) ?? 0)
     } catch (error) {
-      this.#doubt(key)
+      this.#distrust(key)
       throw error
     }
   }
@@ -413,7 +414,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     try {
       return await change()
     } finally {
-      this.#doubt()
+      this.#distrust()
     }
   }
 
@@ -427,10 +428,8 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     const { shared } = this.#parts
     const claim = await this.#claimWrite(key, { signal, fence })
     try {
-      await save(key, entry.value as Value, {
-        signal: signal ?? new AbortController().signal,
-        token: claim.token,
-      })
+      const context = { signal: signal ?? new AbortController().signal, token: claim.token }
+      await save(key, entry.value as Value, context)
     } catch (error) {
       await shared.giveUp(claim)
       throw error

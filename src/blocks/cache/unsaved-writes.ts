@@ -1,5 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
+import { hasKeys } from '../../core/block/range-pages.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { emptyInbox } from '../queues/inbox.ts'
@@ -36,11 +37,9 @@ export class UnsavedWrites {
   /** Asks whether the cache has a write-behind queue. If that fails, the first unsaved value will show it. */
   async findOut(): Promise<void> {
     this.#isUnknown = true
-    const reply = await detached(async () => {
-      const range = prefixRange(new QueueKeys(this.#queue).prefix)
-      return await this.#store.range({ ...range, limit: 1, skipCount: true, keysOnly: true })
-    }).catch(() => undefined)
-    this.#isWriteBehind ||= reply?.kvs[0] !== undefined
+    const read = async () => await hasKeys(this.#store, prefixRange(new QueueKeys(this.#queue).prefix))
+    const hasQueue = await detached(read).catch(() => false)
+    this.#isWriteBehind ||= hasQueue
     this.#isUnknown = false
   }
 

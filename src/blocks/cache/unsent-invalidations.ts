@@ -56,7 +56,7 @@ export class UnsentInvalidations {
     this.#sending ??= detached(() => this.#keepSending())
   }
 
-  /** Runs a change that includes this invalidation. Its success cancels only a retry from before it began. */
+  /** Runs a change that includes this invalidation. Its success drops an earlier unsent one, but no later one. */
   async settling<Result>(invalidation: Invalidation, change: () => Promise<Result>): Promise<Result> {
     const [unsent, id] = this.#placeOf(invalidation)
     const failed = unsent.get(id)
@@ -87,9 +87,8 @@ export class UnsentInvalidations {
     // After a failure, send just one to find out whether the store is back.
     for (let count = 1; this.#size > 0 && !signal.aborted; ) {
       try {
-        await Promise.all(
-          [...this.#tagsOrAll.values(), ...this.#keys.values()].slice(0, count).map(this.#send),
-        )
+        const unsent = [...this.#tagsOrAll.values(), ...this.#keys.values()]
+        await Promise.all(unsent.slice(0, count).map(this.#send))
         count = sentAtOnce
       } catch (error) {
         count = 1

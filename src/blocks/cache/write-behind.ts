@@ -52,10 +52,8 @@ export class WriteBehind<Value> {
 
   /** Returns the revision at which the entry and the job were stored. */
   async put(key: string, entry: NewEntry, call: WriteOptions): Promise<number> {
-    const job = await this.#queue.writes(
-      { key, entry },
-      { key: encodeURIComponent(key).slice(0, maxJobKeyChars) },
-    )
+    const jobKey = encodeURIComponent(key).slice(0, maxJobKeyChars)
+    const job = await this.#queue.writes({ key, entry }, { key: jobKey })
     return await this.#parts.shared.putPending(key, entry, job, call)
   }
 

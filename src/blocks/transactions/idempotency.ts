@@ -4,13 +4,13 @@ import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Store, TxnRequest } from '../../core/contracts/store.ts'
+import type { KeyValue, Store, TxnRequest } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { Expiry } from '../../core/block/expiry.ts'
 import { fenceCompare } from '../../core/block/fencing.ts'
 import { insist } from '../../core/block/insist.ts'
-import { deleteKey, isAbsent, putJson, recordIn } from '../../core/block/key-operations.ts'
+import { deleteKey, isAbsent, kvsOf, putJson, recordIn } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { digestOf } from '../../core/block/digest.ts'
@@ -98,17 +98,12 @@ export class IdempotentCall {
         then: [putJson(claimKeys[0], { request: this.#request }, lease.id)],
         else: claimKeys.map((key) => ({ op: 'range', key }) as const),
       }
-      const { succeeded, revision, replies } = await store
-        .txn(claim, { signal })
-        .catch((error: unknown) => giveUp(lease, error))
-      if (succeeded)
-        return answerIn(
-          await this.#work(work, lease, revision).catch((error: unknown) => giveUp(lease, error)),
-        )
+      const release = (error: unknown): Promise<never> => giveUp(lease, error)
+      const reply = await store.txn(claim, { signal }).catch(release)
+      if (reply.succeeded) return answerIn(await this.#work(work, lease, reply.revision).catch(release))
       lease.giveBack()
-      const entry = replies
-        .flatMap((reply) => (reply.op === 'range' ? reply.kvs.map(recordIn<Entry>) : []))
-        .at(-1) as Entry
+      const [running, answer] = [0, 1].map((index) => kvsOf(reply, index)[0])
+      const entry = recordIn<Entry>((answer ?? running) as KeyValue)
       if (this.#isAnswered(entry)) return answerIn(entry)
       if (world.clock.monotonicMs() >= endMs)
         throw refusal('timeout', 'the first request with this idempotency key is still running', {
@@ -126,11 +121,8 @@ export class IdempotentCall {
     const then = storedAnswers.put(this.#id, entry, world.clock.wallMs() + this.#keepMs)
     const write = (request: TxnRequest) =>
       insist(world, lease.lost, () => store.txn(request)).catch((cause: unknown) => {
-        throw new AlthingError(
-          'unavailable',
-          `the work is done, but its answer may not be stored under the idempotency key: ${errorText(cause)}`,
-          { outcome: 'unknown', retryable: false, cause },
-        )
+        const message = `the work is done, but its answer may not be stored under the idempotency key: ${errorText(cause)}`
+        throw new AlthingError('unavailable', message, { outcome: 'unknown', retryable: false, cause })
       })
     const compare = [fenceCompare({ key, token }), isAbsent(answerKey)]
     if ((await write({ compare, then: [...then, deleteKey(key)] })).succeeded) {
@@ -138,14 +130,17 @@ export class IdempotentCall {
       return entry
     }
     // The claim was lost meanwhile, so another process may have run the work too. The first stored answer wins.
-    const [reply] = (
-      await write({ compare: [isAbsent(answerKey)], then, else: [{ op: 'range', key: answerKey }] })
-    ).replies
+    const reply = await write({
+      compare: [isAbsent(answerKey)],
+      then,
+      else: [{ op: 'range', key: answerKey }],
+    })
     await lease.release().catch(() => {})
-    const first = reply?.op === 'range' ? reply.kvs.map(recordIn<Entry>)[0] : undefined
+    const [first] = kvsOf(reply).map(recordIn<Entry>)
     return first !== undefined && this.#isAnswered(first) ? first : entry
   }
 
+  /** Whether the entry holds the outcome. Throws `conflict` if it belongs to a different request. */
   #isAnswered({ request, answer, problem }: Entry): boolean {
     if (request !== this.#request)
       throw refusal('conflict', 'this idempotency key was used for a different request', {

@@ -38,10 +38,7 @@ import type { OutboxSink } from './sql/relay.ts'
 import type { SqlDatabase } from '../workflows/sql/sql-database.ts'
 import { SqlTable, type TableOptions } from '../workflows/sql/sql-table.ts'
 
-/**
- * The guarantees that transactions require of the engine. They include `durable`, because a lost decision
- * would block participants forever.
- */
+/** The guarantees that transactions require. Without `durable`, a lost decision would block participants forever. */
 export const transactionRequirements: Requirements = {
   recipe: 'transactions',
   needs: [...queueRequirements.needs, 'durable'],
@@ -80,18 +77,11 @@ export class TransactionService extends WorkflowService {
     checkOrder(order, steps)
     const stops = Object.entries(steps).map(([stepName, step]) => {
       const next = order[order.indexOf(stepName) + 1]
-      return this[engine].drive(
-        { name, step: stepName },
-        choreographed(stepName, step, next && queueOf(name, next)) as WorkflowDefinition['body'],
-        options,
-      )
+      const body = choreographed(stepName, step, next && queueOf(name, next)) as WorkflowDefinition['body']
+      return this[engine].drive({ name, step: stepName }, body, options)
     })
-    return new Workflow(
-      this[engine].parts,
-      name,
-      { kind: 'choreography', queue: queueOf(name, order[0]) },
-      stops,
-    )
+    const form = { kind: 'choreography', queue: queueOf(name, order[0]) } as const
+    return new Workflow(this[engine].parts, name, form, stops)
   }
 
   /**
@@ -107,11 +97,8 @@ export class TransactionService extends WorkflowService {
     const { protocol = '2pc', timeout = '10s', concurrency, replace } = options
     checkParticipants(participants, protocol)
     const timeoutMs = durationArgument('timeout', timeout, 1)
-    const form = {
-      kind: protocol,
-      queue: queueOf(name),
-      check: (input: unknown) => checkPayloads(participants, input),
-    }
+    const check = (input: unknown) => checkPayloads(participants, input)
+    const form = { kind: protocol, queue: queueOf(name), check }
     if (options.drives === false) return new Workflow(this[engine].parts, name, form)
     // An unreachable participant is retried until it answers, so the transaction never parks.
     const stop = this[engine].drive(
@@ -196,14 +183,8 @@ export class TransactionService extends WorkflowService {
       ]),
     )
     const { store, world, keeper } = this
-    const role = {
-      store,
-      world,
-      keeper,
-      ttlMs: this.#ttlMs,
-      key: `${transactionsPrefix}relays/${keySegment('name', name)}`,
-      what: 'the role of the relay',
-    }
+    const key = `${transactionsPrefix}relays/${keySegment('name', name)}`
+    const role = { store, world, keeper, ttlMs: this.#ttlMs, key, what: 'the role of the relay' }
     const table = await this.#table(database, 'outbox', options).create(outboxColumns)
     await catchUpSequence(table)
     const toQueues: OutboxSink = {

@@ -12,20 +12,21 @@ const flatStart = /^\{[^{[\t]*":$/
 /** Takes and returns JSON, without the list's brackets. Returns `undefined` if groups would be no shorter. */
 export function joinedChunks(chunks: readonly string[]): string | undefined {
   let json = ''
-  let start = ''
-  let saved = 0
+  // The text that the current group's chunks share, up to the value of their last field.
+  let sharedStart = ''
+  let savedChars = 0
   for (const chunk of chunks) {
     const at = lastTextAt(chunk)
-    if (at === start.length && chunk.startsWith(start)) {
+    if (at === sharedStart.length && chunk.startsWith(sharedStart)) {
       json += `,${chunk.slice(at, -1)}`
-      saved += at + 1
+      savedChars += at + 1
       continue
     }
     json += `${json === '' ? '' : '],'}[${chunk}`
-    saved -= 2
-    start = at > 0 && flatStart.test(chunk.slice(0, at)) ? chunk.slice(0, at) : ''
+    savedChars -= 2
+    sharedStart = at > 0 && flatStart.test(chunk.slice(0, at)) ? chunk.slice(0, at) : ''
   }
-  return saved > 0 ? `${json}]` : undefined
+  return savedChars > 0 ? `${json}]` : undefined
 }
 
 export function chunksOfGroups(groups: readonly ChunkGroup[]): unknown[] {

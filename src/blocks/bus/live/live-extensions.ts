@@ -1,8 +1,8 @@
 // Private options of live streams, for the bindings of agent frameworks.
 import type { LiveEvent } from './live-types.ts'
 
-// A property of the owner of an attempt that does not append: the chunks with which it starts, in the write that
-// replaces the earlier attempt. Such an attempt never reopens an ended stream, and one chunk may fill the stream.
+// An option on the owner of an attempt: the chunks with which it starts, in the write that replaces the earlier
+// attempt. Such an attempt does not append, never reopens an ended stream, and one chunk may fill the stream.
 export const firstChunks: unique symbol = Symbol.for('althing.live.firstChunks')
 
 export interface WithFirstChunks {

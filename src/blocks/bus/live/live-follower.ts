@@ -20,7 +20,7 @@ export class LiveFollower implements Addressee {
   #head: KeyValue | undefined
   #revision = 0
   #mustRead = true
-  #hasNews = true
+  #mayHaveEvents = true
   #wake: (() => void) | undefined
   /** The ids of the attempt whose interruption was reported, and of the one whose pages were missing. */
   #interruptedId: string | undefined
@@ -79,16 +79,16 @@ export class LiveFollower implements Addressee {
   }
 
   #notify(): void {
-    this.#hasNews = true
+    this.#mayHaveEvents = true
     this.#wake?.()
   }
 
-  /** Waits for news, and returns the events after the cursor: new chunks, or a reset if the stream restarted. */
+  /** Waits for the head to change. Returns the events after the cursor: chunks, or a reset for a new attempt. */
   async #next(): Promise<Event[]> {
-    if (!this.#hasNews) await new Promise<void>((resolve) => (this.#wake = resolve))
+    if (!this.#mayHaveEvents) await new Promise<void>((resolve) => (this.#wake = resolve))
     this.#signal.throwIfAborted()
     while (this.#mustRead) await this.#readHead()
-    this.#hasNews = false
+    this.#mayHaveEvents = false
     const head = this.#head && headIn(this.#head)
     if (head === undefined || head.id === this.#expiredId)
       return this.#cursor === undefined ? [] : [{ type: 'end', id: endId, error: 'expired' }]
@@ -97,14 +97,14 @@ export class LiveFollower implements Addressee {
     const { id, position } = this.#cursor
     if (id !== head.id || position > head.start + head.chunks.length) {
       this.#cursor = { id: head.id, position: 0 }
-      this.#hasNews = true
+      this.#mayHaveEvents = true
       return [{ type: 'reset', id: eventId(head.id, 0), attempt: head.attempt }]
     }
     if (position < head.start) return await this.#catchUp(head, position)
     return [...this.#advance(id, position, head.chunks.slice(position - head.start)), ...this.#outcome(head)]
   }
 
-  /** The watch may lag behind a cursor that another process issued, so every follower starts with a read. */
+  /** Reads the head. Every follower starts with this, since the watch may lag behind a cursor from another process. */
   async #readHead(): Promise<void> {
     this.#mustRead = false
     this.#head = undefined
@@ -113,10 +113,11 @@ export class LiveFollower implements Addressee {
     if (head !== undefined) this.#changed(head, head.modRevision)
   }
 
+  /** Reads chunks that have moved from the head to pages. If those have expired, the next round reports that. */
   async #catchUp(head: Head, position: number): Promise<Event[]> {
     const signal = this.#signal
     const chunks = await this.#insist(() => olderChunks(this.#parts.store, head, position, { signal }))
-    this.#hasNews = true
+    this.#mayHaveEvents = true
     if (chunks.length === 0) {
       this.#expiredId = head.id
       this.#mustRead = true

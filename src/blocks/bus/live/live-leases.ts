@@ -1,6 +1,6 @@
-// Chooses the leases of a live stream that is a workflow run's output. While the run is unfinished, all keys are held
-// on the longest lease. Afterwards the chunks get the retention, and the head key lasts as long as the run, so that a
-// late follower still gets an end.
+// Chooses the leases of a live stream that is a workflow run's output. While the run is unfinished, all keys are
+// "held" on the longest lease. Afterwards the chunks get the retention, and the head key is "kept" as long as the
+// run, so that a late follower still gets an end.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { writtenAt } from '../../../core/block/key-operations.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
@@ -27,17 +27,17 @@ export async function leaseForRun(
   const [stored] = await reads.read([key])
   const current = stored ? headIn(stored) : emptyHead(world)
   const isBeingWritten = current.state === 'open' && current.attempt > 0 && current.bytes === undefined
-  const needsNoChange = hasEnded
-    ? current.state !== 'ended' || current.run?.isKept
-    : (current.isHeld ?? isBeingWritten)
-  if (needsNoChange) return
-  const pages = stored
-    ? (await readWholeRange(store, prefixRange(`${livePagesPrefix}${current.id}/`))).kvs
-    : []
+  // An ended run's stream must have ended too. An open run's stream cannot move while a writer uses its lease.
+  if (hasEnded && (current.state !== 'ended' || current.run?.isKept)) return
+  if (!hasEnded && (current.isHeld ?? isBeingWritten)) return
+  const pageRange = prefixRange(`${livePagesPrefix}${current.id}/`)
+  const pages = stored ? (await readWholeRange(store, pageRange)).kvs : []
   const lease = await grant(hasEnded ? retentionMs : leaseTtlMsMax)
   const puts = pages.map(({ key, value }): Operation => ({ op: 'put', key, value, lease }))
-  let head: Head = { ...(current.start > 0 && pages.length === 0 ? emptyHead(world) : current), isHeld: true }
+  const havePagesExpired = current.start > 0 && pages.length === 0
+  let head: Head = { ...(havePagesExpired ? emptyHead(world) : current), isHeld: true }
   if (hasEnded) {
+    // The head's own chunks move to a page, so that they expire with the others.
     const { id, start, chunks, state, run = { startedMs, state } } = current
     puts.push(...pageWrites(id, start, chunks.map(textOf), lease))
     const keptRun = { ...run, isKept: true } as const

@@ -1,5 +1,7 @@
-// Starts an attempt to write a live stream, by replacing the stream's head (see `live-records.ts`). To append, the
-// attempt continues the stream's pages. To replace chunks, it takes a new id, and copies the chunks that stay.
+// Starts an attempt to write a live stream, by replacing its "head": the key with the current attempt and the newest
+// chunks. Older chunks are in "pages", and an "index" lists the "parts" that were appended (see `live-records.ts`).
+// To append, the attempt continues the stream's pages. To replace chunks, it takes a new id, and copies those that
+// stay.
 import { fenceCompare, fencedTxn } from '../../../core/block/fencing.ts'
 import { putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
@@ -55,6 +57,9 @@ export interface Opened extends Base {
 
 const maxParts = 2_000
 const erasedMessage = 'the live stream was erased; use another name until its retention has passed'
+
+const tooManyParts = (): Error =>
+  refusal('too-large', `a live stream has at most ${maxParts} parts`, { field: 'append', limit: maxParts })
 
 export class LiveOpening {
   readonly #parts: LiveParts
@@ -115,14 +120,12 @@ export class LiveOpening {
     const isHeld = former?.isHeld || undefined
     const head = { id, attempt, token: token ?? 0, state: 'open', writer, start, isHeld } as const
     const step = this.#origin?.tag
-    if (part && index.parts.push({ ...part, step, token: head.token, start: start + tail.length }) > maxParts)
-      throw refusal('too-large', `a live stream has at most ${maxParts} parts`, {
-        field: 'append',
-        limit: maxParts,
-      })
+    if (part) index.parts.push({ ...part, step, token: head.token, start: start + tail.length })
+    if (part && index.parts.length > maxParts) throw tooManyParts()
     const then: Operation[] = [{ op: 'put', key, value: withChunks(head, chunksField(tail)), lease }]
     if (part ?? former) then.push(putJson(indexKey(id), index, lease))
     const compare = owner.fence === undefined ? [] : [fenceCompare(owner.fence)]
+    // A replaced writer may still be adding chunks. A new id tolerates that, or a fast writer could never be replaced.
     if (former === undefined || id === former.id) compare.push(writtenAt(key, stored?.modRevision ?? 0))
     else compare.push(...(part ? onlyGrew(key, former) : belongsTo(key, former.id)))
     // Attempts in one process share a token. The earlier one's signal fires before the later one starts.
@@ -140,16 +143,19 @@ export class LiveOpening {
     const [found] = await reads.read([indexKey(former.id)])
     const index: Index = found ? recordIn(found) : { parts: [] }
     const last = index.parts.at(-1)
-    const repeatsEnd = this.#attempt.ends && last?.name === name && former.error === undefined
-    const isForgotten = ({ step }: Part): boolean =>
+    const isRestarted = ({ step }: Part): boolean =>
       step !== undefined && this.#origin?.isForgotten(step) === true
-    const reopens = former.state === 'ended' && index.parts.some(isForgotten)
+    // An ended stream is written again only by a retry of the work that ended it, or by a restarted workflow.
+    const repeatsEnd = this.#attempt.ends && last?.name === name && former.error === undefined
+    const reopens = former.state === 'ended' && index.parts.some(isRestarted)
     if (former.state === 'ended' && !repeatsEnd && !reopens) throw superseded()
-    const isOwn = (each: Part): boolean => each.name === name || isForgotten(each)
-    if (index.parts.some((each) => isOwn(each) && each.token > (this.#token ?? Infinity))) throw superseded()
-    const isFinished = former.writer === undefined && (former.state === 'open' || reopens)
+    const isOwn = (each: Part): boolean => each.name === name || isRestarted(each)
+    const token = this.#token
+    if (token !== undefined && index.parts.some((each) => isOwn(each) && each.token > token))
+      throw superseded()
+    const isLastFinished = former.writer === undefined && (former.state === 'open' || reopens)
     const isReplaced = (each: Part): boolean =>
-      (each.name === name && each.run !== run) || isForgotten(each) || (each === last && !isFinished)
+      (each.name === name && each.run !== run) || isRestarted(each) || (each === last && !isLastFinished)
     if (!index.parts.some(isReplaced)) {
       const { ttlMs } = await store.keepLeaseAlive(stored.lease, { signal })
       const { id, start, chunks, bytes = 0 } = former
@@ -167,6 +173,7 @@ export class LiveOpening {
     return await this.#copy(kept.map(textOf), { former: former.id, parts }, stored)
   }
 
+  /** Writes these chunks to the pages of a new id. A workflow's stream (`isHeld`) keeps its long lease. */
   async #copy(texts: readonly string[], index: Index, stored: KeyValue | undefined): Promise<Base> {
     const { store, world } = this.#parts
     const signal = this.#signal

@@ -46,6 +46,7 @@ export async function olderChunks(
     if (skipped < 0) break
     for (const chunk of page.chunks.slice(skipped)) chunks.push(chunk)
   }
+  // If no page has the position, the chunk may be a large one, which is stored in pieces.
   if (chunks.length > 0) return chunks
   const { kvs } = await readWholeRange(store, piecesRange(head.id, position), options)
   return kvs.length === 0 ? [] : [parseExactJson(kvs.map(recordIn<string>).join(''))]

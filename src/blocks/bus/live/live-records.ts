@@ -38,7 +38,7 @@ export interface Head extends Page {
   readonly bytes?: number | undefined
   readonly error?: string | undefined
   readonly erasedMs?: number
-  /** True while the stream's workflow run is unfinished, and so it has a long lease. False: that is yet to return. */
+  /** True while the stream has the long lease of an unfinished workflow run. False: a resumed run needs one. */
   readonly isHeld?: boolean | undefined
   /**
    * Set if a workflow's run has ended the stream: that run's start, and the state to which a resume returns.

@@ -12,6 +12,7 @@ import { fencesOf, writeTxn } from '../../../core/contracts/fenced-txn.ts'
 import { oneOf } from '../../../core/contracts/one-of.ts'
 import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import type { World } from '../../../core/contracts/world.ts'
 import { liveHeadsPrefix, livePagesPrefix } from '../bus-keys.ts'
 import { type LiveEncoder, ownEncoder, type WithOwnEncoder } from './live-extensions.ts'
 import { LiveFollower } from './live-follower.ts'
@@ -117,20 +118,9 @@ export class LiveStream<Chunk = string> {
   /** Ends or reopens the stream to match its run. A workflow with the option `output` calls this for you. */
   async [followRun](readRun: () => Promise<RunState | undefined>, fence?: Fence): Promise<void> {
     let state: RunState | undefined
-    await this.#changeHead({ fence }, async (found) => {
+    await this.#changeHead({ fence }, async (head) => {
       state = await readRun()
-      if (state === undefined) return undefined
-      const { startedMs, hasEnded, error } = state
-      const isOfEarlierRun = (found.erasedMs ?? found.run?.startedMs ?? startedMs) < startedMs
-      const head = isOfEarlierRun ? emptyHead(this.#parts.world) : found
-      const { run } = head
-      // An end that the application itself has written is kept.
-      const isOwnEnd = (run ?? head).state === 'ended'
-      const reopened = run && { state: run.state, error: isOwnEnd ? head.error : undefined, run: undefined }
-      const isHeld = run?.isKept ? false : head.isHeld
-      if (!hasEnded) return isOfEarlierRun ? head : reopened && { ...head, ...reopened, isHeld }
-      if (isOwnEnd || (head.state === 'ended' && head.error === error)) return undefined
-      return { ...head, state: 'ended', error, run: run ?? { startedMs, state: head.state } }
+      return state && headForRun(this.#parts.world, head, state)
     })
     if (state?.keepMs !== undefined) await leaseForRun(this.#parts, this.#key, this.#retentionMs, state)
   }
@@ -258,6 +248,7 @@ export class LiveStream<Chunk = string> {
       const head = await change(former)
       if (head === undefined) return false
       const { lease } = stored ?? (await store.grantLease({ ttlMs: this.#retentionMs }, call))
+      // A head with a new id names the old one, so that `erase` finds its pages.
       const link =
         head.id === former.id ? [] : [putJson(indexKey(head.id), { former: former.id, parts: [] }, lease)]
       const request = {
@@ -307,6 +298,23 @@ export class LiveStream<Chunk = string> {
     if (former !== undefined) await this.#deletePages(former, options)
     await store.txn({ then: [{ op: 'delete', ...prefixRange(`${livePagesPrefix}${id}/`) }] }, options)
   }
+}
+
+/** The head that matches the state of the stream's workflow run, or `undefined` if `found` already does. */
+function headForRun(world: World, found: Head, { startedMs, hasEnded, error }: RunState): Head | undefined {
+  const isOfEarlierRun = (found.erasedMs ?? found.run?.startedMs ?? startedMs) < startedMs
+  const head = isOfEarlierRun ? emptyHead(world) : found
+  // `run` is set if a run's end has ended the stream. An end that the application itself has written is kept.
+  const { run } = head
+  const isOwnEnd = (run ?? head).state === 'ended'
+  if (hasEnded) {
+    if (isOwnEnd || (head.state === 'ended' && head.error === error)) return undefined
+    return { ...head, state: 'ended', error, run: run ?? { startedMs, state: head.state } }
+  }
+  if (run === undefined) return isOfEarlierRun ? head : undefined
+  // The run was resumed, so the stream returns to its state before that end.
+  const isHeld = run.isKept ? false : head.isHeld
+  return { ...head, state: run.state, error: isOwnEnd ? head.error : undefined, run: undefined, isHeld }
 }
 
 function checkedRequest(request: LiveRequest): LiveRequest {

@@ -100,17 +100,16 @@ export function sseResponse(
     if (encoder) write(encoder.close())
     if (!isCancelled) body.close()
   }
-  const body = new ReadableStream<Uint8Array>(
-    {
-      // A body that nobody reads, such as that of a HEAD request, follows nothing.
-      pull: (controller) => (onCancel === undefined ? void feed(controller) : onPull?.()),
-      cancel() {
-        isCancelled = true
-        onCancel?.()
-      },
+  const source = {
+    // The first read starts the feed. So a body that nobody reads, as for a HEAD request, follows nothing.
+    pull: (controller: Parameters<typeof feed>[0]) =>
+      onCancel === undefined ? void feed(controller) : onPull?.(),
+    cancel() {
+      isCancelled = true
+      onCancel?.()
     },
-    { highWaterMark: 0 },
-  )
+  }
+  const body = new ReadableStream<Uint8Array>(source, { highWaterMark: 0 })
   return new Response(body, { headers: { ...(encoder ? uiHeaders : sseHeaders) } })
 }
 

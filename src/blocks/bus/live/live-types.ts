@@ -107,10 +107,7 @@ export interface LiveSnapshot<Chunk = string> {
 export interface LiveRequest {
   /** The request URL. Its query parameter `after` is the id of the last event that the client received. */
   readonly url?: string | undefined
-  /**
-   * The request headers. `Last-Event-ID` names the event to resume after, and takes precedence over `?after=`
-   * in the URL.
-   */
+  /** The request headers. `Last-Event-ID` names the event to resume after, and overrides `?after=` in the URL. */
   readonly headers: Pick<Headers, 'get'> | Readonly<Record<string, string | readonly string[] | undefined>>
 }
 

@@ -1,5 +1,6 @@
-// Runs one attempt to write a live stream. New chunks go into the stream's head key (the "tail"), and move to a page
-// when that is full. Each write requires the head to be as this writer left it, which fences a replaced writer.
+// Runs one attempt to write a live stream. New chunks go into the "tail", a list in the stream's head key, and move
+// to a page when that is full. Each write requires the head to be as this writer left it, which fences a replaced
+// writer. An attempt that appends writes a "part", and the head names it as `writer` until that is complete.
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import type { Addressee } from '../../../core/block/addressed-watch.ts'
@@ -88,7 +89,8 @@ export class LiveWriter {
       this.#aborted.release()
       return result
     } catch (error) {
-      if (renewals === undefined) throw isAlthingError(error, 'lease-not-found') ? expired() : error
+      const hasOpened = renewals !== undefined
+      if (!hasOpened) throw isAlthingError(error, 'lease-not-found') ? expired() : error
       // Libraries replace the signal's reason with an error of their own.
       this.#stopped.signal.throwIfAborted()
       await settledWithin(world, this.#finish('interrupted'), interruptMs)
@@ -113,7 +115,7 @@ export class LiveWriter {
     this.#tailBytes = Buffer.byteLength(opened.tail.join())
     this.#tailField = chunksField(opened.tail)
     this.#totalBytes = opened.bytes
-    // Continue with the size that pages have reached after this many bytes.
+    // Pages grow linearly, so this is the size that they have reached after this many bytes.
     this.#pageBytes = Math.sqrt(pageBytes.first ** 2 + 2 * pageBytes.growth * opened.bytes)
     return opened.ttlMs
   }
@@ -205,6 +207,7 @@ export class LiveWriter {
     return !ends && part === undefined && id === this.#head.id && state === 'ended' && error === undefined
   }
 
+  /** Stops an idle writer if another process has replaced or ended its stream. */
   async #checkHead(): Promise<void> {
     const { world, reads } = this.#parts
     const revision = this.#revision
@@ -224,10 +227,9 @@ export class LiveWriter {
     signal.throwIfAborted()
     const key = this.#key
     const isLarge = Buffer.byteLength(this.#pending[0] ?? '') > maxInlineBytes
-    const isFull =
-      this.#tailBytes >= (isLarge ? 1 : maxInlineBytes) ||
-      Buffer.byteLength(this.#tailField) >= this.#pageBytes
-    const page = isFull ? [this.#sealPage()] : []
+    const isFull = this.#tailBytes >= maxInlineBytes || Buffer.byteLength(this.#tailField) >= this.#pageBytes
+    // A large chunk gets keys of its own, so the chunks before it must leave the head first.
+    const page = isFull || (isLarge && this.#tailBytes > 0) ? [this.#sealPage()] : []
     if (isLarge) await this.#saveLargeChunk()
     this.#fillTail()
     if (this.#pending.length === 0 && this.#hasReturned)
@@ -246,7 +248,7 @@ export class LiveWriter {
     })
   }
 
-  /** Followers see the chunk with the next write of the head. If a piece is refused, so is that write. */
+  /** Stores a chunk in pieces. Followers see it with the next write of the head, which fails if a piece was refused. */
   async #saveLargeChunk(): Promise<void> {
     const { world, writes } = this.#parts
     const { id, start } = this.#head

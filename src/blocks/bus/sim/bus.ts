@@ -19,6 +19,7 @@ class BusWorkload extends Workload {
   #sent = 0
   readonly counts = { published: 0, heard: 0, answered: 0, unanswered: 0, bound: 0, routed: 0, unroutable: 0 }
 
+  /** Becomes the replier that the simulation will kill. */
   async take(user: User): Promise<void> {
     const bus = new BusService(user)
     await insisted(user, () => bus.reply('succession', () => user.name))

@@ -49,14 +49,10 @@ export function checkWriters(
       current.set(key, token)
     }
   }
-  const wronglyRefused = refused.find(
-    ({ name, token }) => token >= (highest.get(liveHeadsPrefix + name) ?? 0),
-  )
-  return (
-    wronglyRefused &&
-    violated(
-      `a write to the live stream ${wronglyRefused.name} was refused, although its fencing token ${wronglyRefused.token} is the newest`,
-    )
+  const wrong = refused.find(({ name, token }) => token >= (highest.get(liveHeadsPrefix + name) ?? 0))
+  if (wrong === undefined) return undefined
+  return violated(
+    `a write to the live stream ${wrong.name} was refused, although its fencing token ${wrong.token} is the newest`,
   )
 }
 

@@ -75,8 +75,10 @@ class LiveWorkload extends Workload {
       await live.produce({ token }, work)
       this.counts.produced += 1
     } catch (error) {
-      if (isAlthingError(error, 'stale-token')) this.counts.fenced = this.#refused.push({ name, token })
-      else if (!(error instanceof RangeError) && !isAlthingError(error, 'lost')) throw error
+      if (isAlthingError(error, 'stale-token')) {
+        this.#refused.push({ name, token })
+        this.counts.fenced += 1
+      } else if (!(error instanceof RangeError) && !isAlthingError(error, 'lost')) throw error
     }
   }
 

@@ -12,6 +12,8 @@ export type FetchHandler<Rest extends readonly unknown[]> = (
   ...rest: Rest
 ) => Response | Promise<Response>
 
+const canLoadInBackground = true
+
 export function fetchHandler<Rest extends readonly unknown[]>(
   cache: PageCache,
   handler: FetchHandler<Rest>,
@@ -22,14 +24,14 @@ export function fetchHandler<Rest extends readonly unknown[]>(
     const certificate = fingerprintOf(incoming?.socket)
     const { method, url } = request
     const incomingRequest = { method, url, headers: headersOf(request.headers), certificate }
-    const { reply, load } = await cache.answer(incomingRequest, true)
+    const { reply, load } = await cache.answer(incomingRequest, canLoadInBackground)
     if (reply === undefined)
       return await runHandler(cache, load, () => handler(withValidators(request, load), ...rest))
     if (load !== undefined) {
-      const renewal = new Request(request.url, {
-        headers: listOf({ ...load.request.headers, ...load.changes }),
-      })
-      runHandler(cache, load, () => withoutDeadline(() => handler(renewal, ...rest)))
+      // The client gets the stale page, while a copy of its request reloads it.
+      const headers = pairsOf({ ...load.request.headers, ...load.changes })
+      const reload = new Request(request.url, { headers })
+      runHandler(cache, load, () => withoutDeadline(() => handler(reload, ...rest)))
         .then((response) => response.arrayBuffer())
         .catch((error: unknown) => cache.handlerFailed(request.url, error))
     }
@@ -116,10 +118,10 @@ function headersOf(headers: Headers): HttpHeaders {
 
 function responseOf({ status, headers, body }: HttpResponse): Response {
   const hasBody = body.length > 0 && ![204, 205, 304].includes(status)
-  return new Response(hasBody ? new Uint8Array(body) : null, { status, headers: listOf(headers) })
+  return new Response(hasBody ? new Uint8Array(body) : null, { status, headers: pairsOf(headers) })
 }
 
-function listOf(headers: HttpHeaders): [string, string][] {
+function pairsOf(headers: HttpHeaders): [string, string][] {
   return Object.entries(headers).flatMap(([name, value]) =>
     value === undefined ? [] : [value].flat().map((each): [string, string] => [name, each]),
   )

@@ -5,10 +5,7 @@ import { type CacheDirectives, parseCacheControl, secondsOf } from './cache-dire
 import { parseHttpDate } from './http-date.ts'
 import { type HttpRequest, listOf, type ResponseHead, textOf } from './http-message.ts'
 
-/**
- * How long a response may be reused, according to its headers. If all durations are 0, every use needs
- * revalidation.
- */
+/** How long a response may be reused, by its headers. If all durations are 0, every use needs revalidation. */
 export interface Lifetime {
   /** When the response's age was zero, in Unix milliseconds. */
   readonly bornAtMs: number

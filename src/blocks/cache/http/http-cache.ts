@@ -19,10 +19,7 @@ export interface HttpCacheOptions {
   readonly maxBytes?: number
   /** The size of the largest body to cache, in bytes. Default 1 MiB. */
   readonly maxBodyBytes?: number
-  /**
-   * How long a request waits for a concurrent load of the same page before it calls the handler itself.
-   * Default `'5m'`.
-   */
+  /** How long a request waits for a concurrent load of its page before it calls the handler itself. Default `'5m'`. */
   readonly loadWait?: Duration
 }
 
@@ -34,8 +31,8 @@ export const httpCacheDefaults = {
 } as const
 
 /**
- * Keeps responses for as long as their own `Cache-Control` says (RFC 9111). It never keeps one that sets a cookie, and shares
- * one with requests that carry credentials only if it is `public`.
+ * Keeps responses for as long as their own `Cache-Control` says (RFC 9111). It never keeps one that sets a cookie,
+ * and shares one with requests that carry credentials only if it is `public`.
  */
 export interface HttpCache {
   /** The cache's counters in this process. */
@@ -56,14 +53,11 @@ export function createHttpCache(given: HttpCacheOptions): HttpCache {
   const { world, cache } = options
   assertKnownOptions(options, [...Object.keys(httpCacheDefaults), 'world', 'cache'])
   const maxBytes = wholeNumber('maxBytes', options.maxBytes, 1, Number.MAX_SAFE_INTEGER)
-  const pages = new PageCache(
-    world,
-    cache === undefined ? memoryStorage(world, maxBytes) : sharedStorage(cache),
-    {
-      maxBodyBytes: wholeNumber('maxBodyBytes', options.maxBodyBytes, 0, 2 ** 30),
-      loadWaitMs: durationArgument('loadWait', options.loadWait),
-    },
-  )
+  const storage = cache === undefined ? memoryStorage(world, maxBytes) : sharedStorage(cache)
+  const pages = new PageCache(world, storage, {
+    maxBodyBytes: wholeNumber('maxBodyBytes', options.maxBodyBytes, 0, 2 ** 30),
+    loadWaitMs: durationArgument('loadWait', options.loadWait),
+  })
   return {
     get statistics() {
       return pages.statistics

@@ -16,7 +16,7 @@ export type NodeMiddleware = (request: IncomingMessage, response: ServerResponse
 
 export function nodeMiddleware(cache: PageCache): NodeMiddleware {
   /** The synthetic requests, each with the load that it performs. */
-  const renewals = new WeakMap<IncomingMessage, PageLoad>()
+  const reloads = new WeakMap<IncomingMessage, PageLoad>()
 
   async function handle(
     request: IncomingMessage,
@@ -28,31 +28,31 @@ export function nodeMiddleware(cache: PageCache): NodeMiddleware {
     const { reply, load } = await cache.answer(cacheRequest, server !== undefined)
     if (reply !== undefined) {
       replaceResponse(response, reply)
-      if (load !== undefined && server !== undefined) renew(server, request, response, load)
+      if (load !== undefined && server !== undefined) reloadInBackground(server, request, response, load)
       return
     }
-    if (response.destroyed) {
-      load.fail()
-      return
-    }
+    if (response.destroyed) return void load.fail()
     addValidators(request, load)
     captureResponse(response, load)
     next()
   }
 
-  function renew(server: Server, request: IncomingMessage, response: ServerResponse, load: PageLoad): void {
+  function reloadInBackground(
+    server: Server,
+    request: IncomingMessage,
+    response: ServerResponse,
+    load: PageLoad,
+  ): void {
     const synthetic = requestLike(request, load)
-    renewals.set(synthetic, load)
+    reloads.set(synthetic, load)
     server.emit('request', synthetic, responseTo(synthetic, response, load))
   }
 
   return (request, response, next) => {
-    const renewal = renewals.get(request)
-    const cacheRequest = renewal === undefined ? requestOf(request) : undefined
-    if (renewal !== undefined) {
-      captureResponse(response, renewal)
-      next()
-    } else if (cacheRequest === undefined) next()
+    const reload = reloads.get(request)
+    if (reload !== undefined) captureResponse(response, reload)
+    const cacheRequest = reload === undefined ? requestOf(request) : undefined
+    if (cacheRequest === undefined) next()
     else void handle(request, response, next, cacheRequest)
   }
 }

@@ -1,5 +1,5 @@
 // The core of the HTTP cache. It decides whether a request is answered from storage or by the handler behind it (a
-// "load"), and lets concurrent requests for a page share one load. It does no HTTP itself.
+// "load"), and lets concurrent requests share one load. A "page" is all stored responses of one URL. It does no HTTP.
 import { createHash } from 'node:crypto'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { errorText } from '../../../core/base/error-text.ts'
@@ -10,7 +10,7 @@ import { credentialsOf } from './audience.ts'
 import { replyFrom } from './conditions.ts'
 import { judge, usefulMs } from './freshness.ts'
 import { type HttpRequest, type HttpResponse, type ResponseHead, textOf } from './http-message.ts'
-import { type LoadEnd, PageLoad, type PageLoadOptions } from './page-load.ts'
+import { type LoadEnd, PageLoad } from './page-load.ts'
 import type { PageStorage } from './page-storage.ts'
 import { matching, selectionOf, storedFor, type StoredPage, type StoredResponse } from './stored-response.ts'
 
@@ -20,7 +20,7 @@ export interface PageCacheOptions {
   readonly loadWaitMs: number
 }
 
-/** With a `reply` from the cache, a `load` reloads it in the background. Without one, the client waits for `load`. */
+/** With a `reply` from the cache, the caller runs any `load` in the background. Otherwise the client waits for it. */
 export type PageAnswer =
   | { readonly reply: HttpResponse; readonly load?: PageLoad }
   | { readonly reply?: undefined; readonly load: PageLoad }
@@ -35,9 +35,17 @@ export interface PageStatistics {
   readonly loads: number
 }
 
-interface LoadSettings extends Partial<Pick<PageLoadOptions, 'stored' | 'isPlain'>> {
-  readonly key?: string
+interface LoadSettings {
+  /** The stored response that the handler may confirm with a 304. */
+  readonly stored?: StoredResponse | undefined
+  /** If true, the handler gets the client's own conditional headers, instead of those that validate `stored`. */
+  readonly isPassThrough?: boolean
+  /** Other requests with this key wait for the load. */
+  readonly shareKey?: string
 }
+
+type CacheWorld = Pick<World, 'clock' | 'timers' | 'logger'>
+type Outcome = LoadEnd['outcome']
 
 /** The most responses of one URL, for different values of the headers that `Vary` names. */
 const maxVariants = 16
@@ -46,28 +54,24 @@ const maxPrivatePages = 10_000
 /** A longer URL is stored under its hash. */
 const maxKeyChars = 200
 
-/** Safe methods whose responses are never stored. All others except GET and HEAD may change the page. */
-const uncachedSafeMethods = ['OPTIONS', 'TRACE']
+/** Any other method may change the page. */
+const safeMethods = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
 const conditions = ['if-none-match', 'if-modified-since', 'range', 'if-range']
 /** The response to a request with one of these headers is for that client alone. */
 const privateHeaders = ['authorization', 'range', 'if-range', 'if-match', 'if-unmodified-since']
 
 export class PageCache {
-  readonly #world: Pick<World, 'clock' | 'timers' | 'logger'>
+  readonly #world: CacheWorld
   readonly #storage: PageStorage
   readonly #options: PageCacheOptions
   /** The running loads, each until its response is stored. */
   readonly #loads = new Map<PageLoad, Promise<unknown>>()
   /** The loads that other requests may wait for. */
-  readonly #shared = new Map<string, Promise<LoadEnd['outcome']>>()
+  readonly #sharedLoads = new Map<string, Promise<Outcome>>()
   readonly #privatePages = new Set<string>()
   readonly #counts = { hits: 0, staleHits: 0, loads: 0 }
 
-  constructor(
-    world: Pick<World, 'clock' | 'timers' | 'logger'>,
-    storage: PageStorage,
-    options: PageCacheOptions,
-  ) {
+  constructor(world: CacheWorld, storage: PageStorage, options: PageCacheOptions) {
     this.#world = world
     this.#storage = storage
     this.#options = options
@@ -77,34 +81,29 @@ export class PageCache {
     return { ...this.#counts }
   }
 
-  /** `canRenew` says whether the caller can perform a load in the background. */
-  async answer(request: HttpRequest, canRenew: boolean): Promise<PageAnswer> {
-    const { method, url } = request
-    if (!isRead(request)) return { load: this.#load(request, { isPlain: true }) }
+  /** Serves a stored response if it may. Otherwise it starts a load, or waits for another's and then looks again. */
+  async answer(request: HttpRequest, canLoadInBackground: boolean): Promise<PageAnswer> {
+    if (!isRead(request)) return { load: this.#load(request, { isPassThrough: true }) }
     const awaited = new Set<string>()
     for (;;) {
-      const page = await this.#read(url)
+      const page = await this.#read(request.url)
       const stored = storedFor(page, request)
       const verdict = stored === undefined ? 'validate' : judge(stored, this.#world.clock.wallMs())
       if (stored !== undefined && verdict === 'fresh') return { reply: this.#reply(request, stored) }
-      const key = `${audienceKey(request)}\n${selectionOf(page, request)}`
-      const running = this.#shared.get(key)
-      const mayServeStale = verdict === 'stale-while-revalidate' && (canRenew || running !== undefined)
-      if (stored !== undefined && mayServeStale) {
+      // Requests share a load if they have the same audience, and agree in the headers that `Vary` names.
+      const shareKey = `${audienceOf(request)}\n${selectionOf(page, request)}`
+      const running = this.#sharedLoads.get(shareKey)
+      if (stored !== undefined && verdict === 'stale-while-revalidate' && (canLoadInBackground || running)) {
         this.#counts.staleHits++
         const reply = this.#reply(request, stored)
-        return running === undefined
-          ? { reply, load: this.#load(unconditional(request), { stored, key }) }
-          : { reply }
+        return running ? { reply } : { reply, load: this.#load(unconditional(request), { stored, shareKey }) }
       }
-      if (method === 'HEAD' || this.#isPrivate(request))
-        return { load: this.#load(request, { stored, isPlain: true }) }
-      if (running === undefined) return { load: this.#load(request, { stored, key }) }
-      if (awaited.has(key)) return { load: this.#load(request, { stored }) }
-      const outcome = await this.#outcomeOf(running)
-      // The load may never end, so later requests must not wait for it.
-      if (outcome === undefined) this.#unshare(key, running)
-      if (outcome !== 'broken') awaited.add(key)
+      const cannotShare = request.method === 'HEAD' || this.#isPrivate(request)
+      if (cannotShare) return { load: this.#load(request, { stored, isPassThrough: true }) }
+      if (running === undefined) return { load: this.#load(request, { stored, shareKey }) }
+      // A request waits only once. If that load has stored nothing that it can use, it calls the handler itself.
+      if (awaited.has(shareKey)) return { load: this.#load(request, { stored }) }
+      if ((await this.#waitFor(shareKey, running)) !== 'broken') awaited.add(shareKey)
     }
   }
 
@@ -113,7 +112,7 @@ export class PageCache {
     const reading = [...this.#loads].filter(([{ request }]) => request.url === url && isRead(request))
     for (const [load] of reading) load.outdate()
     await Promise.all(reading.map(([, finished]) => finished))
-    await this.#storage.delete(keyOf(url))
+    await this.#storage.delete(storageKeyOf(url))
   }
 
   #reply(request: HttpRequest, stored: StoredResponse): HttpResponse {
@@ -123,72 +122,68 @@ export class PageCache {
   }
 
   #isPrivate(request: HttpRequest): boolean {
-    const { headers } = request
-    return (
-      this.#privatePages.has(audienceKey(request)) ||
-      privateHeaders.some((name) => headers[name] !== undefined)
-    )
+    if (this.#privatePages.has(audienceOf(request))) return true
+    return privateHeaders.some((name) => request.headers[name] !== undefined)
   }
 
-  /** Returns `undefined` if the load takes longer than `loadWaitMs`. */
-  async #outcomeOf(running: Promise<LoadEnd['outcome']>): Promise<LoadEnd['outcome'] | undefined> {
-    let outcome: LoadEnd['outcome'] | undefined
-    const seen = running.then((value) => {
-      outcome = value
-    })
-    await settledWithin(this.#world, seen, this.#options.loadWaitMs)
+  /** Waits up to `loadWaitMs` for a load. A slower one may never end, so later requests no longer wait for it. */
+  async #waitFor(shareKey: string, running: Promise<Outcome>): Promise<Outcome | undefined> {
+    let outcome: Outcome | undefined
+    const ended = running.then((value) => (outcome = value))
+    await settledWithin(this.#world, ended, this.#options.loadWaitMs)
+    if (outcome === undefined) this.#unshare(shareKey, running)
     return outcome
   }
 
-  /** Starts a load. With a `key`, other requests wait for it. */
-  #load(request: HttpRequest, { stored, key, isPlain = false }: LoadSettings): PageLoad {
+  #load(request: HttpRequest, { stored, shareKey, isPassThrough = false }: LoadSettings): PageLoad {
     this.#counts.loads++
-    const finished = createDeferred<LoadEnd['outcome']>()
+    const finished = createDeferred<Outcome>()
     const load = new PageLoad(request, {
       clock: this.#world.clock,
       maxBodyBytes: this.#options.maxBodyBytes,
       stored,
-      isPlain,
+      isPassThrough,
       ended: (end) => {
         this.#settle(request, end)
           .catch((error: unknown) => this.#report(request.url, error))
           .finally(() => {
             this.#loads.delete(load)
-            if (key !== undefined) this.#unshare(key, finished.promise)
+            if (shareKey !== undefined) this.#unshare(shareKey, finished.promise)
             finished.resolve(end.outcome)
           })
       },
     })
     this.#loads.set(load, finished.promise)
-    if (key !== undefined) this.#shared.set(key, finished.promise)
+    if (shareKey !== undefined) this.#sharedLoads.set(shareKey, finished.promise)
     return load
   }
 
+  /** Acts on a load's end: stores its response, notes that the page is private, or deletes what a write has changed. */
   async #settle(request: HttpRequest, { outcome, response, head }: LoadEnd): Promise<void> {
     if (response !== undefined) {
-      this.#privatePages.delete(audienceKey(request))
+      this.#privatePages.delete(audienceOf(request))
       await this.#store(request, response)
     }
     if (request.method === 'GET') {
-      if (outcome === 'own') this.#markPrivate(audienceKey(request))
+      if (outcome === 'private') this.#markPrivate(audienceOf(request))
       return
     }
     const hasChanged = head !== undefined && head.status >= 200 && head.status < 400
-    if (hasChanged && request.method !== 'HEAD' && !uncachedSafeMethods.includes(request.method)) {
+    if (hasChanged && !safeMethods.includes(request.method))
       await Promise.all(changedUrls(request, head).map((url) => this.delete(url)))
-    }
   }
 
-  #unshare(key: string, load: Promise<unknown>): void {
-    if (this.#shared.get(key) === load) this.#shared.delete(key)
+  #unshare(shareKey: string, load: Promise<unknown>): void {
+    if (this.#sharedLoads.get(shareKey) === load) this.#sharedLoads.delete(shareKey)
   }
 
-  #markPrivate(key: string): void {
+  #markPrivate(audience: string): void {
     const [oldest] = this.#privatePages
     if (this.#privatePages.size >= maxPrivatePages && oldest !== undefined) this.#privatePages.delete(oldest)
-    this.#privatePages.add(key)
+    this.#privatePages.add(audience)
   }
 
+  /** Puts the response first in its page, in place of this request's variant. Older ones go if space is short. */
   async #store(request: HttpRequest, response: StoredResponse): Promise<void> {
     const nowMs = this.#world.clock.wallMs()
     const others = (await this.#read(request.url)).filter(
@@ -200,12 +195,12 @@ export class PageCache {
       return bytes <= this.#storage.pageBytesMax
     })
     const ttlMs = Math.max(0, ...page.map((each) => usefulMs(each, nowMs)))
-    if (ttlMs > 0) await this.#storage.set(keyOf(request.url), page, ttlMs)
+    if (ttlMs > 0) await this.#storage.set(storageKeyOf(request.url), page, ttlMs)
   }
 
   async #read(url: string): Promise<StoredPage> {
     try {
-      return (await this.#storage.get(keyOf(url))) ?? []
+      return (await this.#storage.get(storageKeyOf(url))) ?? []
     } catch (error) {
       this.#report(url, error)
       return []
@@ -228,12 +223,12 @@ function isRead({ method }: HttpRequest): boolean {
   return method === 'GET' || method === 'HEAD'
 }
 
-function keyOf(url: string): string {
+function storageKeyOf(url: string): string {
   return url.length <= maxKeyChars ? url : createHash('sha256').update(url).digest('hex')
 }
 
-/** A page is often private for users and shared among visitors, so the two do not wait for each other's loads. */
-function audienceKey(request: HttpRequest): string {
+/** The URL, marked if the request has credentials. A page may be private for users, and shared among visitors. */
+function audienceOf(request: HttpRequest): string {
   return credentialsOf(request).length === 0 ? request.url : `user ${request.url}`
 }
 

@@ -7,8 +7,8 @@ import type { HttpRequest, HttpResponse, ResponseHead } from './http-message.ts'
 import { renewed, type StoredResponse, storedResponse } from './stored-response.ts'
 
 export interface LoadEnd {
-  /** `kept`: others may get the response. `own`: it is private to its client. `broken`: it is missing or partial. */
-  readonly outcome: 'kept' | 'own' | 'broken'
+  /** `shared`: others may get the response. `private`: only its client may. `broken`: it is missing or partial. */
+  readonly outcome: 'shared' | 'private' | 'broken'
   /** The response to store. */
   readonly response?: StoredResponse
   /** The status and headers that the handler sent. */
@@ -27,7 +27,7 @@ export interface PageLoadOptions {
   /** The stored response to validate, or to serve instead of an error. */
   readonly stored: StoredResponse | undefined
   /** If true, the handler gets the client's own conditional headers, and the client gets the handler's answer. */
-  readonly isPlain: boolean
+  readonly isPassThrough: boolean
   /** Called once. */
   ended(end: LoadEnd): void
 }
@@ -38,7 +38,7 @@ export class PageLoad {
   readonly #chunks: Uint8Array[] = []
   #bytes = 0
   #head: ResponseHead | undefined
-  #isKept = false
+  #isCollecting = false
   #answer: Answer = 'handler'
   #isOver = false
 
@@ -49,24 +49,24 @@ export class PageLoad {
 
   /** The changes to make to the request's headers before the handler sees it. */
   get changes(): RequestChanges {
-    return this.#options.isPlain ? {} : validating(this.#options.stored)
+    return this.#options.isPassThrough ? {} : validating(this.#options.stored)
   }
 
   /** Takes the handler's status and headers. After `'hold'`, the client gets the result of {@link end} instead. */
   answered(head: ResponseHead): 'send' | 'hold' {
     this.#head = head
     this.#answer = this.#choose(head)
-    const isStored = this.#answer === 'confirmed' || this.#answer === 'stale'
-    this.#isKept = !isStored && mayStore(this.request, head)
-    if (!isStored && !this.#isKept) this.#finish('own')
+    const servesStored = this.#answer === 'confirmed' || this.#answer === 'stale'
+    this.#isCollecting = !servesStored && mayStore(this.request, head)
+    if (!servesStored && !this.#isCollecting) this.#finish('private')
     return this.#answer === 'handler' ? 'send' : 'hold'
   }
 
   #choose(head: ResponseHead): Answer {
-    const { stored, clock, isPlain } = this.#options
-    if (stored !== undefined && !isPlain && head.status === 304) return 'confirmed'
+    const { stored, clock, isPassThrough } = this.#options
+    if (stored !== undefined && !isPassThrough && head.status === 304) return 'confirmed'
     if (stored !== undefined && head.status >= 500 && mayReplaceError(stored, clock.wallMs())) return 'stale'
-    return !isPlain && clientHas(this.request, head) ? 'not-modified' : 'handler'
+    return !isPassThrough && clientHas(this.request, head) ? 'not-modified' : 'handler'
   }
 
   /** True if the handler's response goes to the client unchanged, and this load needs no more calls. */
@@ -76,14 +76,14 @@ export class PageLoad {
 
   /** Takes a chunk of the handler's body. */
   write(chunk: Uint8Array): void {
-    if (!this.#isKept) return
+    if (!this.#isCollecting) return
     this.#bytes += chunk.length
     // Copy the chunk, since the handler may reuse its buffer.
     this.#chunks.push(new Uint8Array(chunk))
     if (this.#bytes <= this.#options.maxBodyBytes) return
-    this.#isKept = false
+    this.#isCollecting = false
     this.#chunks.length = 0
-    this.#finish('own')
+    this.#finish('private')
   }
 
   /** Call it when the handler's response is complete. Returns the client's response, if the handler's was held. */
@@ -93,12 +93,11 @@ export class PageLoad {
     const nowMs = clock.wallMs()
     if (head === undefined) return this.fail()
     if (stored !== undefined && this.#answer === 'stale') return this.#serveStale(stored, nowMs)
-    if (stored !== undefined && this.#answer === 'confirmed') {
+    if (stored !== undefined && this.#answer === 'confirmed')
       return this.#confirmed(renewed(stored, this.request, head.headers, nowMs), head, nowMs)
-    }
     const [first = new Uint8Array()] = this.#chunks
     const body = this.#chunks.length > 1 ? Buffer.concat(this.#chunks) : first
-    if (this.#isKept) this.#finish('kept', storedResponse(this.request, head, body, nowMs))
+    if (this.#isCollecting) this.#finish('shared', storedResponse(this.request, head, body, nowMs))
     return this.#answer === 'not-modified' ? fitTo(this.request, { ...head, body }) : undefined
   }
 
@@ -106,9 +105,8 @@ export class PageLoad {
   fail(): HttpResponse | undefined {
     const { stored, clock } = this.#options
     const nowMs = clock.wallMs()
-    if (this.#head === undefined && stored !== undefined && mayReplaceError(stored, nowMs)) {
+    if (this.#head === undefined && stored !== undefined && mayReplaceError(stored, nowMs))
       return this.#serveStale(stored, nowMs)
-    }
     this.#finish('broken')
     return undefined
   }
@@ -120,15 +118,15 @@ export class PageLoad {
 
   /** Returns the stored response after a 304. A cookie that came with the 304 goes only to this client. */
   #confirmed(response: StoredResponse, { headers }: ResponseHead, nowMs: number): HttpResponse {
-    if (mayStore(this.request, response)) this.#finish('kept', response)
-    else this.#finish('own')
+    if (mayStore(this.request, response)) this.#finish('shared', response)
+    else this.#finish('private')
     const reply = replyFrom(response, this.request, nowMs)
     const cookies = headers['set-cookie']
     return cookies === undefined ? reply : { ...reply, headers: { ...reply.headers, 'set-cookie': cookies } }
   }
 
   #serveStale(stored: StoredResponse, nowMs: number): HttpResponse {
-    this.#finish('kept', { ...stored, trustedUntilMs: nowMs + retryAfterErrorMs })
+    this.#finish('shared', { ...stored, trustedUntilMs: nowMs + retryAfterErrorMs })
     return replyFrom(stored, this.request, nowMs)
   }
 

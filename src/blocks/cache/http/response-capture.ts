@@ -50,6 +50,7 @@ export function captureResponse(response: ServerResponse, load: PageLoad): void 
     isOver = true
     const reply = load.end()
     if (!isHeld || reply === undefined) return Reflect.apply(end, response, given)
+    // The cache's reply replaces the handler's. Only the headers of earlier middleware stay.
     for (const name of response.getHeaderNames()) response.removeHeader(name)
     setHeaders(response, before)
     setHeaders(response, reply.headers)

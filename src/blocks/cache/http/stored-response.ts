@@ -5,10 +5,9 @@ import { formatHttpDate } from './http-date.ts'
 import { endToEnd, type HttpRequest, type HttpResponse, listOf, type ResponseHead } from './http-message.ts'
 import { type Lifetime, lifetimeOf } from './freshness.ts'
 
-/**
- * A cached response for one URL. It is served to requests that match it in every header listed in its `Vary`.
- */
+/** A cached response for one URL. It is served to requests that match it in every header that its `Vary` lists. */
 export interface StoredResponse extends HttpResponse, Lifetime {
+  /** The request's values of those headers. Unless the response is public, its cookie and certificate count too. */
   readonly selectedBy: Readonly<Record<string, string>>
 }
 

@@ -18,9 +18,7 @@ export interface MemoryCache<V> {
   peek(key: string): V | undefined
   /** Returns whether the key is cached, without affecting eviction or statistics. */
   has(key: string): boolean
-  /**
-   * Caches a value, and evicts others if the cache is full. A value heavier than `maxWeight` is not cached.
-   */
+  /** Caches a value, and evicts others if the cache is full. A value heavier than `maxWeight` is not cached. */
   set(key: string, value: V, options?: EntryOptions): void
   /** Deletes an entry, and returns whether it existed. */
   delete(key: string): boolean
@@ -58,15 +56,9 @@ export interface CacheStats extends Readonly<Record<LeaveReason, number>> {
 export type CachePolicy = 'lru' | 'lfu' | 'fifo'
 
 export interface MemoryCacheOptions<V> {
-  /**
-   * The clock and randomness to use. Include `timers` for faster reads: without them, every `get` reads the
-   * clock.
-   */
+  /** The clock and randomness to use. Include `timers` for faster reads: without them, every `get` reads the clock. */
   readonly world: Pick<World, 'clock' | 'random'> & Partial<Pick<World, 'timers'>>
-  /**
-   * The eviction policy: least recently used (`lru`), least frequently used (`lfu`) or oldest first (`fifo`).
-   * Default `lru`.
-   */
+  /** The eviction policy: least recently (`lru`) or frequently (`lfu`) used, or oldest (`fifo`). Default `lru`. */
   readonly policy?: CachePolicy | undefined
   /** The maximum number of entries in memory. Default 1,000. */
   readonly maxEntries?: number | undefined
@@ -76,10 +68,7 @@ export interface MemoryCacheOptions<V> {
   readonly ttl?: Duration | undefined
   /** An entry expires after this long without `get` or `set`. Default: never. */
   readonly idle?: Duration | undefined
-  /**
-   * Returns an entry's weight as an integer, such as its size in bytes; 0 counts as 1. Default: 1 for every
-   * entry.
-   */
+  /** Returns an entry's weight as an integer, such as its size in bytes; 0 counts as 1. Default: 1 for every entry. */
   readonly weigh?: ((value: V, key: string) => number) | undefined
   /** Called after an entry is removed for any reason. It may use the cache, and must not throw. */
   readonly onEvict?: ((key: string, value: V, reason: LeaveReason) => void) | undefined
@@ -112,7 +101,7 @@ class SlottedCache<V> implements MemoryCache<V> {
   readonly #slots = new Map<string, number>()
   readonly #free: number[] = []
   readonly #keys: (string | undefined)[] = Array.from({ length: firstSlot }, () => undefined)
-  readonly #values: (V | undefined)[] = [...this.#keys].fill(undefined) as undefined[]
+  readonly #values: (V | undefined)[] = Array.from({ length: firstSlot }, () => undefined)
   #weights = new Uint32Array(slotsAtFirst)
   #weight = 0
   readonly #times: EntryTimes
@@ -184,9 +173,8 @@ class SlottedCache<V> implements MemoryCache<V> {
     }
     if (earlier === undefined) this.#add(key, value, weight, ttlMs, idleMs)
     else this.#replace(earlier, value, weight, ttlMs, idleMs)
-    while (this.size > this.#options.maxEntries || this.#weight > this.#options.maxWeight) {
+    while (this.size > this.#options.maxEntries || this.#weight > this.#options.maxWeight)
       this.#remove(this.#order.next(), 'evicted')
-    }
   }
 
   delete(key: string): boolean {

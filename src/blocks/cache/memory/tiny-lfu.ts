@@ -16,7 +16,7 @@ const probation = 1
 const secured = 2
 type Segment = typeof window | typeof probation | typeof secured
 
-/** The rest is on probation. */
+/** The window and the secured list together get this share of the weight. The rest is on probation. */
 const windowAndSecuredShare = 0.8
 
 /** The most entries that one call moves between lists, so that it stays short when the window's share changes. */
@@ -77,6 +77,7 @@ export class TinyLfu implements EvictionOrder {
   next(): number {
     this.#isFull = true
     const candidate = this.#lists.first(probation)
+    // An empty list returns its own head.
     if (candidate === probation) return this.#lists.last(this.#weights[secured] > 0 ? secured : window)
     const victim = this.#lists.last(probation)
     if (this.#candidates === 0 || this.#isWorthMore(candidate, victim)) return victim

@@ -19,7 +19,7 @@ export interface CatchUpOptions {
 const batchBytes = 1024 * 1024
 const maxAnswerMs = 5_000
 
-/** A member of any release answers it, after it has handled all earlier messages. */
+/** An empty request, numbered `asks`. A member of any release answers it, after it has handled all earlier messages. */
 export function ping(asks: number): ReplicaMessage {
   return { kind: 'entries', entries: new Map(), wanted: [], asks, answers: 0 }
 }
@@ -37,14 +37,14 @@ export class CatchUp {
 
   /** Resolves with true once both members have everything that either had at the start. */
   async run(compare: ReplicaMessage): Promise<boolean> {
-    const leaves = Math.ceil((fanOut ** 2 * batchBytes) / this.#options.maxBytes)
+    const leavesPerBatch = Math.ceil((fanOut ** 2 * batchBytes) / this.#options.maxBytes)
     // The last batch is empty. It confirms the entries that the member has asked for.
-    for (let batch = [compare]; await this.#confirm(batch); batch = this.#pending.splice(0, leaves))
+    for (let batch = [compare]; await this.#confirm(batch); batch = this.#pending.splice(0, leavesPerBatch))
       if (batch.length + this.#pending.length === 0) return true
     return false
   }
 
-  /** Returns the replies to send now. */
+  /** Takes the member's message. It keeps the replies to `leaves` for later batches, and returns any others. */
   received(message: ReplicaMessage, replies: readonly ReplicaMessage[]): readonly ReplicaMessage[] {
     if (message.kind === 'entries' && message.answers === this.#waiting?.asks) {
       this.#waiting.resolve()

@@ -149,6 +149,7 @@ export class MemberLinks {
     }
   }
 
+  /** Logs a failed dial. It warns once, when the address has been unreachable for `reportAfterMs`. */
   #report(address: string, error: unknown): void {
     const { clock, logger } = this.#options.world
     const nowMs = clock.monotonicMs()

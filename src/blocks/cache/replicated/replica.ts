@@ -29,7 +29,7 @@ export interface Decision {
   readonly lost: readonly Version[]
 }
 
-/** An entry with the values derived from it. Each change creates a new object. */
+/** An entry with the values derived from it. `leaf` is its bucket in the hash tree that members compare. */
 export interface Held {
   readonly key: string
   readonly entry: Entry
@@ -132,7 +132,7 @@ export class Replica {
     return [...messages, { kind: 'entries', entries, wanted, asks, answers }]
   }
 
-  /** Returns the messages to send back. */
+  /** Handles a message of a sync, which descends the hash tree: tops, leaves, keys, entries. Returns the replies. */
   receive({ now, floor, message }: ReplicaFrame): ReplicaMessage[] {
     this.#options.clock.hear(now)
     if (floor > this.#floor) this.#floor = floor

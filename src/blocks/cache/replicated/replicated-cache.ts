@@ -45,10 +45,7 @@ export interface ReplicatedCacheOptions<V> {
   readonly name: string
   /** How concurrent writes are resolved. It must be the same on all members. Default `'last-writer'`. */
   readonly resolve?: ConflictPolicy<V>
-  /**
-   * How long an entry is kept. The shortest TTL and the lowest limits of any member apply to all. Default one
-   * hour.
-   */
+  /** How long an entry is kept. The shortest TTL and lowest limits of any member apply to all. Default one hour. */
   readonly ttl?: Duration
   /** The maximum number of entries. Deleted keys count until `ttl` has passed. Default 100,000. */
   readonly maxEntries?: number
@@ -60,10 +57,7 @@ export interface ReplicatedCacheOptions<V> {
   readonly listen?: string
   /** The address that other members connect to, if it differs from `listen`. */
   readonly advertise?: string
-  /**
-   * A secret of at least 16 bytes, shared by all members. It is required unless the cache listens on
-   * loopback.
-   */
+  /** A secret of at least 16 bytes, shared by all members. It is required unless the cache listens on loopback. */
   readonly secret?: string
   /**
    * Allows non-loopback addresses without a secret. Anyone who can reach the port can then read and write the
@@ -160,8 +154,8 @@ export class ReplicatedCache<V, Read = V> {
   #requestCount = 0
   #conflicts = 0
   #lost = 0
-  #timer: Timer | undefined
-  #check: Timer | undefined
+  #compareTimer: Timer | undefined
+  #checkTimer: Timer | undefined
   #isStarted = false
   #address = ''
   /** True once the membership has ended. */
@@ -237,10 +231,7 @@ export class ReplicatedCache<V, Read = V> {
     return copyValue(held.view.value) as Read | undefined
   }
 
-  /**
-   * Replaces the local value, and sends it to the other members. Throws `invalid-argument`, `too-large` or
-   * `closed`.
-   */
+  /** Replaces the local value, and sends it to the others. Throws `invalid-argument`, `too-large` or `closed`. */
   set(key: string, value: V): void {
     this.#write(key, jsonOf(value))
   }
@@ -274,14 +265,15 @@ export class ReplicatedCache<V, Read = V> {
     const asks = ++this.#requestCount
     const before = this.#replica.get(key)
     const answered = createDeferred<void>()
-    let missing = 0
+    let awaitedCount = 0
     this.#awaitedAnswers.set(asks, () => {
-      if (--missing <= 0) answered.resolve()
+      if (--awaitedCount <= 0) answered.resolve()
     })
     try {
       for (const message of this.#replica.entriesOf([key], { wanted: [key], asks }))
-        missing = this.#links.broadcast(this.#encode(message))
-      if (missing > 0) await untilAborted(settledWithin(this.#world, answered.promise, timeoutMs), signal)
+        awaitedCount = this.#links.broadcast(this.#encode(message))
+      if (awaitedCount > 0)
+        await untilAborted(settledWithin(this.#world, answered.promise, timeoutMs), signal)
     } finally {
       this.#awaitedAnswers.delete(asks)
     }
@@ -304,8 +296,8 @@ export class ReplicatedCache<V, Read = V> {
   async #close(): Promise<void> {
     this.#flush()
     this.#closing.abort()
-    this.#timer?.cancel()
-    this.#check?.cancel()
+    this.#compareTimer?.cancel()
+    this.#checkTimer?.cancel()
     // The address is withdrawn afterwards, because members hang up when they learn of that.
     await this.#handOver()
     try {
@@ -317,6 +309,7 @@ export class ReplicatedCache<V, Read = V> {
     await this.#links.close()
   }
 
+  /** Syncs with every connected member before closing, so that this member's last writes survive it. */
   async #handOver(): Promise<void> {
     const { clock, timers } = this.#world
     const deadlineMs = clock.monotonicMs() + maxCatchUpMs.close
@@ -325,16 +318,15 @@ export class ReplicatedCache<V, Read = V> {
       await new Promise<void>((resolve) => timers.immediate(() => timers.immediate(resolve)))
     const served = new Set<Connection>()
     while (clock.monotonicMs() < deadlineMs) {
-      const connections = [...this.#links.dialled, ...this.#links.accepted].filter(
-        (each) => !served.has(each),
-      )
+      const { dialled, accepted } = this.#links
+      const connections = [...dialled, ...accepted].filter((each) => !served.has(each))
       if (connections.length === 0) return
       for (const each of connections) served.add(each)
       await Promise.all(connections.map((connection) => this.#catchUp(connection, deadlineMs)))
     }
   }
 
-  /** Returns false if this replica may lack entries. One member sends the bulk, and the others what that one lacks. */
+  /** Fetches most entries from one member, and then the rest from the others. False if some may be missing. */
   async #load(deadlineMs: number): Promise<boolean> {
     const known = peersOf(this.#members, this.#tag).size
     await this.#connectMembers()
@@ -430,7 +422,7 @@ export class ReplicatedCache<V, Read = V> {
   }
 
   #checkLater(): void {
-    this.#check = this.#world.timers.after(checkMs, () => {
+    this.#checkTimer = this.#world.timers.after(checkMs, () => {
       this.#links.check(() => this.#encode(ping(++this.#requestCount)))
       this.#reconnect()
       this.#checkLater()
@@ -438,7 +430,7 @@ export class ReplicatedCache<V, Read = V> {
   }
 
   #compareLater(): void {
-    this.#timer = this.#world.timers.after(this.#compareMs, () => {
+    this.#compareTimer = this.#world.timers.after(this.#compareMs, () => {
       this.#reconnect()
       this.#links.sendToNext(() => this.#encode(this.#replica.compare()))
       this.#compareLater()

@@ -36,7 +36,7 @@ export class CacheWorkload extends Workload<RunningLoad> {
   readonly #positions = new Map<number, number>([[0, 0]])
   readonly #reads: CacheRead[] = []
   readonly #invalidations: CacheInvalidation[] = []
-  #number = 0
+  #lastValue = 0
 
   /** Starts a load that never ends. */
   async take(user: User): Promise<void> {
@@ -108,7 +108,7 @@ export class CacheWorkload extends Workload<RunningLoad> {
   }
 
   async #change(user: User, cache: Cache<number>, key: string): Promise<void> {
-    const number = ++this.#number
+    const number = ++this.#lastValue
     if (user.random.chance(0.4)) {
       const set = (): Promise<boolean> => cache.set(key, number, { tags: [tag] }).then(() => true)
       if ((await tried(user, set)) !== true) return
@@ -144,11 +144,11 @@ export class CacheWorkload extends Workload<RunningLoad> {
     }
   }
 
-  /** Others may still be loading under an expired claim. Under the current one, nobody else may begin. */
+  /** Records a load, and checks that no other runs under the key's current claim. Those under expired ones may. */
   #begun(user: User, key: string, token: number): RunningLoad {
-    const standing = this.standingToken({ key, token })
+    const currentToken = this.standingToken({ key, token })
     for (const [other, by] of this.present)
-      if (other.key === key && other.token === standing)
+      if (other.key === key && other.token === currentToken)
         user.observations.violated('one-loader', `${user.name} and ${by} load ${key} at the same time`)
     const running = { key, token }
     this.present.set(running, user.name)

@@ -7,7 +7,7 @@
 import type { Entry, Version } from '../replicated/entry.ts'
 import { hasSeen } from '../../../protocols/clocks/dotted-versions.ts'
 import { GroupClock } from '../replicated/group-clock.ts'
-import { Replica } from '../replicated/replica.ts'
+import { Replica, type ReplicaOptions } from '../replicated/replica.ts'
 import { decodeReplicaFrame, encodeReplicaFrame, type ReplicaMessage } from '../replicated/replica-message.ts'
 import type { HybridTimestamp } from '../../../protocols/clocks/hybrid-clock.ts'
 import { SeededRandom } from '../../../testing/world/seeded-random.ts'
@@ -74,11 +74,7 @@ class CacheRun {
   /** For each replaced write, by name: the write that superseded it, or won a conflict against it. */
   readonly #successors = new Map<string, Write>()
   readonly #keys: readonly string[]
-  readonly #shared: {
-    readonly keepsNewestOnly: boolean
-    readonly ttlMs: number
-    readonly maxBytes: number
-  }
+  readonly #shared: Pick<ReplicaOptions, 'keepsNewestOnly' | 'ttlMs' | 'maxBytes'>
   #violation: string | undefined
 
   constructor(random: SeededRandom, faults: readonly CacheFault[], nodes: number) {
@@ -180,14 +176,8 @@ class CacheRun {
     const now = replica.get(key)?.entry.versions[0].stamp ?? 0n
     read.set(key, now)
     // A version may vanish once it is below the floor.
-    if (now < before && !(now === 0n && this.#isPast(replica, before)))
+    if (now < before && !(now === 0n && before <= currentFloor(replica)))
       this.#violation ??= `${key} went back from ${before} to ${now} at ${id}, ${this.network.nowMs} ms`
-  }
-
-  #isPast(replica: Replica, stamp: HybridTimestamp): boolean {
-    // An empty message, which only makes the replica raise its floor to the present time.
-    replica.receive({ now: 0n, floor: 0n, message: { kind: 'keys', leaf: 0, keys: new Map() } })
-    return stamp <= replica.floor
   }
 
   #compare(id: number): void {
@@ -244,12 +234,15 @@ class CacheRun {
 
   /** The highest floor. Every member must have all later writes. */
   #floor(): HybridTimestamp {
-    const floors = this.#members.map(({ replica }) => {
-      this.#isPast(replica, 0n)
-      return replica.floor
-    })
+    const floors = this.#members.map(({ replica }) => currentFloor(replica))
     return floors.reduce((a, b) => (a > b ? a : b))
   }
+}
+
+function currentFloor(replica: Replica): HybridTimestamp {
+  // An empty message only makes the replica raise its floor to the present time.
+  replica.receive({ now: 0n, floor: 0n, message: { kind: 'keys', leaf: 0, keys: new Map() } })
+  return replica.floor
 }
 
 function nameOf({ key, writer, stamp }: Write): string {

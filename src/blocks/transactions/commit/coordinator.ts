@@ -46,36 +46,34 @@ export function checkParticipants(participants: Participants, protocol: CommitPr
 
 export function checkPayloads(participants: Participants, payloads: unknown): void {
   const names = Object.keys(payloads ?? {})
-  if (names.length === 0 || names.some((name) => !Object.hasOwn(participants, name)))
-    throw invalidArgument(
-      'input',
-      names,
-      `an object with payloads for some of ${Object.keys(participants).join(', ')}`,
-    )
+  if (names.length > 0 && names.every((name) => Object.hasOwn(participants, name))) return
+  const expected = `an object with payloads for some of ${Object.keys(participants).join(', ')}`
+  throw invalidArgument('input', names, expected)
 }
 
 /** One execution of a transaction, which a replay repeats. It keeps the protocol that the transaction began with. */
 export class Commit {
-  readonly #saga: RunContext
+  readonly #workflow: RunContext
   readonly #participants: Participants
   readonly #payloads: Readonly<Record<string, never>>
   readonly #parties: readonly string[]
   readonly #timeout: Duration
 
   constructor(saga: RunContext, participants: Participants, payloads: unknown, timeout: Duration) {
-    this.#saga = saga
+    this.#workflow = saga
     this.#participants = participants
     this.#payloads = payloads as Readonly<Record<string, never>>
     this.#parties = Object.keys(this.#payloads)
     this.#timeout = timeout
   }
 
+  /** A saga commits each party in turn. The other protocols prepare all, store the decision, and then commit all. */
   async run(): Promise<void> {
-    const saga = this.#saga
+    const saga = this.#workflow
     const { kind } = saga.record
     if (kind === 'saga' || kind === 'tcc')
       for (const party of this.#parties) {
-        await this.#prepare(party, 3)
+        await this.#prepare(party, { attempts: 3 })
         if (kind === 'saga') await this.#commit(party)
       }
     else await this.#vote()
@@ -86,17 +84,16 @@ export class Commit {
   }
 
   async #vote(): Promise<void> {
-    const { steps, status } = this.#saga.record
+    const { steps, status } = this.#workflow.record
     // Presumed abort: a coordinator that restarts before it has stored its decision aborts.
     if (steps.length > 0 && status.isFinal !== true)
-      this.#saga.rollBack('its coordinator stopped before it had decided')
+      this.#workflow.rollBack('its coordinator stopped before it had decided')
     const votes = await Promise.allSettled(this.#prepareAll())
     let ballot: Ballot = { missing: this.#parties }
-    for (const vote of votes)
-      ballot = ballotStep(
-        ballot,
-        vote.status === 'fulfilled' ? { prepared: vote.value } : { propose: 'abort' },
-      )
+    for (const vote of votes) {
+      const event = vote.status === 'fulfilled' ? { prepared: vote.value } : ({ propose: 'abort' } as const)
+      ballot = ballotStep(ballot, event)
+    }
     if (ballotStep(ballot, { propose: 'commit' }).decision !== 'commit')
       throw votes.find((vote) => vote.status === 'rejected')?.reason
   }
@@ -104,24 +101,23 @@ export class Commit {
   /** Parties that hold locks are prepared one by one in a fixed order, as no database sees a deadlock across them. */
   #prepareAll(): Promise<string>[] {
     const orderOf = (party: string): string | undefined => this.#participants[party]?.lockOrder
-    const prepare = (party: string): Promise<string> => this.#prepare(party, 1).then(() => party)
+    const prepare = (party: string): Promise<string> =>
+      this.#prepare(party, { attempts: 1 }).then(() => party)
     // A replay must reach every recorded prepare, so that each can be aborted.
-    const recorded = new Set(this.#saga.record.steps.map(({ name }) => name))
+    const recorded = new Set(this.#workflow.record.steps.map(({ name }) => name))
     const locking = this.#parties
       .filter((party) => orderOf(party) !== undefined && !recorded.has(`prepare ${party}`))
       .sort((a, b) => (`${orderOf(a)}\0${a}` < `${orderOf(b)}\0${b}` ? -1 : 1))
     const parallel = this.#parties.filter((party) => !locking.includes(party)).map(prepare)
-    let previous: Promise<string> | undefined
-    return [
-      ...parallel,
-      ...locking.map((party) => (previous = previous?.then(() => prepare(party)) ?? prepare(party))),
-    ]
+    const inOrder: Promise<string>[] = []
+    for (const party of locking) inOrder.push(inOrder.at(-1)?.then(() => prepare(party)) ?? prepare(party))
+    return [...parallel, ...inOrder]
   }
 
-  #prepare(party: string, maxAttempts: number): Promise<void> {
-    const undo = this.#saga.record.kind === 'saga' ? 'compensate' : 'abort'
-    return this.#saga.step(`prepare ${party}`, (context) => this.#call(party, 'prepare', context), {
-      attempts: maxAttempts,
+  #prepare(party: string, { attempts }: { readonly attempts: number }): Promise<void> {
+    const undo = this.#workflow.record.kind === 'saga' ? 'compensate' : 'abort'
+    return this.#workflow.step(`prepare ${party}`, (context) => this.#call(party, 'prepare', context), {
+      attempts,
       timeout: this.#timeout,
       compensate: (_, context) => this.#call(party, undo, context),
       // A proxy may deliver a prepare again after the party has voted no. The abort makes that late call fail.
@@ -130,7 +126,7 @@ export class Commit {
   }
 
   #commit(party: string): Promise<void> {
-    return this.#saga.step(`commit ${party}`, (context) => this.#call(party, 'commit', context), {
+    return this.#workflow.step(`commit ${party}`, (context) => this.#call(party, 'commit', context), {
       timeout: this.#timeout,
     })
   }
@@ -143,28 +139,21 @@ export class Commit {
         (error: unknown) => (retryHintOf(error).reason === 'rejected' ? false : Promise.reject(error)),
       )
     const answers = this.#parties.map((party) =>
-      this.#saga.step(`precommit ${party}`, ask(party), { timeout: this.#timeout }),
+      this.#workflow.step(`precommit ${party}`, ask(party), { timeout: this.#timeout }),
     )
     if ((await Promise.all(answers)).includes(false))
-      this.#saga.rollBack('a participant timed out waiting for the coordinator, and aborted')
+      this.#workflow.rollBack('a participant timed out waiting for the coordinator, and aborted')
   }
 
   async #call(party: string, call: BranchCall, { token, signal }: StepContext): Promise<void> {
-    const {
-      kind,
-      identity: { nonce },
-    } = this.#saga.record
+    const { kind, identity } = this.#workflow.record
     const participant = this.#participants[party]
     if (participant?.[call] === undefined)
       throw new Error(
         `this coordinator has no participant ${party} that can ${call}: define the same participants in every process that runs the transaction`,
       )
-    const branch = {
-      id: `${nonce}.${party}`,
-      attempt: token,
-      parties: kind === '3pc' ? this.#parties : undefined,
-      signal,
-    }
+    const parties = kind === '3pc' ? this.#parties : undefined
+    const branch = { id: `${identity.nonce}.${party}`, attempt: token, parties, signal }
     try {
       await (call === 'prepare'
         ? participant.prepare(branch, this.#payloads[party] as never)

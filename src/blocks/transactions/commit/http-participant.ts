@@ -60,11 +60,8 @@ export function participantAt<Payload>(
       redirect: 'manual',
       signal,
     }).catch((error: Error) => {
-      throw new AlthingError(
-        'unavailable',
-        `${new URL(url).host} cannot be reached: ${failureText(error.cause ?? error)}`,
-        { outcome: 'unknown' },
-      )
+      const message = `${new URL(url).host} cannot be reached: ${failureText(error.cause ?? error)}`
+      throw new AlthingError('unavailable', message, { outcome: 'unknown' })
     })
     const { data } = reply.safeParse(await jsonOf(response).catch(() => undefined))
     if (response.ok && data !== undefined) return data
@@ -107,15 +104,12 @@ export async function replyOf(
     const state = await participant[call](branch, payload as never)
     return { status: 200, body: call === 'state' ? { state: state as BranchState } : {} }
   } catch (error) {
-    const status = parsed === undefined ? 400 : retryHintOf(error).reason === 'rejected' ? 409 : 503
-    if (status === 503)
-      logUserError(
-        world,
-        'warn',
-        'a participant failed to handle a request of a distributed transaction; responding to the coordinator with status 503',
-        error,
-        { call: parsed?.call, branch: parsed?.branch.id },
-      )
-    return { status, body: { error: errorText(error) } }
+    const body = { error: errorText(error) }
+    if (parsed === undefined) return { status: 400, body }
+    if (retryHintOf(error).reason === 'rejected') return { status: 409, body }
+    const message =
+      'a participant failed to handle a request of a distributed transaction; responding to the coordinator with status 503'
+    logUserError(world, 'warn', message, error, { call: parsed.call, branch: parsed.branch.id })
+    return { status: 503, body }
   }
 }

@@ -48,11 +48,12 @@ export function ledgerParticipant<Local, Payload>(
 ): Participant<Payload> {
   if (typeof (work?.prepare ?? work?.commit) !== 'function')
     throw invalidArgument('work', work, 'an object with the functions prepare, commit and abort')
-  const answer = (call: BranchCall) => (branch: Branch, given?: Payload) =>
+  const handlerOf = (call: BranchCall) => (branch: Branch, given?: Payload) =>
     ledger.change(branch, async (known, local) => {
       const { id, attempt, parties } = branch
       const entry = known ?? { id, attempt, parties, state: 'none', payload: given }
-      const [state, job] = branchStep(entry.state, call) ?? []
+      // The protocol's table gives the next state, and which of the user's functions runs on the way there.
+      const [state, workToRun] = branchStep(entry.state, call) ?? []
       if (state === undefined) throw refusedCall(call, branch, entry.state)
       // Any coordinator may deliver a decision. Only the newest one may prepare or precommit.
       if (attempt < entry.attempt && !isDecided({ state }))
@@ -60,15 +61,15 @@ export function ledgerParticipant<Local, Payload>(
           'stale-token',
           `branch ${id} has a newer coordinator: another process has taken over this part of the distributed transaction`,
         )
-      if (job !== undefined) await work[job]?.(local, structuredClone(entry.payload) as Payload)
+      if (workToRun !== undefined) await work[workToRun]?.(local, structuredClone(entry.payload) as Payload)
       return { ...entry, state, attempt: Math.max(attempt, entry.attempt) }
     })
   return {
-    prepare: answer('prepare'),
-    precommit: answer('precommit'),
-    commit: answer('commit'),
-    abort: answer('abort'),
-    compensate: work.compensate && answer('compensate'),
+    prepare: handlerOf('prepare'),
+    precommit: handlerOf('precommit'),
+    commit: handlerOf('commit'),
+    abort: handlerOf('abort'),
+    compensate: work.compensate && handlerOf('compensate'),
     state: async ({ id }) => (await ledger.read(id))?.state ?? 'none',
     undecided: async () =>
       (await ledger.undecided()).map(({ id, attempt, parties }) => ({ id, attempt, parties })),

@@ -4,10 +4,7 @@ import type { BranchCall, BranchState } from '../../../protocols/commit/branch-r
 
 /** One participant's share of a distributed transaction. */
 export interface Branch {
-  /**
-   * The unique id of this participant's part of the transaction, in the form `<transaction>.<participant>`,
-   * with at most 100 characters.
-   */
+  /** The unique id of this part of the transaction: `<transaction>.<participant>`, at most 100 characters. */
   readonly id: string
   /** A number that increases whenever another coordinator takes over. */
   readonly attempt: number
@@ -49,10 +46,6 @@ export interface Participant<Payload = unknown> {
 }
 
 export function refusedCall(call: BranchCall, { id }: Branch, state: BranchState): Error {
-  return reject(
-    refusal(
-      'conflict',
-      `cannot ${call} branch ${id}: it is ${state === 'none' ? 'not prepared' : state} (a branch is one participant's part of a distributed transaction)`,
-    ),
-  )
+  const message = `cannot ${call} branch ${id}: it is ${state === 'none' ? 'not prepared' : state} (a branch is one participant's part of a distributed transaction)`
+  return reject(refusal('conflict', message))
 }

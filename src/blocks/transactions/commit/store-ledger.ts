@@ -38,22 +38,21 @@ export class StoreLedger implements Ledger<StoreChanges> {
   async #change({ id, signal }: Branch, decide: Decide, turn: (key: string) => Promise<void>): Promise<void> {
     const world = this.#world
     const branchKeys = keysOf(id)
+    const [undecidedKey] = branchKeys
     for (let conflicts = 0; conflicts < maxConflicts; conflicts++) {
       const found = await readKeys(this.#store, branchKeys, { signal })
       const known = found[0] ?? found[1]
       const changes = new StoreChanges(this.#store)
       const entry = await decide(known && recordIn<{ entry: LedgerEntry }>(known).entry, changes)
-      changes.add({
-        compare: branchKeys.map((key, i) => writtenAt(key, found[i]?.modRevision ?? 0)),
-        then: isDecided(entry)
-          ? [
-              deleteKey(branchKeys[0]),
-              ...decidedBranches.put(keySegment('id', id), { entry }, world.clock.wallMs() + fenceKeptMs),
-            ]
-          : [putJson(branchKeys[0], { entry })],
-      })
+      const compare = branchKeys.map((key, i) => writtenAt(key, found[i]?.modRevision ?? 0))
+      const untilMs = world.clock.wallMs() + fenceKeptMs
+      const then = isDecided(entry)
+        ? [deleteKey(undecidedKey), ...decidedBranches.put(keySegment('id', id), { entry }, untilMs)]
+        : [putJson(undecidedKey, { entry })]
+      changes.add({ compare, then })
       if ((await this.#store.txn(changes.request, { signal })).succeeded) return
       await pause(world, backoffMs(world.random, { minMs: 2, maxMs: 200 }, conflicts), signal, true)
+      // After a conflict, this process's changes that read the same first key take turns.
       await untilAborted(turn(`branch ${changes.request.compare[0]?.key}`), signal)
     }
     throw refusal(
@@ -68,11 +67,8 @@ export class StoreLedger implements Ledger<StoreChanges> {
   }
 
   async undecided(): Promise<readonly LedgerEntry[]> {
-    const { kvs } = await this.#store.range({
-      ...prefixRange(undecidedPrefix),
-      limit: maxUndecided,
-      skipCount: true,
-    })
+    const range = { ...prefixRange(undecidedPrefix), limit: maxUndecided, skipCount: true }
+    const { kvs } = await this.#store.range(range)
     return kvs.map((kv) => recordIn<{ entry: LedgerEntry }>(kv).entry)
   }
 }

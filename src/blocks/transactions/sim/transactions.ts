@@ -46,13 +46,14 @@ class TransactionWorkload extends Workload {
   /** A process that dies leaves its report of the slow step in the store for this long. */
   override readonly unrenewedMs = 45_000
   readonly counts: Record<string, number> = {}
-  readonly #far = { east: new FarStore(this.stage), west: new FarStore(this.stage) }
+  readonly #otherStores = { east: new FarStore(this.stage), west: new FarStore(this.stage) }
   /** The path of each acknowledged start, and whether a cancellation of it was acknowledged too. */
   readonly #started = new Map<string, boolean>()
   readonly #answers = new Map<string, number>()
   /** The keys of the acknowledged signals. */
   readonly #sent = new Set<string>()
 
+  /** Starts a step that never ends. The simulation kills this process, and another must take the step over. */
   async take(user: User): Promise<void> {
     await insisted(user, () => serviceOf(user).open('succession').start(null, { id: 'one' }))
     await new Promise<void>((resolve) => {
@@ -111,18 +112,15 @@ class TransactionWorkload extends Workload {
     const committed = [...ended.values()]
       .filter(({ state }) => state === 'completed')
       .map(({ input }) => valueIn(input) as Transfer)
-    const stores = { home, ...this.#far }
+    const stores = { home, ...this.#otherStores }
+    const wrongAccountOf = (bank: Bank): string | undefined => {
+      const accounts = accountsIn(stores[bank].model.range(prefixRange(accountsPrefix)).kvs)
+      const bookings = committed.map((transfer) => transfer[bank])
+      return wrongAccounts(accounts, bookings)[0]
+    }
     return (
       this.#wrongCredit() ??
-      firstViolation(
-        invariant,
-        banks,
-        (bank) =>
-          wrongAccounts(
-            accountsIn(stores[bank].model.range(prefixRange(accountsPrefix)).kvs),
-            committed.map((each) => each[bank]),
-          )[0],
-      ) ??
+      firstViolation(invariant, banks, wrongAccountOf) ??
       firstViolation(invariant, this.#started, ([path, isCancelled]) => {
         const state = ended.get(path)?.state
         if (state === undefined) return `${path} was started, and never ended`
@@ -150,14 +148,15 @@ class TransactionWorkload extends Workload {
     if (user.random.chance(0.2)) await send()
   }
 
+  /** Defines each way to make a transfer: a workflow with an approval, a choreography, and every commit protocol. */
   #flows(user: User, service: TransactionService): Workflow<Transfer>[] {
     const far = (store: FarStore) =>
       ledgerParticipant(new StoreLedger(store.clientOf(user), user.world), storeBank)
     const parties = {
       home: service.storeParticipant(storeBank),
       // These two are prepared in order, and `home` in parallel with them.
-      east: { ...far(this.#far.east), lockOrder: 'second' },
-      west: { ...far(this.#far.west), lockOrder: 'first' },
+      east: { ...far(this.#otherStores.east), lockOrder: 'second' },
+      west: { ...far(this.#otherStores.west), lockOrder: 'first' },
     }
     const steps = Object.fromEntries(banks.map((bank) => [bank, this.#stepAt(user, bank, parties[bank])]))
     const approved = service.open('approved', async (workflow, transfer: Transfer) => {

@@ -14,7 +14,7 @@ import { failureIn, type OutboxMessage, type OutboxRow, type RelayOptions } from
 import { neverMs, type SqlTable } from '../../workflows/sql/sql-table.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
 
-/** `lane` is a hash of the message's key; each lane is sent in order. `due_ms` is the time of the next attempt. */
+/** `lane` is a hash of the key, and is sent in order. `due_ms` is the next attempt's time, or `neverMs` if parked. */
 export const outboxColumns =
   'seq SERIAL, id varchar(64) not null, lane varchar(64) not null, message TEXT not null, failures integer not null, error TEXT'
 
@@ -60,22 +60,12 @@ export class Outbox<Connection> {
     assertKnownOptions(content, contentNames)
     const id = randomId(table.world, 16)
     const lane = key === undefined ? id : digestOf(checkedName('key', key))
-    const message: OutboxMessage = {
-      id,
-      topic: checkedName('topic', topic),
-      key,
-      data,
-      traceparent: currentTraceparent(),
-    }
+    const traceparent = currentTraceparent()
+    const message: OutboxMessage = { id, topic: checkedName('topic', topic), key, data, traceparent }
     checkLoss('data', message)
     const text = textFromBytes(boundedJson('data', message, undefined, valueDialects.internal))
-    await table.query(
-      connection,
-      'insert into TABLE (id, lane, message, failures, due_ms) values (?, ?, ?, 0, 0)',
-      id,
-      lane,
-      this.#owners.tagged(text),
-    )
+    const insert = 'insert into TABLE (id, lane, message, failures, due_ms) values (?, ?, ?, 0, 0)'
+    await table.query(connection, insert, id, lane, this.#owners.tagged(text))
     return id
   }
 
@@ -84,24 +74,21 @@ export class Outbox<Connection> {
    * gives the first 100.
    */
   deadLetters(): Listing<DeadLetter> {
-    const lastOf = new WeakMap<object, number>()
+    const lastSeqOf = new WeakMap<object, number>()
     const page = async (after = 0): Promise<readonly DeadLetter[]> => {
-      const { rows } = await this.#table.alone<OutboxRow>(
-        `select seq, message, error from TABLE where due_ms = ? and seq > ? and ${this.#owners.isOwn} order by seq limit ${pageSize}`,
-        neverMs,
-        after,
-      )
+      const sql = `select seq, message, error from TABLE where due_ms = ? and seq > ? and ${this.#owners.isOwn} order by seq limit ${pageSize}`
+      const { rows } = await this.#table.alone<OutboxRow>(sql, neverMs, after)
       const letters = rows.map((row) => ({
         ...(parseExactJson(row.message) as OutboxMessage),
         ...failureIn(row),
       }))
-      lastOf.set(letters, Number(rows.at(-1)?.seq))
+      lastSeqOf.set(letters, Number(rows.at(-1)?.seq))
       return letters
     }
     return pagedListing(
       page,
       (letters) => letters,
-      (letters) => (letters.length < pageSize ? undefined : page(lastOf.get(letters))),
+      (letters) => (letters.length < pageSize ? undefined : page(lastSeqOf.get(letters))),
     )
   }
 

@@ -56,7 +56,7 @@ export async function preparedParticipant<Connection, Payload>(
       const { signal } = branch
       const prepare = async (connection: Connection): Promise<void> => {
         await database.query(connection, 'begin')
-        if (!(await fence(table, connection, branch, 'committed')))
+        if (!(await insertFenceRow(table, connection, branch, 'committed')))
           throw refusal(
             'conflict',
             `transaction branch ${branch.id} was committed or aborted while it was being prepared`,
@@ -73,15 +73,18 @@ export async function preparedParticipant<Connection, Payload>(
     },
     async abort(branch) {
       await finish('rollback', branch)
-      const isNew = await database.transaction((connection) => fence(table, connection, branch, 'aborted'), {
-        signal: branch.signal,
-      })
+      const isNew = await database.transaction(
+        (connection) => insertFenceRow(table, connection, branch, 'aborted'),
+        {
+          signal: branch.signal,
+        },
+      )
       if (!isNew && (await state(branch)) === 'committed') throw refusedCall('abort', branch, 'committed')
     },
   }
 }
 
-async function fence<Connection>(
+async function insertFenceRow<Connection>(
   table: SqlTable<Connection>,
   connection: Connection,
   { id, attempt }: Branch,
@@ -97,17 +100,16 @@ async function fence<Connection>(
  * a connection for its next prepare and its commit. A prepare retries after lock timeouts until its signal fires.
  */
 function takingTurns(pool: { readonly options?: { readonly max?: number } }) {
-  const number = (participantsByPool.get(pool) ?? 0) + 1
-  participantsByPool.set(pool, number)
+  const participantNumber = (participantsByPool.get(pool) ?? 0) + 1
+  participantsByPool.set(pool, participantNumber)
   return async (prepare: () => Promise<void>, signal: AbortSignal | undefined): Promise<void> => {
+    // One connection stays free for commits. A `pg` pool has ten by default.
     const share = Math.floor(((pool.options?.max ?? 10) - 1) / (participantsByPool.get(pool) ?? 1))
     for (;;) {
       try {
-        return await withTurn(
-          pool,
-          (turn) => untilAborted(turn(String(number)), signal).then(prepare),
-          Math.max(1, share),
-        )
+        const inTurn = (turn: (key: string) => Promise<void>) =>
+          untilAborted(turn(String(participantNumber)), signal).then(prepare)
+        return await withTurn(pool, inTurn, Math.max(1, share))
       } catch (error) {
         // "for update nowait" fails with the same SQLSTATE, but that is the user's vote against the commit.
         const isTimeout =

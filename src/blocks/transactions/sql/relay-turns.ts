@@ -8,53 +8,83 @@ import { holdRole, type Role } from '../../../core/block/role.ts'
 import { pause, untilAborted } from '../../../core/contracts/waiting.ts'
 import type { Relay } from './relay.ts'
 
+type TurnRelay = Pick<Relay<unknown>, 'run' | 'firstDue' | 'turnMs'>
+
 /** Relays whenever this process holds the role, until the signal fires. Never rejects. */
-export async function relayInTurns(
-  role: Role,
-  relay: Pick<Relay<unknown>, 'run' | 'firstDue' | 'turnMs'>,
-  signal: AbortSignal,
-): Promise<void> {
-  const { world } = role
-  const requestRole = { ...role, key: `${role.key}/next` }
-  let request: LinkedSignal | undefined
-  let isActive = false
-  const requestWhileStalled = async (): Promise<void> => {
-    for (
-      let previousFirstRow: string | undefined;
-      !signal.aborted;
-      await pause(world, relay.turnMs, signal)
-    ) {
-      // The active relay reports it if the database is down.
-      const firstRow = isActive ? undefined : await relay.firstDue().catch(() => undefined)
-      if (isActive || firstRow === undefined || firstRow !== previousFirstRow) request?.abort()
-      else if (request?.signal.aborted !== false) {
-        const asking = (request = new LinkedSignal([signal])).signal
-        void holdRole(requestRole, asking, ({ lost }) =>
-          untilAborted(new Promise(() => {}), anySignal([asking, lost])),
-        )
-      }
-      previousFirstRow = firstRow
+export function relayInTurns(role: Role, relay: TurnRelay, signal: AbortSignal): Promise<void> {
+  return new RelayTurns(role, relay, signal).run()
+}
+
+class RelayTurns {
+  readonly #role: Role
+  /** A standby asks for a turn by holding this second role. */
+  readonly #requestRole: Role
+  readonly #relay: TurnRelay
+  readonly #signal: AbortSignal
+  /** Set while this process asks for a turn. Aborting it withdraws the request. */
+  #request: LinkedSignal | undefined
+  #isActive = false
+
+  constructor(role: Role, relay: TurnRelay, signal: AbortSignal) {
+    this.#role = role
+    this.#requestRole = { ...role, key: `${role.key}/next` }
+    this.#relay = relay
+    this.#signal = signal
+  }
+
+  async run(): Promise<void> {
+    const signal = this.#signal
+    void this.#requestWhileStalled()
+    for (; !signal.aborted; await pause(this.#role.world, this.#relay.turnMs, signal)) {
+      const turn = new LinkedSignal([signal])
+      await holdRole(this.#role, turn.signal, async (hold) => {
+        await this.#lead(new LinkedSignal([signal, hold.lost]), () => hold.isHeld)
+        if (hold.isHeld) turn.abort()
+      })
+      // The role was not given up on request, so the store has been closed.
+      if (!turn.signal.aborted) return
     }
   }
-  const lead = async (ended: AbortSignal, isHeld: () => boolean): Promise<void> => {
-    // A process that requested the role keeps it for a whole turn. Any other gives it up at the first request.
-    const untilMs = world.clock.monotonicMs() + (request?.signal.aborted === false ? relay.turnMs : 0)
+
+  /** Asks for a turn while the first due row of this process's table stays the same from one check to the next. */
+  async #requestWhileStalled(): Promise<void> {
+    const signal = this.#signal
+    let previousRow: string | undefined
+    for (; !signal.aborted; await pause(this.#role.world, this.#relay.turnMs, signal)) {
+      // The active relay reports it if the database is down.
+      const firstRow = this.#isActive ? undefined : await this.#relay.firstDue().catch(() => undefined)
+      if (this.#isActive || firstRow === undefined || firstRow !== previousRow) this.#withdrawRequest()
+      else if (this.#request === undefined) {
+        this.#request = new LinkedSignal([signal])
+        const asking = this.#request.signal
+        const wait = ({ lost }: { readonly lost: AbortSignal }) =>
+          untilAborted(new Promise<void>(() => {}), anySignal([asking, lost]))
+        void holdRole(this.#requestRole, asking, wait)
+      }
+      previousRow = firstRow
+    }
+  }
+
+  /** Relays until `ended` fires or a standby asks. A process that has asked itself keeps the role for a whole turn. */
+  async #lead(ended: LinkedSignal, isHeld: () => boolean): Promise<void> {
+    const { clock } = this.#role.world
+    const untilMs = clock.monotonicMs() + (this.#request === undefined ? 0 : this.#relay.turnMs)
     let isRequested = false
     const onState = ({ kvs }: { kvs: { size: number } }) => void (isRequested = kvs.size > 0)
-    followRange({ ...role, range: prefixRange(requestRole.key), signal: ended, onState }).catch(() => {})
-    request?.abort()
-    isActive = true
-    await relay.run(ended, isHeld, () => isRequested && world.clock.monotonicMs() >= untilMs)
+    const range = prefixRange(this.#requestRole.key)
+    followRange({ ...this.#role, range, signal: ended.signal, onState }).catch(() => {})
+    this.#withdrawRequest()
+    this.#isActive = true
+    try {
+      await this.#relay.run(ended.signal, isHeld, () => isRequested && clock.monotonicMs() >= untilMs)
+    } finally {
+      this.#isActive = false
+      ended.abort()
+    }
   }
-  void requestWhileStalled()
-  for (; !signal.aborted; await pause(world, relay.turnMs, signal)) {
-    const turn = new LinkedSignal([signal])
-    await holdRole(role, turn.signal, async (hold) => {
-      const ended = new LinkedSignal([signal, hold.lost])
-      await lead(ended.signal, () => hold.isHeld).finally(() => ((isActive = false), ended.abort()))
-      if (hold.isHeld) turn.abort()
-    })
-    // The role was not given up on request, so the store has been closed.
-    if (!turn.signal.aborted) return
+
+  #withdrawRequest(): void {
+    this.#request?.abort()
+    this.#request = undefined
   }
 }

@@ -160,6 +160,7 @@ export class Relay<Connection> {
     try {
       await this.#owners.register(ended)
       await catchUpSequence(table)
+      // It gives way to another process only between two batches, when no send is in flight.
       while (!ended.aborted && isHeld() && !(mustYield() && term.lanes.size === 0)) {
         const rows = await this.#dueRows([...term.lanes.keys()])
         const lanes = [...grouped(rows, ({ lane }) => lane)].map(([name, laneRows]) =>
@@ -208,7 +209,7 @@ export class Relay<Connection> {
     return numbers.length
   }
 
-  /** Stops at the first failure. */
+  /** Sends the rows one by one, and stops at the first failure. */
   async #sendInOrder(rows: readonly OutboxRow[], { sent }: Lane, term: Term): Promise<void> {
     for (const row of rows) {
       if (term.ended.aborted || !term.isHeld()) return
@@ -243,6 +244,7 @@ export class Relay<Connection> {
     }
   }
 
+  /** Postpones or parks a row whose send has failed. An outage of the receiver uses up no attempt. */
   async #recordFailure(row: OutboxRow, error: unknown): Promise<void> {
     const table = this.#table
     const { random } = table.world
@@ -257,26 +259,15 @@ export class Relay<Connection> {
     const text = failureText(error).slice(0, 1_000).replaceAll('\0', '')
     const cause = storedError(error)
     const subject = { table: table.name, seq: Number(row.seq) }
-    if (isParked)
-      logUserError(
-        table.world,
-        'error',
-        'an outbox message failed all its attempts and is parked; replay or drop it',
-        error,
-        subject,
-      )
-    else if (isOutage)
-      reportFailure(table.world, 'the receiver of an outbox is unavailable; retrying', error, {
-        table: table.name,
-      })
+    const { world } = table
+    const parked = 'an outbox message failed all its attempts and is parked; replay or drop it'
+    const unavailable = 'the receiver of an outbox is unavailable; retrying'
+    if (isParked) logUserError(world, 'error', parked, error, subject)
+    else if (isOutage) reportFailure(world, unavailable, error, { table: table.name })
     else if (failures > row.failures)
-      logUserError(table.world, 'warn', 'could not send an outbox message; retrying', error, subject)
-    await table.alone(
-      'update TABLE set failures = ?, due_ms = ?, error = ? where seq = ?',
-      failures,
-      isParked ? neverMs : table.inMs(delayMs),
-      text + causeMark + JSON.stringify(cause),
-      row.seq,
-    )
+      logUserError(world, 'warn', 'could not send an outbox message; retrying', error, subject)
+    const update = 'update TABLE set failures = ?, due_ms = ?, error = ? where seq = ?'
+    const dueMs = isParked ? neverMs : table.inMs(delayMs)
+    await table.alone(update, failures, dueMs, text + causeMark + JSON.stringify(cause), row.seq)
   }
 }

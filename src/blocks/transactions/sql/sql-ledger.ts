@@ -19,6 +19,7 @@ export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Conne
   const select = 'select entry from TABLE where id = ?'
   const locking = table.database.dialect === 'sqlite' ? select : `${select} for update`
   const update = 'update TABLE set entry = ?, due_ms = ? where id = ?'
+  const selectUndecided = `select entry from TABLE where due_ms = ? limit ${maxUndecided}`
   const lock = (id: string) => async (connection: Connection) => {
     // The row is inserted first, since a row that does not exist cannot be locked.
     if (await table.addNew(connection, { id, due_ms: neverMs })) return undefined
@@ -37,10 +38,7 @@ export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Conne
         { signal },
       ),
     read: async (id) => (await table.alone<Row>(select, id)).rows.flatMap(entryIn)[0],
-    undecided: async () =>
-      (
-        await background.alone<Row>(`select entry from TABLE where due_ms = ? limit ${maxUndecided}`, neverMs)
-      ).rows.flatMap(entryIn),
+    undecided: async () => (await background.alone<Row>(selectUndecided, neverMs)).rows.flatMap(entryIn),
   }
 }
 
