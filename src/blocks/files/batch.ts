@@ -4,13 +4,15 @@ import type { Upload } from './blob-space.ts'
 import { Draft, type Known } from './draft.ts'
 import type { Extent } from './records.ts'
 
-/** A file system change to commit. For a small file, it also carries the contents. */
+// A file system change to commit. A small file also carries its `bytes`. Those of one batch are stored together in a
+// pack: one blob with a slot for each change.
 export interface Submission<T = unknown> {
   readonly bytes?: Uint8Array | undefined
-  /** Applies the change to a draft transaction. */
+  /** Applies the change to a draft transaction. `packed` says where its bytes are stored. */
   change(draft: Draft, packed: Extent | undefined): T
 }
 
+/** The result of a change, or the error by which it refused. */
 export type Verdict = { readonly value: unknown } | { readonly error: unknown }
 
 /** One transaction that combines many file system changes. */
@@ -24,7 +26,8 @@ export interface Batch {
 const operationsSpare = 2
 const maxGarbageItemBytes = 64
 
-/** Applies changes in order, each on top of the earlier ones. A change's index is its slot in the shared blob. */
+// Applies changes in order, each on top of the earlier ones, until the transaction is full. The first is always
+// taken. `known` is the cached store, and `upload` is the pack's upload if any change has bytes.
 export function planBatch(
   known: Known,
   submissions: readonly Submission[],

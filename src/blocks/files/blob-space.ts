@@ -44,6 +44,7 @@ export function bucketOf(
   }
 }
 
+/** A leased key under which this process uploads. `begun` counts its uploads, and `inFlight` the unfinished ones. */
 interface Session {
   readonly id: string
   readonly lease: KeptLease
@@ -98,6 +99,7 @@ export class BlobSpace {
     await (await this.#blobs?.catch(() => undefined))?.close()
   }
 
+  /** Opens the blob storage. The store's blobs are under its identity, a random id that the first user creates. */
   async #openBucket(): Promise<Bucket> {
     const { store, world, closing: signal } = this.#parts
     signal.throwIfAborted()
@@ -124,12 +126,14 @@ export class BlobSpace {
     return bucketOf(this.#parts, blobs, value)
   }
 
+  /** Starts a new session, and retires the current one. Before the first, it checks that the blobs are this store's. */
   async #startSession(): Promise<void> {
     const { store, world, keeper, ttlMs, closing: signal } = this.#parts
     if (this.#current === undefined) {
       const bucket = await this.bucket()
       await assertRightBlobs(store, bucket, signal)
-      // Renew the pairing now, since a short-lived program exits before its first garbage collection.
+      // The pairing is a record in both places which says that they belong together. Renew it now, since a
+      // short-lived program exits before its first garbage collection.
       await bucket.pairing?.renew().catch((error: unknown) => {
         const message = `${bucket.blobs.place} is an old copy of the blob storage that this store uses. Correct the option blobs, or run \`althing files adopt\` if the original is gone`
         if (isAlthingError(error) && error.details?.['isOldCopy'])

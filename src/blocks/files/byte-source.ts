@@ -13,7 +13,7 @@ export class ByteSource {
   readonly #signal: AbortSignal
   #chunks: AsyncIterator<Uint8Array | string> | undefined
   #unread: Uint8Array = new Uint8Array()
-  /** A high surrogate with which the previous text chunk ended. */
+  /** The first half of a surrogate pair that ended the previous text chunk. It is encoded with the next chunk. */
   #highSurrogate = ''
   /** The number of bytes that {@link ByteSource.next} has yielded. */
   passed = 0

@@ -16,11 +16,9 @@ export interface ScheduleParts extends CollectorParts {
   readonly closing: AbortSignal
 }
 
-/**
- * Decides when this process collects the garbage of files. Once it has changed a file, it makes full passes. Until
- * then it only deletes what is due, and stops if that is refused. A serverless client has no timer: it collects in
- * `work()`, and whenever it uses files.
- */
+// Decides when this process collects the garbage of files. Once it has changed a file, it makes full passes. Until
+// then it only deletes what is due, and stops if that is refused. A serverless client (one with `world.shifts`) has
+// no timer: it collects in `work()`, and whenever it uses files.
 export class CollectionSchedule {
   readonly #parts: ScheduleParts
   /** Runs a pass if one is due. Set only in a serverless client. */
@@ -57,7 +55,9 @@ export class CollectionSchedule {
     if (this.#collectIfDue !== undefined) void detached(this.#collectIfDue)
   }
 
-  /** Makes a pass soon after the start and after the first change, for the sake of short-lived programs. */
+  /**
+   * Makes a pass at each interval. The first change restarts the loop, so that a short-lived program makes one soon.
+   */
   async #keepCollecting(): Promise<void> {
     const { world, everyMs, closing } = this.#parts
     while (!closing.aborted) {

@@ -1,14 +1,16 @@
 // The garbage collector of files. Each step relies on a fact that stays true forever: garbage is never referenced
-// again, and an ended session commits nothing. So a collector may pause at any point, and several may run at once. A
-// pack is one blob that holds several small files, each in a slot.
+// again, and an ended session commits nothing. So a collector may pause at any point, and several may run at once.
+//
+// A file's bytes are a list of extents. Each belongs to one upload, and is either a run of blocks (one blob each) or
+// a slot in a pack (a blob that several small files share). A session is the lease under which a process uploads.
 import { bytesFromText, type KeySpan, textFromBytes } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import { pagesIn } from '../../core/block/range-pages.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import { type KeyValue, limitsOf, type Store } from '../../core/contracts/store.ts'
+import { type KeyValue, limitsOf, type Operation, type Store } from '../../core/contracts/store.ts'
 import { digestOf } from '../../core/block/digest.ts'
-import { isPresent, writtenAt } from '../../core/block/key-operations.ts'
+import { deleteKey, isPresent, writtenAt } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { blockName, ownersOf } from './blob-names.ts'
 import type { BlobSpace } from './blob-space.ts'
@@ -55,10 +57,9 @@ export class Collector {
     this.#signal = signal
   }
 
-  /**
-   * A step that fails blocks no other, and is left for the next pass. The first failure is thrown at the end. The
-   * scope `due` is for a process that has changed nothing, whose store may be a clone that shares the blobs.
-   */
+  // Runs the pass. `due` only deletes expired garbage: it is for a process that has changed nothing, whose store may
+  // be a clone that shares the blobs. `routine` also sweeps stray blobs, and `all` forces the daily sweep. A failed
+  // step blocks no other, and is left for the next pass. The first failure is thrown at the end.
   async run(scope: 'all' | 'routine' | 'due'): Promise<void> {
     const { world, space, keepDeletedMs } = this.#parts
     const bucket = await space.bucket()
@@ -81,12 +82,11 @@ export class Collector {
     // Sweep all blobs once a day, since a paused writer may store one after its session was swept.
     const [swept] = await readKeys(this.#store, [fileKeys.swept], this.#signal)
     const sweptMs = sweepsAll ? Number.NaN : Number(swept && textFromBytes(swept.value))
-    if (!(Math.abs(nowMs - sweptMs) < sweepEveryMs)) {
-      await this.#purge(sweptMs, nowMs)
-      await this.#sweep('')
-      const value = bytesFromText(String(nowMs))
-      await this.#store.txn({ then: [{ op: 'put', key: fileKeys.swept, value }] }, { signal: this.#signal })
-    }
+    if (Math.abs(nowMs - sweptMs) < sweepEveryMs) return
+    await this.#purge(sweptMs, nowMs)
+    await this.#sweep('')
+    const value = bytesFromText(String(nowMs))
+    await this.#store.txn({ then: [{ op: 'put', key: fileKeys.swept, value }] }, { signal: this.#signal })
   }
 
   /** Rewrites packs that hold deleted bytes, each on its own day to spread the writes. All if `sweptMs` is NaN. */
@@ -94,12 +94,14 @@ export class Collector {
     for await (const kvs of pagesIn(this.#store, fileKeys.uploads, { signal: this.#signal }))
       for (const { key, value } of kvs) {
         if (value.length === 0 || !hasDeletedBytes(decodePack(value))) continue
-        const period = (atMs: number) =>
-          Math.floor(atMs / purgeEveryMs + Number(`0x${digestOf(key).slice(0, 2)}`) / 256)
+        // The key's hash shifts the pack's periods by a fraction from 0 to 1.
+        const shift = Number.parseInt(digestOf(key).slice(0, 2), 16) / 256
+        const period = (atMs: number) => Math.floor(atMs / purgeEveryMs + shift)
         if (period(sweptMs) !== period(nowMs)) await this.#attempt(() => this.#freeSlots(lastPartOf(key)))
       }
   }
 
+  /** Deletes the data that the garbage records in this key range name, and then the records. */
   async #collect(span: KeySpan): Promise<void> {
     const signal = this.#signal
     const limit = limitsOf(this.#store.capabilities).txnOperationsMax
@@ -114,7 +116,7 @@ export class Collector {
         })
         if (isDone && !extents.some(({ upload }) => failed.has(upload))) done.push(key)
       }
-      await this.#store.txn({ then: done.map((key) => ({ op: 'delete', key })) }, { signal })
+      await this.#deleteKeys(done)
     }
   }
 
@@ -129,13 +131,10 @@ export class Collector {
         entries.flatMap((entry) => (entry.kind === 'file' ? entry.extents : [])),
       )
       if (failed.size > 0) throw this.#failures[0]
-      await this.#store.txn(
-        { then: [{ op: 'delete', key: span.key, end: `${kvs.at(-1)?.key}\u0000` }] },
-        { signal },
-      )
+      const end = `${kvs.at(-1)?.key}\u0000`
+      await this.#store.txn({ then: [{ op: 'delete', key: span.key, end }] }, { signal })
     }
-    const directoryKeys = [fileKeys.touched(directory), fileKeys.counter(directory)]
-    await this.#store.txn({ then: directoryKeys.map((key) => ({ op: 'delete', key })) }, { signal })
+    await this.#deleteKeys([fileKeys.touched(directory), fileKeys.counter(directory)])
   }
 
   /** Frees extents. Returns the ids of the uploads for which that failed. */
@@ -157,10 +156,7 @@ export class Collector {
     await this.#deleteBlobs(
       Array.from({ length: Math.ceil(length / blockBytes) }, (_, i) => blockName(upload, i)),
     )
-    await this.#store.txn(
-      { then: [{ op: 'delete', key: fileKeys.upload(upload) }] },
-      { signal: this.#signal },
-    )
+    await this.#deleteKeys([fileKeys.upload(upload)])
   }
 
   /** Marks slots of a pack as free, and rewrites it if it is mostly unused. Without `freed`, erases its free slots. */
@@ -181,13 +177,12 @@ export class Collector {
         continue
       }
       if (usedBytes === 0) await this.#deleteBlobs([blob])
-      const then = [
-        usedBytes === 0
-          ? ({ op: 'delete', key } as const)
-          : ({ op: 'put', key, value: encodePack(pack) } as const),
-      ]
-      if ((await this.#store.txn({ compare: [writtenAt(key, kv.modRevision)], then }, { signal })).succeeded)
-        return
+      const write: Operation = usedBytes === 0 ? deleteKey(key) : { op: 'put', key, value: encodePack(pack) }
+      const reply = await this.#store.txn(
+        { compare: [writtenAt(key, kv.modRevision)], then: [write] },
+        { signal },
+      )
+      if (reply.succeeded) return
     }
   }
 
@@ -243,7 +238,7 @@ export class Collector {
         (session) =>
           this.#attempt(async () => {
             await this.#sweep(`${session}/`)
-            await this.#store.txn({ then: [{ op: 'delete', key: fileKeys.session(session) }] }, { signal })
+            await this.#deleteKeys([fileKeys.session(session)])
           }),
       )
     }
@@ -253,7 +248,8 @@ export class Collector {
   async #sweep(below: string): Promise<void> {
     const signal = this.#signal
     const { blobs, prefix, identity } = await this.#parts.space.bucket()
-    for (let after: string | undefined, isFirst = true; isFirst || after !== undefined; isFirst = false) {
+    let after: string | undefined
+    do {
       const list = await blobs.list({ prefix: prefix + below, after, signal })
       after = list.next
       const found = list.blobs.flatMap(({ key }) => {
@@ -275,7 +271,7 @@ export class Collector {
         )
       const stray = ended.filter(({ name, upload }) => !refersTo(records.get(fileKeys.upload(upload)), name))
       await this.#deleteBlobs(stray.map(({ name }) => name))
-    }
+    } while (after !== undefined)
   }
 
   async #keysOf(keys: readonly string[]): Promise<ReadonlyMap<string, KeyValue | undefined>> {
@@ -284,12 +280,17 @@ export class Collector {
     return new Map(distinct.map((key, i) => [key, kvs[i]]))
   }
 
+  #deleteKeys(keys: readonly string[]): Promise<unknown> {
+    return this.#store.txn({ then: keys.map(deleteKey) }, { signal: this.#signal })
+  }
+
   async #deleteBlobs(names: readonly string[]): Promise<void> {
     if (names.length === 0) return
     const { blobs, prefix } = await this.#parts.space.bucket()
     await eachAtOnce(names, (name) => blobs.delete(prefix + name, { signal: this.#signal }))
   }
 
+  /** Runs one step, and returns whether it succeeded. The first failure is kept for the end of the pass. */
   async #attempt(work: () => Promise<unknown>): Promise<boolean> {
     try {
       await work()

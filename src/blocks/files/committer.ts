@@ -30,6 +30,7 @@ export interface CommitterParts extends StoreParts {
 interface Waiting extends Submission {
   readonly done: Deferred<unknown>
   readonly signal: AbortSignal
+  /** True once the change is in a batch. From then on, cancelling it has an unknown outcome. */
   isTaken: boolean
 }
 
@@ -55,7 +56,8 @@ const maxWaitingBytes = 256 * 1024 * 1024
 const maxAttempts = 200
 const backoff = { minMs: 1, maxMs: 50 }
 
-/** Commits file system changes. Concurrent changes share one transaction, and their small files share one blob. */
+// Commits file system changes optimistically: each runs on a draft over cached keys, and the transaction verifies
+// what it read. Concurrent changes share one transaction, and their small files share one blob.
 export class Committer {
   readonly #parts: CommitterParts
   readonly #cache: PathCache = new Map()
@@ -75,22 +77,22 @@ export class Committer {
   }
 
   /**
-   * Runs the read-only function `look` on a consistent snapshot of the file metadata, and discards any writes
+   * Runs the read-only function `query` on a consistent snapshot of the file metadata, and discards any writes
    * that it makes. `also` makes further reads from the same snapshot.
    */
   async read<T>(
-    look: Change<T>,
+    query: Change<T>,
     signal: AbortSignal,
     also?: (seen: T) => Operation[],
   ): Promise<{ readonly seen: T; readonly reply: TxnReply | undefined }> {
     const view = new StoreView(this.#parts.store, this.#cache, signal)
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const { draft, verdict } = await view.settle(() => {
-        const own = new Draft(view)
-        return { draft: own, verdict: verdictOf(own, look) }
+        const trial = new Draft(view)
+        return { draft: trial, verdict: verdictOf(trial, query) }
       })
       const then = 'value' in verdict ? (also?.(verdict.value as T) ?? []) : []
-      const isConsistent = view.isOfOneMoment && then.length === 0
+      const isConsistent = view.isSnapshot && then.length === 0
       const reply = isConsistent
         ? undefined
         : await this.#parts.store.txn({ compare: draft.compares(), then }, { signal })
@@ -132,6 +134,7 @@ export class Committer {
     })
   }
 
+  /** Commits one batch, and settles the promise of each of its changes. */
   async #runFlight(waiting: Waiting[]): Promise<void> {
     if (waiting.length === 0) return
     const flight: Flight = { waiting, packsStored: 0, isInDoubt: false }
@@ -160,6 +163,7 @@ export class Committer {
     }
   }
 
+  /** Plans the batch on cached keys and commits it. If a key has changed meanwhile, it rereads and plans again. */
   async #commit(flight: Flight): Promise<Batch> {
     const { store, world, space, closing: signal } = this.#parts
     const limits = limitsOf(store.capabilities)
@@ -170,7 +174,7 @@ export class Committer {
       const batch = await view.settle(() => planBatch(view, flight.waiting, flight.upload, limits))
       const { draft, verdicts } = batch
       this.#putBack(flight.waiting.splice(verdicts.length))
-      if (draft.writes.size === 0 && view.isOfOneMoment) return batch
+      if (draft.writes.size === 0 && view.isSnapshot) return batch
       await this.#addPack(flight, batch)
       if (draft.garbage.extents.length + draft.garbage.directories.length > 0)
         draft.put(fileKeys.garbage(world.clock.wallMs(), randomId(world)), encodeGarbage(draft.garbage))

@@ -1,4 +1,5 @@
 import type { ByteString, KeySpan } from '../../core/base/bytes.ts'
+import { writtenAt } from '../../core/block/key-operations.ts'
 import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
 import type { Garbage } from './records.ts'
 
@@ -69,12 +70,10 @@ export class Draft {
     this.#known.keep(key)
   }
 
-  /** Stages a write to a key. */
   put(key: ByteString, value: Uint8Array): void {
     this.writes.set(key, value)
   }
 
-  /** Stages the deletion of a key. */
   delete(key: ByteString): void {
     this.writes.set(key, undefined)
   }
@@ -98,7 +97,7 @@ export class Draft {
 
   /** Returns the conditions that verify the draft's reads at commit. */
   compares(): Compare[] {
-    return [...this.reads].map(([key, value]) => ({ target: 'modRevision', key, op: '=', value }))
+    return [...this.reads].map(([key, revision]) => writtenAt(key, revision))
   }
 
   /** Returns the draft's writes as store operations. */

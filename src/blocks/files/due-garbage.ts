@@ -1,3 +1,4 @@
+import { hasKeys } from '../../core/block/range-pages.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { fileKeys } from './file-keys.ts'
 
@@ -13,5 +14,5 @@ export async function hasDueGarbage(
     key: fileKeys.allGarbage.key,
     end: fileKeys.garbage(world.clock.wallMs() - keepDeletedMs + 1),
   }
-  return (await store.range({ ...due, limit: 1, keysOnly: true, skipCount: true }, { signal })).kvs.length > 0
+  return await hasKeys(store, due, { signal })
 }

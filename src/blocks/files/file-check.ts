@@ -4,6 +4,7 @@ import { isAlthingError, ifError } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { ownersOf } from './blob-names.ts'
 import type { BlobSpace } from './blob-space.ts'
+import type { CollectorParts } from './collector.ts'
 import { fileKeys, lastPartOf } from './file-keys.ts'
 import { type Path, pathText } from './file-path.ts'
 import type { FileReader } from './file-reader.ts'
@@ -15,12 +16,6 @@ import { countBelow, directoriesAtOnce, eachAtOnce } from './tree-walk.ts'
 const maxProblems = 1_000
 /** How many small files are read at once. Concurrent reads share the requests for their packs. */
 const packedAtOnce = 256
-
-export interface FileCheckerParts {
-  readonly store: Store
-  readonly space: BlobSpace
-  readonly reader: FileReader
-}
 
 /** The damage that a cluster knows of without reading any block. */
 interface KnownDamage {
@@ -44,7 +39,7 @@ export class FileChecker {
   readonly #reads = new InOrder()
   #damage: Promise<KnownDamage | undefined> | undefined
 
-  constructor({ store, space, reader }: FileCheckerParts, isDeep: boolean, signal: AbortSignal) {
+  constructor({ store, space, reader }: CollectorParts, isDeep: boolean, signal: AbortSignal) {
     this.#store = store
     this.#space = space
     this.#reader = reader
@@ -53,9 +48,11 @@ export class FileChecker {
   }
 
   async tree(path: Path, top: DirectoryEntry): Promise<FileCheck> {
-    const left = this.#directories
-    for (left.push([path, top]); left.length > 0; )
-      await eachAtOnce(left.splice(-directoriesAtOnce), (each) => this.#directory(...each), directoriesAtOnce)
+    this.#directories.push([path, top])
+    while (this.#directories.length > 0) {
+      const next = this.#directories.splice(-directoriesAtOnce)
+      await eachAtOnce(next, (directory) => this.#directory(...directory), directoriesAtOnce)
+    }
     await this.#readFiles()
     this.#result.problems.sort((a, b) => Number(a.path > b.path) - Number(a.path < b.path))
     return this.#result
@@ -90,13 +87,12 @@ export class FileChecker {
     const isPacked = ([, { extents }]: [Path, FileEntry]) => extents.every((extent) => 'slot' in extent)
     return this.#reads.run(async () => {
       await eachAtOnce(files.filter(isPacked), read, packedAtOnce)
-      await eachAtOnce(
-        files.filter((file) => !isPacked(file)),
-        read,
-      )
+      const large = files.filter((file) => !isPacked(file))
+      await eachAtOnce(large, read)
     })
   }
 
+  /** Reads enough of a file to prove it intact: all of it if the check is deep or the cluster suspects damage. */
   async #checkFile(path: Path, file: FileEntry): Promise<void> {
     const damage = await (this.#damage ??= this.#knownDamage())
     const isSuspect = file.extents.some(({ upload }) => damage?.uploads.has(upload))
@@ -156,6 +152,7 @@ export class FileChecker {
   }
 }
 
+/** The last byte of each blob of a file. Reading it proves that the blob exists and is long enough. */
 function* lastBytesOf({ extents }: FileEntry): Generator<Span> {
   let end = 0
   for (const extent of extents) {

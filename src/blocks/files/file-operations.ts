@@ -4,7 +4,6 @@ import { byteCount } from '../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { operationsOn } from '../../core/block/operation.ts'
 import { text, wholeFrom } from '../../core/block/operation-fields.ts'
-import { FileService } from './file-service.ts'
 import {
   blockSettings,
   blocksStatus,
@@ -15,11 +14,11 @@ import {
   scrubReport,
 } from './operating/file-answers.ts'
 import {
-  type FileContext,
   existingEntry,
   withBlobs,
   withBlockAdmin,
   withFiles,
+  withNewFiles,
 } from './operating/file-context.ts'
 import { formatEntry, formatScrub, formatSettings, formatUsage } from './operating/format-files.ts'
 
@@ -145,14 +144,8 @@ export const operations = {
         ),
     },
     answer: z.object({ collected: z.literal(true) }),
-    run: async ({ store, world, openBlobs, accept }: FileContext, { olderThan }) => {
-      const keepDeletedFor = durationOf('olderThan', olderThan)
-      const files = new FileService({ store, world, openBlobs, accept, keepDeletedFor })
-      try {
-        await files.collect()
-      } finally {
-        await files.close()
-      }
+    run: async (context, { olderThan }) => {
+      await withNewFiles(context, (files) => files.collect(), durationOf('olderThan', olderThan))
       return { collected: true } as const
     },
     show: () => textLines(['reclaimed the space of all eligible deleted files']),

@@ -13,7 +13,8 @@ import { decodePack, type Extent, type FileEntry, isSameExtent, type Pack, type 
 /** Thrown when bytes are not where the store said. They were moved or collected meanwhile, or they are lost. */
 class Gone extends Error {}
 
-/** Reads the contents of files from blob storage, and follows data that is moved during a read. */
+// Reads the contents of files from blob storage. A file is a list of extents, each either a run of blocks (one blob
+// each) or a slot in a pack (a blob that small files share). It follows data that is moved during a read.
 export class FileReader {
   readonly #store: Store
   readonly #space: BlobSpace
@@ -55,6 +56,7 @@ export class FileReader {
     }
   }
 
+  /** Streams a byte range of these extents, which are the pieces of a file in order. */
   async *extents(extents: readonly Extent[], span: Span, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     let at = 0
     for (const extent of extents) {
@@ -98,8 +100,9 @@ export class FileReader {
     signal: AbortSignal,
   ): Promise<Uint8Array> {
     const shared = await untilAborted(this.#packs.read(upload, slot, { start, end }), signal)
+    // The read that concurrent callers share yields nothing if the pack has changed. Then read alone.
     if (shared !== undefined) return shared
-    for (let tried: string | undefined; ; ) {
+    for (let missingBlob: string | undefined; ; ) {
       const pack = await this.#record(upload, signal)
       if (pack?.slots[slot]?.isFree !== false)
         throw new Gone(`the blob ${upload}, which packs several small files, has no entry ${slot}`)
@@ -107,8 +110,8 @@ export class FileReader {
       try {
         return await this.whole(pack.blob, { start: offset + start, end: offset + end }, signal)
       } catch (error) {
-        if (!(error instanceof Gone) || pack.blob === tried) throw error
-        tried = pack.blob
+        if (!(error instanceof Gone) || pack.blob === missingBlob) throw error
+        missingBlob = pack.blob
       }
     }
   }

@@ -10,6 +10,7 @@ import { byteCount, type ByteSize } from '../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { ifError, invalidArgument, isAlthingError, refusal, unchanged } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import type { Operation } from '../../core/contracts/store.ts'
 import { beginOperation, bytesAttribute } from '../../core/contracts/tracing.ts'
 import { closedOr, untilAborted } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -58,6 +59,7 @@ import {
   directoryAt,
   fileAt,
   infoOf,
+  type Inspection,
   makeDirectory,
   placeOf,
   removeEntry,
@@ -201,10 +203,8 @@ export class FileService extends Service {
       const { fence, token } = lock
       try {
         await blobs.raiseFence?.({ name, token }, { signal })
-        await this.#committer.submit(
-          { change: (draft) => claimFile(draft, names, fence, this.#stamps) },
-          signal,
-        )
+        const claim = (draft: Draft) => claimFile(draft, names, fence, this.#stamps)
+        await this.#committer.submit({ change: claim }, signal)
       } catch (error) {
         await lock.release().catch(() => {})
         throw error
@@ -308,21 +308,12 @@ export class FileService extends Service {
     const { after = '' } = options
     if (typeof after !== 'string' || after.length > 255)
       throw invalidArgument('after', after, 'the name of a directory entry')
-    const { reply } = await this.#within(options, (signal) =>
-      this.#committer.read(
-        (draft) => directoryAt(draft, names).entry.id,
-        signal,
-        (id) => [
-          {
-            op: 'range',
-            key: `${fileKeys.entry(id, after)}\u0000`,
-            end: fileKeys.entries(id).end,
-            limit,
-            skipCount: true,
-          },
-        ],
-      ),
-    )
+    const findId = (draft: Draft) => directoryAt(draft, names).entry.id
+    const readPage = (id: string): Operation[] => {
+      const key = `${fileKeys.entry(id, after)}\u0000`
+      return [{ op: 'range', key, end: fileKeys.entries(id).end, limit, skipCount: true }]
+    }
+    const { reply } = await this.#within(options, (signal) => this.#committer.read(findId, signal, readPage))
     const { kvs, more } = pageOf(reply?.replies[0])
     const entries = kvs.map(({ key, value }) => infoOf([...names, lastPartOf(key)], decodeEntry(value)))
     return more ? { entries, next: entries.at(-1)?.name } : { entries }
@@ -347,13 +338,8 @@ export class FileService extends Service {
     checkOptions(options, [], ['replace'])
     if (target.length > source.length && isWithin(target, source))
       throw invalidArgument('to', to, `a path that is not below ${from}`)
-    await this.#change(options, (signal) =>
-      this.#directories.run(
-        source,
-        (draft) => renameEntry(draft, source, target, options.replace === true),
-        signal,
-      ),
-    )
+    const change = (draft: Draft) => renameEntry(draft, source, target, options.replace === true)
+    await this.#change(options, (signal) => this.#directories.run(source, change, signal))
   }
 
   /**
@@ -365,13 +351,9 @@ export class FileService extends Service {
     checkOptions(options, ['ifMatch'], ['recursive'])
     checkConditions(options)
     const { recursive = false, ifMatch } = options
-    const removing = this.#change(options, (signal) =>
-      this.#directories.run(
-        names,
-        (draft, look) => removeEntry(draft, names, { recursive, ifMatch, look }),
-        signal,
-      ),
-    )
+    const change = (draft: Draft, inspection?: Inspection) =>
+      removeEntry(draft, names, { recursive, ifMatch, inspection })
+    const removing = this.#change(options, (signal) => this.#directories.run(names, change, signal))
     return await (ifMatch === undefined ? removing.catch(ifError('not-found', false)) : removing)
   }
 
@@ -504,13 +486,14 @@ export class FileService extends Service {
     }
   }
 
+  /** Runs a call until its timeout, its signal or the closing of the service. */
   #within<T>(options: FileCallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     this.#collection.used(false)
     return withTimeout(this.world, options, (signal) => this.whileOpen(signal, work))
   }
 
-  async #readMetadata<T>(options: FileCallOptions, look: Change<T>): Promise<T> {
-    return (await this.#within(options, (either) => this.#committer.read(look, either))).seen
+  async #readMetadata<T>(options: FileCallOptions, query: Change<T>): Promise<T> {
+    return (await this.#within(options, (either) => this.#committer.read(query, either))).seen
   }
 
   #change<T>(options: FileCallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {

@@ -25,9 +25,10 @@ export interface FileWritesParts {
   readonly maxSmallBytes: number
 }
 
-/** Updates a file's metadata to include newly stored bytes. `extent` is `undefined` for an empty write. */
+/** Adds newly stored bytes to a file's metadata. The extent says where they are; an empty write has none. */
 type Placing<T> = (draft: Draft, extent: Extent | undefined) => T
 
+/** The small extents at a file's end are merged once there are this many. */
 const minJoined = 8
 
 /** Writes files: stores the bytes in blobs first, and then attaches them to the file in one transaction. */

@@ -1,12 +1,15 @@
 // The operations on the file tree, as changes to a draft transaction. Each reads every directory on its paths, so its
 // commit fails if one was moved or removed meanwhile. That prevents cycles, and writes into a removed directory.
+//
+// Extents say where a file's bytes are stored. A "counted" directory has a quota counter, which `charge` updates. A
+// directory's `touched` key is rewritten with each new name in it. An `implied` directory was made for an S3 key.
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { type Fence, staleToken } from '../../core/block/fencing.ts'
 import { type Draft, Unprepared } from './draft.ts'
 import { fileKeys } from './file-keys.ts'
 import { type Path, pathText } from './file-path.ts'
-import type { EntryInfo, FileInfo, FileUsage, WriteFileOptions } from './file-types.ts'
+import type { EntryInfo, FileInfo, FileUsage, RemoveFileOptions, WriteFileOptions } from './file-types.ts'
 import { charge, completeCounterOf, negated, type Step, type Totals } from './quotas.ts'
 import {
   type Attributes,
@@ -21,11 +24,9 @@ import {
   sizeOf,
 } from './records.ts'
 
-/** Supplies timestamps and random IDs for file changes. */
+/** Supplies the time, in Unix milliseconds, and unique ids for new directories and etags. */
 export interface Stamps {
-  /** Returns the current time in milliseconds since the Unix epoch. */
   nowMs(): number
-  /** Generates a unique id. */
   newId(): string
 }
 
@@ -46,7 +47,7 @@ export interface FileWrite extends Omit<WriteFileOptions, 'signal'> {
 }
 
 /** Records whether a directory was empty, with a revision by which a later change to its entries is detected. */
-export interface Look {
+export interface Inspection {
   readonly directory: string
   readonly touchedRevision: number
   readonly isEmpty: boolean
@@ -168,7 +169,7 @@ export function joinExtents(draft: Draft, path: Path, parts: readonly Extent[], 
 export function removeEntry(
   draft: Draft,
   path: Path,
-  { recursive, ifMatch, look }: { recursive: boolean; ifMatch: string | undefined; look: Look | undefined },
+  { recursive = false, ifMatch, inspection }: RemoveFileOptions & { readonly inspection?: Inspection } = {},
 ): boolean {
   const place = placeOf(draft, path)
   const { entry, above } = place
@@ -176,7 +177,7 @@ export function removeEntry(
   if (entry === undefined) return false
   assertNoWriter(draft, place)
   const isEmptyDirectory = entry.kind === 'directory' && !recursive
-  if (isEmptyDirectory) assertEmpty(draft, stepOf(place), look)
+  if (isEmptyDirectory) assertEmpty(draft, stepOf(place), inspection)
   if (above.some((step) => step.entry.isCounted))
     charge(draft, above, negated(isEmptyDirectory ? { bytes: 0, names: 1 } : totalsOf(draft, entry)))
   if (entry.kind === 'file') draft.garbage.extents.push(...entry.extents)
@@ -195,7 +196,7 @@ export function renameEntry(draft: Draft, from: Path, to: Path, replace: boolean
   assertNoWriter(draft, source)
   if (target.entry !== undefined) {
     if (!replace || entry.kind !== 'file' || target.entry.kind !== 'file') throw exists(to)
-    removeEntry(draft, to, { recursive: false, ifMatch: undefined, look: undefined })
+    removeEntry(draft, to)
   }
   const left = countedOnlyAbove(source, target)
   const entered = countedOnlyAbove(target, source)
@@ -290,11 +291,11 @@ function assertEtag(place: Place, ifMatch: string | undefined): void {
   if (etag !== ifMatch) throw conflict('changed', place.path, `${problem}, but ifMatch is ${ifMatch}`)
 }
 
-function assertEmpty(draft: Draft, { path, entry }: Step, look: Look | undefined): void {
-  if (look?.directory !== entry.id) throw new Unprepared('look-inside', entry.id)
-  if (!look.isEmpty) throw conflict('not-empty', path, 'is not empty; remove it with recursive: true')
+function assertEmpty(draft: Draft, { path, entry }: Step, inspection: Inspection | undefined): void {
+  if (inspection?.directory !== entry.id) throw new Unprepared('look-inside', entry.id)
+  if (!inspection.isEmpty) throw conflict('not-empty', path, 'is not empty; remove it with recursive: true')
   const touchedRevision = draft.get(fileKeys.touched(entry.id))?.modRevision ?? 0
-  if (touchedRevision !== look.touchedRevision) throw new Unprepared('look-inside', entry.id)
+  if (touchedRevision !== inspection.touchedRevision) throw new Unprepared('look-inside', entry.id)
 }
 
 function notFound(path: Path): AlthingError {

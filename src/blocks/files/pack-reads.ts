@@ -71,8 +71,8 @@ interface Run {
 }
 
 function runsOf({ slots }: Pack, all: readonly Wanted[]): Run[] {
-  let packBytes = 0
-  const offsets = slots.map(({ length }) => (packBytes += length) - length)
+  const offsets = [0]
+  for (const { length } of slots) offsets.push((offsets.at(-1) ?? 0) + length)
   const placed = all.flatMap((wanted) => {
     const offset = offsets[wanted.slot] ?? 0
     const isThere = slots[wanted.slot]?.isFree === false

@@ -12,14 +12,15 @@ export const notFetched = new Error(
   "internal: a file's metadata must be fetched from the store before this change can be applied",
 )
 
-/** The store's keys as one call or batch sees them. A change runs against it until all its keys are fetched. */
+// The store's keys as one file call or batch sees them. Changes are synchronous, so a change that needs an unfetched
+// key throws. `settle` then fetches the keys, and runs the change again.
 export class StoreView implements Known {
   readonly #store: Store
   readonly #cache: PathCache
   readonly #signal: AbortSignal
-  readonly #used = new Set<ByteString>()
+  readonly #keysUsed = new Set<ByteString>()
   #fetched = new Map<ByteString, KeyValue | undefined>()
-  #isOfOneMoment = false
+  #isSnapshot = false
   #hasMissed = false
 
   constructor(store: Store, cache: PathCache, signal: AbortSignal) {
@@ -29,9 +30,9 @@ export class StoreView implements Known {
   }
 
   get(key: ByteString): KeyValue | undefined {
-    this.#used.add(key)
+    this.#keysUsed.add(key)
     if (this.#fetched.has(key)) return this.#fetched.get(key)
-    this.#isOfOneMoment = false
+    this.#isSnapshot = false
     if (this.#cache.has(key)) return this.#cache.get(key)
     this.#hasMissed = true
     throw notFetched
@@ -44,14 +45,14 @@ export class StoreView implements Known {
   }
 
   /** True if all keys used come from one snapshot taken during this call. A read then needs no verification. */
-  get isOfOneMoment(): boolean {
-    return this.#isOfOneMoment
+  get isSnapshot(): boolean {
+    return this.#isSnapshot
   }
 
   /** Runs `plan` repeatedly, fetching the keys that it lacks. `plan` must catch {@link notFetched}. */
   async settle<T>(plan: () => T): Promise<T> {
     for (;;) {
-      this.#used.clear()
+      this.#keysUsed.clear()
       this.#hasMissed = false
       const planned = plan()
       if (!this.#hasMissed) return planned
@@ -61,10 +62,10 @@ export class StoreView implements Known {
 
   /** Fetches every key that the last plan read. */
   async refresh(): Promise<void> {
-    const keys = [...this.#used]
+    const keys = [...this.#keysUsed]
     const kvs = await readKeys(this.#store, keys, this.#signal)
-    this.#isOfOneMoment = keys.length <= limitsOf(this.#store.capabilities).txnOperationsMax
-    if (this.#isOfOneMoment) this.#fetched = new Map()
+    this.#isSnapshot = keys.length <= limitsOf(this.#store.capabilities).txnOperationsMax
+    if (this.#isSnapshot) this.#fetched = new Map()
     for (const [i, key] of keys.entries()) {
       this.#fetched.set(key, kvs[i])
       if (this.#cache.get(key)?.modRevision !== kvs[i]?.modRevision) this.#cache.delete(key)

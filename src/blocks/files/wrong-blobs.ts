@@ -27,16 +27,15 @@ export async function assertRightBlobs(
   const sample = await someFile(store, signal)
   if (sample === undefined) return
   const { path, extent } = sample
+  // A small file is in a slot of a shared blob, which the upload's record names. A large one has its own blocks.
   const [pack] = 'slot' in extent ? await readKeys(store, [fileKeys.upload(extent.upload)], signal) : []
   const name = pack === undefined ? blockName(extent.upload, 0) : decodePack(pack.value).blob
   // Try one known blob first, since the first listing of a folder is slow.
   if ((await blobs.head(prefix + name, { signal })) !== undefined) return
   if ((await blobs.list({ prefix, limit: 1, signal })).blobs.length > 0) return
-  const now = await readKeys(
-    store,
-    path.map(({ key }) => key),
-    signal,
-  )
+  // The missing blob proves nothing if the file was changed or removed meanwhile.
+  const keys = path.map(({ key }) => key)
+  const now = await readKeys(store, keys, signal)
   if (path.some(({ modRevision }, i) => now[i]?.modRevision !== modRevision)) return
   throw refusal(
     'conflict',
@@ -48,11 +47,11 @@ export async function assertRightBlobs(
 /** Finds any non-empty file, by a depth-first search of a few directories. */
 async function someFile(store: Store, signal: AbortSignal): Promise<SampleFile | undefined> {
   const left = [{ id: rootId, path: [] as readonly KeyValue[] }]
-  for (let looked = 0, next = left.pop(); next !== undefined && looked < maxDirectories; next = left.pop()) {
-    looked++
-    for (const kv of (
-      await store.range({ ...fileKeys.entries(next.id), limit: maxEntries, skipCount: true }, { signal })
-    ).kvs) {
+  for (let searched = 0; searched < maxDirectories; searched++) {
+    const next = left.pop()
+    if (next === undefined) break
+    const request = { ...fileKeys.entries(next.id), limit: maxEntries, skipCount: true }
+    for (const kv of (await store.range(request, { signal })).kvs) {
       const entry = decodeEntry(kv.value)
       const path = [...next.path, kv]
       if (entry.kind === 'directory') left.push({ id: entry.id, path })

@@ -1,7 +1,18 @@
 import { BurstTracker, type PendingCall } from '../../../core/admission/burst-tracker.ts'
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
-import { blobLimits } from '../../../core/contracts/blobs.ts'
+import {
+  assertConditions,
+  checkConditions,
+  noSuchBlob,
+  spanOf,
+} from '../../../core/contracts/blob-arguments.ts'
+import {
+  type BlobContent,
+  type BlobInfo,
+  blobLimits,
+  type GetBlobOptions,
+} from '../../../core/contracts/blobs.ts'
 import {
   AlthingError,
   invalidArgument,
@@ -16,12 +27,14 @@ import type { Timer, World } from '../../../core/contracts/world.ts'
 /** Converts a failure of the disk or server to our error. An `outcome` that it sets is kept. */
 export type Translate = (error: unknown) => AlthingError
 
-/** One call to blob storage. It is cancelled by its signal, by closing its client, or after `timeoutMs` idle. */
+// One call to blob storage, shared by all adapters. It is cancelled by its signal, by closing its client, or when the
+// engine makes no progress for `timeoutMs`. It also tracks whether a failure may have changed the blob.
 export class BlobCall {
   readonly #world: Pick<World, 'timers'>
   readonly #timeoutMs: number
   readonly #linked: LinkedSignal
   readonly #closing: AbortSignal
+  /** Times the call as part of a burst of calls. Without it, the world's plain timers are used. */
   readonly #pending: PendingCall | undefined
   #timer: Timer | undefined
   #isWaitingForCaller = false
@@ -74,7 +87,7 @@ export class BlobCall {
     this.step()
   }
 
-  /** Yields the chunks of the caller's body until the call ends. */
+  /** Yields the chunks of the body that the caller is uploading. The timeout pauses while it waits for the caller. */
   async *taking(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const chunks = body[Symbol.asyncIterator]()
     const rememberFailure = (error: unknown): never => {
@@ -124,6 +137,11 @@ export class BlobCall {
 
 class TimeUp extends Error {}
 
+interface BlobVersion {
+  readonly info: BlobInfo
+  read(call: BlobCall, start: number, end: number): AsyncGenerator<Uint8Array>
+}
+
 /** Tracks one client's calls. A cancelled call rejects at once, and its work cleans up at its next step. */
 export class BlobCalls {
   readonly #world: Pick<World, 'timers'>
@@ -150,8 +168,28 @@ export class BlobCalls {
     }
   }
 
+  /** Implements `Blobs.get` for an adapter that can `find` the blob's current version. */
+  get(
+    key: string,
+    options: GetBlobOptions,
+    find: (call: BlobCall) => Promise<BlobVersion | undefined>,
+  ): Promise<BlobContent> {
+    return this.run(options, async (call) => {
+      const conditions = { ifMatch: options.ifMatch }
+      checkConditions(conditions)
+      // Without a size, this only validates the range.
+      spanOf(options)
+      const version = await find(call)
+      if (version === undefined) throw noSuchBlob(key)
+      const { info } = version
+      assertConditions(key, info.etag, conditions)
+      const { start, end } = spanOf(options, info.size)
+      return { info, body: this.#stream(options, (bodyCall) => version.read(bodyCall, start, end)) }
+    })
+  }
+
   /** Streams the body of a `get` as a separate call, which starts when the first chunk is requested. */
-  async *stream(
+  async *#stream(
     options: CallOptions,
     read: (call: BlobCall) => AsyncGenerator<Uint8Array>,
   ): AsyncGenerator<Uint8Array> {

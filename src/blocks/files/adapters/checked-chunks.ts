@@ -45,6 +45,7 @@ export class ChunkFramer {
     this.#reserve(this.#bytes + taken)
     for (let at = 0; at < taken; ) {
       const length = Math.min(taken - at, chunkBytes - (this.#bytes % chunkBytes))
+      // Leave room for the checksums of this chunk and all earlier ones. `finish` fills them in.
       const to = this.#bytes + checksumBytes * (Math.floor(this.#bytes / chunkBytes) + 1)
       this.#buffer.set(bytes.subarray(at, at + length), to)
       this.#bytes += length
@@ -72,7 +73,8 @@ export class ChunkFramer {
   }
 }
 
-/** Verifies the chunks, and returns views without checksums. Throws `corrupt`, also if they do not total `bytes`. */
+// Verifies framed chunks that are numbered from `first`, and returns views without the checksums. Throws `corrupt`
+// for a wrong checksum, or if `bytes` is given and the chunks do not total that many.
 export function checkedChunks(name: string, first: number, framed: Uint8Array, bytes?: number): Uint8Array[] {
   const buffer = Buffer.from(framed.buffer, framed.byteOffset, framed.byteLength)
   if (bytes !== undefined && buffer.byteLength !== framedBytes(bytes))

@@ -48,7 +48,8 @@ export async function openPairedBlobs(
   const { url, ...security } = place
   const paired = await blobsAt('blobs', url, { ...security, world, timeout, awaitStore, logger })
   if (url === 'memory:') return paired
-  // Servers and folders can have aliases, so only an S3 bucket and prefix reliably identify a location.
+  // The name lets the store detect that it is given other blob storage later. Only an S3 bucket and prefix identify a
+  // location reliably, since servers and folders can have aliases. So the name is empty for those.
   const name = /^s3:[^?]*[^?/]/.exec(url)?.[0] ?? ''
   return {
     openBlobs: async () => decorated(await paired.openBlobs(), { place: name }),
@@ -68,7 +69,7 @@ export async function openOwnBlobs(url: string, options: EngineOptions): Promise
   }
 }
 
-/** Connects at once, so that a wrong address or login fails early. */
+/** Opens the blob storage at a URL. It connects at once, so that a wrong address or login fails early. */
 async function blobsAt(field: string, url: unknown, options: EngineOptions): Promise<PairedBlobs> {
   if (typeof url !== 'string') throw invalidArgument(field, url, urlForms)
   if (url === 'memory:' || url.startsWith('file:')) {

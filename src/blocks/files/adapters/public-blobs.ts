@@ -17,7 +17,7 @@ const attributes = ['contentType', 'metadata']
 const conditions = ['ifMatch', 'ifAbsent']
 
 /** For each method: the index of its options argument, and the names of its own options. */
-const calls = {
+const optionsByMethod = {
   put: [2, 'md5', 'fence', ...attributes, ...conditions],
   head: [1],
   get: [1, 'ifMatch', 'offset', 'length'],
@@ -33,7 +33,7 @@ const calls = {
   locate: [1],
 } satisfies Partial<Record<keyof Blobs, [number, ...string[]]>>
 
-const changes: ReadonlySet<string> = new Set(['put', 'delete', 'beginUpload'])
+const methodsThatWrite: ReadonlySet<string> = new Set(['put', 'delete', 'beginUpload'])
 const filesPrefix = fileBlobsPrefix()
 
 function refuseFilesBlob(key: unknown): void {
@@ -59,13 +59,13 @@ function usersBlobs(list: Blobs['list']): Blobs['list'] {
 /** Wraps a blob client for users: validates options and pages listings, so that no engine has to. */
 export function publicBlobs(blobs: Blobs): OpenBlobs {
   const checked: Partial<Blobs> = {}
-  for (const [name, [at, ...optionNames]] of Object.entries(calls)) {
+  for (const [name, [optionsIndex, ...optionNames]] of Object.entries(optionsByMethod)) {
     const known = [...optionNames, ...callNames]
-    const call = async (...given: (object | undefined)[]): Promise<unknown> => {
-      if (changes.has(name)) refuseFilesBlob(given[0])
-      given[at] = callOptions(given[at], known)
-      if (blobs.raiseFence === undefined) refuseFence(given[at] as object)
-      return await Reflect.get(blobs, name)(...given.map((each) => unlessTruncated(each)))
+    const call = async (...args: (object | undefined)[]): Promise<unknown> => {
+      if (methodsThatWrite.has(name)) refuseFilesBlob(args[0])
+      args[optionsIndex] = callOptions(args[optionsIndex], known)
+      if (blobs.raiseFence === undefined) refuseFence(args[optionsIndex] as object)
+      return await Reflect.get(blobs, name)(...args.map((each) => unlessTruncated(each)))
     }
     if (Reflect.get(blobs, name) !== undefined) Reflect.set(checked, name, call)
   }
@@ -76,6 +76,7 @@ export function publicBlobs(blobs: Blobs): OpenBlobs {
       (found) => found.blobs,
       ({ next }) => (next === undefined ? undefined : page({ ...options, after: next })),
     )
+  // A web framework can send the body of a `get` as it is.
   const get: Blobs['get'] = async (key, options) => {
     const content = await (checked.get as Blobs['get'])(key, options)
     makeSendable(content.body)

@@ -1,12 +1,13 @@
 import { pagesIn } from '../../../core/block/range-pages.ts'
+import type { Listing } from '../blob-rules.ts'
 import type { Change, Draft } from '../draft.ts'
 import { fileKeys, lastPartOf } from '../file-keys.ts'
 import type { Path } from '../file-path.ts'
 import type { FileService } from '../file-service.ts'
 import type { FileData } from '../file-types.ts'
-import { addDirectory, conflict, directoryAt, type Look, placeOf, removeEntry } from '../namespace.ts'
+import { addDirectory, conflict, directoryAt, type Inspection, placeOf, removeEntry } from '../namespace.ts'
 import { type Attributes, decodeEntry, encodeEntry, type Extent, type Span } from '../records.ts'
-import { type Listing, listKeys, type ObjectList } from './key-walk.ts'
+import { listKeys, type ObjectList } from './key-walk.ts'
 import {
   asideOf,
   asidePath,
@@ -34,7 +35,9 @@ export interface NewObject {
   readonly check: Precondition
 }
 
-/** Presents the file system as S3 buckets, for one request. A `not-found` has its subject in `details.reason`. */
+// Presents the file system as S3 buckets, for one request. A bucket is a top-level directory. An "implied" directory
+// exists only because of the keys below it, and S3 does not see it. An object whose key does not fit in the tree is
+// "aside", in a hidden directory. A `not-found` has its subject in `details.reason`.
 export class Buckets {
   readonly parts: TreeParts
   readonly signal: AbortSignal
@@ -46,12 +49,12 @@ export class Buckets {
 
   /** Yields the buckets in order, each with its name as `key`. */
   async *all(): AsyncGenerator<StoredObject> {
-    const root = await this.look((draft) => directoryAt(draft, []).entry)
+    const root = await this.read((draft) => directoryAt(draft, []).entry)
     for await (const each of this.entries(root.id)) if (each.entry.kind === 'directory') yield each
   }
 
   async head(bucket: string): Promise<Attributes> {
-    return (await this.look((draft) => bucketAt(draft, bucket))).attributes ?? {}
+    return (await this.read((draft) => bucketAt(draft, bucket))).attributes ?? {}
   }
 
   /** Returns false if the bucket already exists. */
@@ -77,7 +80,7 @@ export class Buckets {
   }
 
   async list(bucket: string, listing: Listing): Promise<ObjectList> {
-    const places = await this.look((draft) => ({
+    const places = await this.read((draft) => ({
       tree: bucketAt(draft, bucket),
       aside: asideOf(draft, bucket),
     }))
@@ -86,7 +89,7 @@ export class Buckets {
 
   async find(name: ObjectName): Promise<StoredObject | undefined> {
     const target = targetOf(name)
-    return await this.look((draft) => objectAt(draft, target))
+    return await this.read((draft) => objectAt(draft, target))
   }
 
   /** Streams a byte range of this version of the object. */
@@ -99,7 +102,7 @@ export class Buckets {
     if (entry.kind === 'file') yield* this.parts.reader.bytes(path, entry, span, this.signal)
   }
 
-  /** A put that cannot succeed is refused before its first byte is read. */
+  /** Stores an object. A put that cannot succeed is refused before its first byte is read. */
   async put(name: ObjectName, object: NewObject): Promise<StoredObject> {
     const target = targetOf(name)
     const place = (draft: Draft, extent?: Extent): StoredObject => {
@@ -132,7 +135,7 @@ export class Buckets {
 
   /** Dry-runs a put. Removes an implied directory at its path if that holds no object, since S3 cannot see it. */
   async prepare({ path, isDirectory }: Target, put: Change<unknown>): Promise<void> {
-    const isInTheWay = await this.look((draft) => {
+    const isInTheWay = await this.read((draft) => {
       const found = path !== undefined && !isDirectory && isImplied(entryIfAny(draft, path))
       put(draft)
       return found
@@ -146,8 +149,9 @@ export class Buckets {
       if (!(await this.#removeImplied(path.slice(0, length), false).catch(() => false))) return
   }
 
-  async look<T>(look: Change<T>): Promise<T> {
-    return (await this.parts.committer.read(look, this.signal)).seen
+  /** Runs a read-only query on a consistent snapshot of the file tree. */
+  async read<T>(query: Change<T>): Promise<T> {
+    return (await this.parts.committer.read(query, this.signal)).seen
   }
 
   change<T>(change: Change<T>): Promise<T> {
@@ -162,14 +166,16 @@ export class Buckets {
 
   /** Returns false if the directory does not exist, or if `isMeant` rejects it. */
   removeDirectory(path: Path, recursive: boolean, isMeant: Change<boolean>): Promise<boolean> {
-    const change = (draft: Draft, look: Look | undefined): boolean =>
-      isMeant(draft) && removeEntry(draft, path, { recursive, ifMatch: undefined, look })
+    const change = (draft: Draft, inspection: Inspection | undefined): boolean =>
+      isMeant(draft) && removeEntry(draft, path, { recursive, inspection })
     return this.parts.changing(this.signal, (signal) => this.parts.directories.run(path, change, signal))
   }
 
-  /** Removes a tree of implied directories, bottom up. Stops and returns false at any other entry. */
+  /**
+   * Removes a tree of implied directories, or returns false at any other entry. One with a quota needs `withQuotas`.
+   */
   async #clear(path: Path, withQuotas: boolean): Promise<boolean> {
-    const entry = await this.look((draft) => entryIfAny(draft, path))
+    const entry = await this.read((draft) => entryIfAny(draft, path))
     if (entry?.kind !== 'directory') return entry === undefined
     for await (const below of this.entries(entry.id))
       if (!isImplied(below.entry) || !(await this.#clear([...path, below.key], withQuotas))) return false

@@ -7,20 +7,12 @@ import {
   textFromByteString,
 } from '../../../core/base/bytes.ts'
 import type { KeyValue, Store } from '../../../core/contracts/store.ts'
+import { commonPrefixOf, type Listing } from '../blob-rules.ts'
 import { fileKeys } from '../file-keys.ts'
 import { decodeEntry, type DirectoryEntry, type Entry } from '../records.ts'
 import { readKeys } from '../store-view.ts'
 import { asideNames, keyOfAside } from './aside-names.ts'
 import { isImplied, isReserved, objectOf, prefersAside, type StoredObject } from './object-rules.ts'
-
-export interface Listing {
-  readonly prefix: string
-  /** The empty string means no delimiter. */
-  readonly delimiter: string
-  /** Only keys and prefixes greater than this are listed. */
-  readonly after: string
-  readonly limit: number
-}
 
 export interface ObjectList {
   readonly objects: readonly StoredObject[]
@@ -35,13 +27,9 @@ interface Found<Kind extends Entry = Entry> {
   readonly entry: Kind
 }
 
-/** The start of a key, up to and including the first delimiter after the prefix. */
-export function commonPrefixOf(key: string, { prefix, delimiter }: Listing): string | undefined {
-  const at = delimiter === '' ? -1 : key.indexOf(delimiter, prefix.length)
-  return at < 0 ? undefined : key.slice(0, at + delimiter.length)
-}
-
-/** Lists one page. It is no snapshot, but a key that exists throughout the listing is never missed. */
+// Lists one page, by merging the bucket's tree with its objects that are set aside. An "implied" directory exists
+// only for the keys below it, and is no object. The page is no snapshot, but never misses a key that exists
+// throughout.
 export async function listKeys(
   store: Store,
   places: { readonly tree: DirectoryEntry; readonly aside: DirectoryEntry | undefined },
@@ -84,14 +72,18 @@ async function* merged(tree: AsyncIterator<Found>, aside: AsyncIterator<Found>):
     (await walk.next()).value as Found | undefined
   let [a, b] = await Promise.all([next(tree), next(aside)])
   for (;;) {
-    const isAsideFirst =
-      a === undefined || (b !== undefined && (b.key === a.key ? prefersAside(b.key) : b.key < a.key))
-    const first = isAsideFirst ? b : a
+    const first = earlierOf(a, b)
     if (first === undefined) return
     yield first
     if (a?.key === first.key) a = await next(tree)
     if (b?.key === first.key) b = await next(aside)
   }
+}
+
+function earlierOf(inTree: Found | undefined, aside: Found | undefined): Found | undefined {
+  if (inTree === undefined || aside === undefined) return inTree ?? aside
+  const isAsideFirst = aside.key === inTree.key ? prefersAside(aside.key) : aside.key < inTree.key
+  return isAsideFirst ? aside : inTree
 }
 
 /** Walks the objects whose keys are not valid paths (see `aside-names.ts`), in key order. */
@@ -117,6 +109,7 @@ class AsideWalk {
   }
 }
 
+/** Walks a tree of directories in key order, and yields its files and its explicitly created directories. */
 class KeyWalk {
   /** The smallest key that is still wanted. The reader raises it to skip keys. */
   from: ByteString
@@ -130,18 +123,18 @@ class KeyWalk {
   }
 
   async *inside(directory: Found<DirectoryEntry>): AsyncGenerator<Found> {
-    /** A stack of directories whose keys sort later. Each name extends the one before, so the top is due first. */
-    const waiting: Found<DirectoryEntry>[] = []
+    // The directories whose keys (`a/…`) sort after the next names (`a-b`). The top of the stack is due first.
+    const postponed: Found<DirectoryEntry>[] = []
     for await (const { key, entry } of this.#entries(directory)) {
-      for (let due = waiting.at(-1); due !== undefined && due.key < key; due = waiting.at(-1)) {
-        waiting.pop()
+      for (let due = postponed.at(-1); due !== undefined && due.key < key; due = postponed.at(-1)) {
+        postponed.pop()
         yield* this.#directory(due)
       }
       if (isReserved(key)) continue
-      if (entry.kind === 'directory') waiting.push({ key: `${key}/`, entry })
+      if (entry.kind === 'directory') postponed.push({ key: `${key}/`, entry })
       else if (key >= this.from) yield { key, entry }
     }
-    for (const due of waiting.reverse()) yield* this.#directory(due)
+    for (const due of postponed.reverse()) yield* this.#directory(due)
   }
 
   async *#directory(directory: Found<DirectoryEntry>): AsyncGenerator<Found> {
@@ -173,7 +166,7 @@ class KeyWalk {
   }
 }
 
-/** The names that sort before `from`, but whose directories may hold keys at or after it. */
+/** The names that sort before `from`, but whose directories may hold later keys: for `a-b`, the directory `a`. */
 function namesReaching(from: ByteString): ByteString[] {
   const names: ByteString[] = []
   for (let at = 0; at < from.length && from[at - 1] !== '/'; at++)

@@ -64,7 +64,9 @@ export function asidePath({ bucket, key }: ObjectName): Path {
   return [bucket, asideName, ...asideNames(key)]
 }
 
-/** Which wins if a key is both in the tree and set aside. A file is the newer; a directory cannot hold bytes. */
+/**
+ * If a key is both in the tree and set aside, the tree's file is the newer. For `KEY/`, the aside one has the bytes.
+ */
 export function prefersAside(key: string): boolean {
   return key.endsWith('/')
 }
@@ -146,6 +148,7 @@ function fitsInTree(draft: Draft, path: Path, isDirectory: boolean): boolean {
   }
 }
 
+/** Writes an object as a file, as a directory if it is an empty `KEY/`, or else as a file that is set aside. */
 export function putObject(
   draft: Draft,
   target: Target,
@@ -160,11 +163,10 @@ export function putObject(
     !fitsInTree(draft, target.path, isDirectory)
   const path = isAside ? asidePath(target) : target.path
   const place = placeOf(draft, path, stamps, 'implied')
-  if (isAside || !isDirectory)
-    return {
-      ...objectOf(key, writeFile(draft, { path, isAppend: false, attributes }, extents, stamps)),
-      isAside,
-    }
+  if (isAside || !isDirectory) {
+    const file = writeFile(draft, { path, isAppend: false, attributes }, extents, stamps)
+    return { ...objectOf(key, file), isAside }
+  }
   const before = place.entry?.kind === 'directory' ? place.entry : addDirectory(draft, place, stamps)
   const entry = { ...before, role: undefined, createdMs: stamps.nowMs(), attributes }
   draft.put(place.key, encodeEntry(entry))
@@ -184,7 +186,6 @@ export function removeObject(draft: Draft, target: Target, check: Precondition):
     else if (entry !== undefined)
       draft.put(placeOf(draft, path).key, encodeEntry({ ...entry, role: 'implied', attributes: undefined }))
   }
-  for (const file of files)
-    removeEntry(draft, file, { recursive: false, ifMatch: undefined, look: undefined })
+  for (const file of files) removeEntry(draft, file)
   return emptied
 }

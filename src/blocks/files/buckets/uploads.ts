@@ -1,5 +1,6 @@
 // S3 multipart uploads. Each is a directory `BUCKET/.s3-uploads/ID` with one file per part, so parts are counted,
-// checked, backed up and collected like any file. Completion moves their extents to the object without copying.
+// checked, backed up and collected like any file. Completion gives their extents (references to stored bytes) to the
+// object, without copying. A `Draft` is the transaction that a change reads and writes.
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { contended } from '../committer.ts'
 import type { Draft } from '../draft.ts'
@@ -71,12 +72,12 @@ export class Uploads {
   }
 
   async find(name: UploadName): Promise<StoredUpload> {
-    return uploadOf(name.id, await this.#buckets.look((draft) => uploadAt(draft, name)))
+    return uploadOf(name.id, await this.#buckets.read((draft) => uploadAt(draft, name)))
   }
 
   /** Yields a bucket's uploads, ordered by id. */
   async *all(bucket: string): AsyncGenerator<StoredUpload> {
-    const directory = await this.#buckets.look((draft) => {
+    const directory = await this.#buckets.read((draft) => {
       bucketAt(draft, bucket)
       return entryIfAny(draft, [bucket, uploadsName])
     })
@@ -97,14 +98,14 @@ export class Uploads {
   }
 
   async parts(name: UploadName): Promise<Parts> {
-    return await this.#partsIn(name, await this.#buckets.look((draft) => uploadAt(draft, name)))
+    return await this.#partsIn(name, await this.#buckets.read((draft) => uploadAt(draft, name)))
   }
 
-  /** Creates the object and ends the upload, in one transaction. */
+  /** Creates the object and ends the upload, in one transaction. It starts again if a part has changed meanwhile. */
   async complete(name: UploadName, choose: Choice, check: Precondition): Promise<StoredObject> {
     const buckets = this.#buckets
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
-      const { directory, touched } = await buckets.look((draft) => stateOf(draft, name))
+      const { directory, touched } = await buckets.read((draft) => stateOf(draft, name))
       const parts = await this.#partsIn(name, directory)
       const target = targetOf(name)
       let choice: ReturnType<Choice> | undefined
@@ -113,12 +114,8 @@ export class Uploads {
         const { chosen, attributes } = (choice ??= choose(uploadOf(name.id, directory), parts))
         check(objectAt(draft, target))
         removeUpload(draft, pathOf(name), directory, parts, chosen)
-        return putObject(
-          draft,
-          target,
-          { extents: chosen.flatMap(extentsOf), attributes },
-          buckets.parts.stamps,
-        )
+        const extents = chosen.flatMap(extentsOf)
+        return putObject(draft, target, { extents, attributes }, buckets.parts.stamps)
       }
       await buckets.prepare(target, change)
       const object = await buckets.change(change)
@@ -171,6 +168,7 @@ function uploadAt(draft: Draft, name: UploadName): DirectoryEntry {
   return entry
 }
 
+/** An upload's directory, and the revision at which one of its parts last changed. */
 function stateOf(
   draft: Draft,
   name: UploadName,

@@ -60,6 +60,7 @@ async function run({ rest: paths, ...options }: Typed<typeof takes>): Promise<vo
   checkEnds(sources, target)
   if (target === '-') return await printFiles(sources.map(storePath), { ...options, onlyReads: true })
   const leftOut: { how: string; path: string; reason: string }[] = []
+  // Skipped and failed entries go to standard error at once, or else into the JSON result.
   const onLeftOut = (how: string, path: string, reason: string): void => {
     if (options.json !== true) process.stderr.write(textLines([`althing: ${how} ${path}: ${reason}`]))
     else if (leftOut.length < maxListed) leftOut.push({ how, path, reason })
@@ -69,7 +70,7 @@ async function run({ rest: paths, ...options }: Typed<typeof takes>): Promise<vo
       withPartFiles(async (parts) => {
         const { world } = context
         const copy = new TreeCopy({ world, skipExisting: options.skipExisting === true, onLeftOut })
-        const placeAt = (typed: string) => placeOf(files, parts, typed)
+        const placeAt = (argument: string) => placeOf(files, parts, argument)
         const isStream = sources[0] === '-'
         const pairs = isStream ? [] : await pairsOf(sources, target, options.recursive === true, placeAt)
         const describe = progressText(world, copy.totals)
@@ -93,9 +94,9 @@ async function run({ rest: paths, ...options }: Typed<typeof takes>): Promise<vo
 /** Validates the sources and the target, or throws `invalid-argument`. */
 function checkEnds(sources: readonly string[], target: string): void {
   if (sources.length === 0) throw invalidArgument('paths', target, 'a source and a target')
-  for (const typed of [...sources, target]) {
-    if (typed === '') throw invalidArgument('path', typed, 'a path; . is this directory')
-    if (isInStore(typed)) storePath(withoutDot(typed))
+  for (const argument of [...sources, target]) {
+    if (argument === '') throw invalidArgument('path', argument, 'a path; . is this directory')
+    if (isInStore(argument)) storePath(withoutDot(argument))
   }
   const local = sources.find((source) => !isInStore(source))
   if (local !== undefined && !isInStore(target))
@@ -112,12 +113,12 @@ function checkEnds(sources: readonly string[], target: string): void {
     )
 }
 
-const withoutDot = (typed: string): string => typed.replace(/\/\.$/, '/')
+const withoutDot = (argument: string): string => argument.replace(/\/\.$/, '/')
 
-function placeOf(files: FileService, parts: PartFiles, typed: string): CopyPlace {
-  return isInStore(typed)
-    ? new StorePlace(files, storePath(withoutDot(typed)))
-    : new LocalPlace(parts, expandHome(typed))
+function placeOf(files: FileService, parts: PartFiles, argument: string): CopyPlace {
+  return isInStore(argument)
+    ? new StorePlace(files, storePath(withoutDot(argument)))
+    : new LocalPlace(parts, expandHome(argument))
 }
 
 /** Pairs each source with its target. Validates them all before it creates the target directory. */
@@ -125,21 +126,21 @@ async function pairsOf(
   sources: readonly string[],
   typedTarget: string,
   isRecursive: boolean,
-  placeAt: (typed: string) => CopyPlace,
+  placeAt: (argument: string) => CopyPlace,
 ): Promise<readonly Pair[]> {
   const target = placeAt(typedTarget)
   const isInto =
-    sources.length > 1 || /\/\.?$/.test(typedTarget) || (await target.look())?.kind === 'directory'
+    sources.length > 1 || /\/\.?$/.test(typedTarget) || (await target.stat())?.kind === 'directory'
   const pairs: Pair[] = []
-  for (const typed of sources) {
-    const from = placeAt(typed)
-    const found = await from.look()
+  for (const argument of sources) {
+    const from = placeAt(argument)
+    const found = await from.stat()
     if (found === undefined) throw refusal('not-found', `there is no file or directory ${from.shown}`)
     if (found.kind === 'other')
-      throw invalidArgument('source', typed, 'a file or directory; use - to read from a pipe')
+      throw invalidArgument('source', argument, 'a file or directory; use - to read from a pipe')
     if (found.kind === 'directory' && !isRecursive)
-      throw invalidArgument('source', typed, 'a file; add -r to copy a directory')
-    const name = basename(isInStore(typed) ? typed.slice(storeMark.length) : expandHome(typed))
+      throw invalidArgument('source', argument, 'a file; add -r to copy a directory')
+    const name = basename(isInStore(argument) ? argument.slice(storeMark.length) : expandHome(argument))
     const to = isInto && !['', '.', '..'].includes(name) ? target.child(name) : target
     if (
       from instanceof StorePlace &&

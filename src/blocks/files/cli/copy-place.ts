@@ -4,10 +4,10 @@ export type Found =
   | { readonly kind: 'directory' }
   | { readonly kind: 'other'; readonly what: string }
 
-/** An entry of a directory. `look` may throw for one entry without affecting the others. */
+/** An entry of a directory. `stat` may throw for one entry without affecting the others. */
 export interface Child {
   readonly name: string
-  look(): Found
+  stat(): Found
 }
 
 /** The source or target of `althing fs cp`: a path on this machine, or in the store. */
@@ -16,12 +16,12 @@ export interface CopyPlace {
   readonly shown: string
   /** Throws `invalid-argument` for an unsafe name, so that no name can lead out of this directory. */
   child(name: string): CopyPlace
-  look(): Promise<Found | undefined>
+  stat(): Promise<Found | undefined>
   /** Yields the entries, sorted by name. */
   children(): AsyncIterable<Child> | Iterable<Child>
   /** Succeeds if the directory already exists. */
   makeDirectory(): Promise<void>
-  /** `size` is the size that `look` reported. This may be called again after a failure. */
+  /** `size` is the size that `stat` reported. This may be called again after a failure. */
   read(size: number, signal: AbortSignal): Promise<Content>
   /** Writes the file atomically. */
   write(content: Content, signal: AbortSignal): Promise<void>

@@ -97,20 +97,20 @@ async function changeEach(
   change: (files: FileService, path: string) => Promise<readonly [json: object, line: string]>,
 ): Promise<void> {
   const paths = typed.map(storePath)
-  const done: (readonly [json: object, line: string])[] = []
+  const results: object[] = []
+  const lines: string[] = []
   try {
     await withContext(options, (context) =>
       withFiles(context, async (files) => {
-        for (const path of paths) done.push(await change(files, path))
+        for (const path of paths) {
+          const [result, line] = await change(files, path)
+          results.push(result)
+          lines.push(line)
+        }
       }),
     )
   } finally {
-    if (done.length > 0)
-      await print(
-        options.json,
-        done.map(([json]) => json),
-        textLines(done.map(([, line]) => line)),
-      )
+    if (results.length > 0) await print(options.json, results, textLines(lines))
   }
 }
 

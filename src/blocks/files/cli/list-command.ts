@@ -9,7 +9,7 @@ import { existingEntry, withFiles } from '../operating/file-context.ts'
 import { withContext } from '../../command-context.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { write } from '../../../cli/output.ts'
-import { entriesOf, storePath } from './store-place.ts'
+import { storePath } from './store-place.ts'
 
 /** Registers `althing fs ls`. It prints page by page, so a directory may have any size. */
 export function registerListCommand(parent: Command): void {
@@ -23,6 +23,7 @@ export function registerListCommand(parent: Command): void {
         withFiles(context, async (files) => {
           const entry = await existingEntry(files, path)
           const pages = entry.kind === 'file' ? [[entry]] : pagesBelow(files, path, recursive)
+          // With --json, the pages are joined into one array: each is printed without its own brackets.
           let separator = '['
           for await (const page of pages) {
             if (page.length === 0) continue
@@ -42,11 +43,14 @@ async function* pagesBelow(
   path: string,
   isRecursive: boolean,
 ): AsyncGenerator<readonly EntryInfo[]> {
-  for await (const page of entriesOf(files, path)) {
-    yield page
+  let after: string | undefined
+  do {
+    const { entries, next } = await files.list(path, { after })
+    yield entries
     if (isRecursive)
-      for (const entry of page) if (entry.kind === 'directory') yield* pagesBelow(files, entry.path, true)
-  }
+      for (const entry of entries) if (entry.kind === 'directory') yield* pagesBelow(files, entry.path, true)
+    after = next
+  } while (after !== undefined)
 }
 
 function lineOf(entry: EntryInfo, name: string): string {

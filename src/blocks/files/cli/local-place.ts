@@ -38,7 +38,7 @@ export class PartFiles {
   }
 }
 
-/** A local path in `althing fs cp`. A symbolic link is followed only if the user named it directly. */
+/** A local path in `althing fs cp`. A symbolic link is followed only if `isNamed`: the user typed this very path. */
 export class LocalPlace implements CopyPlace {
   readonly shown: string
   readonly #parts: PartFiles
@@ -57,7 +57,7 @@ export class LocalPlace implements CopyPlace {
     return new LocalPlace(this.#parts, path, false)
   }
 
-  async look(): Promise<Found | undefined> {
+  async stat(): Promise<Found | undefined> {
     const stats = this.#stats()
     return stats && foundIn(stats)
   }
@@ -65,11 +65,11 @@ export class LocalPlace implements CopyPlace {
   *children(): Generator<Child> {
     for (const bytes of fs.readdirSync(this.shown, 'buffer').sort((a, b) => a.compare(b))) {
       const name = bytes.toString()
-      const look = (): Found => {
+      const stat = (): Found => {
         if (!isUtf8(bytes)) throw invalidArgument('name', name, 'text in UTF-8')
         return foundIn(fs.lstatSync(this.shown + sep + name))
       }
-      yield { name, look }
+      yield { name, stat }
     }
   }
 

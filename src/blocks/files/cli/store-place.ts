@@ -22,16 +22,6 @@ export function pathBelow(directory: string, name: string): string {
   return `${directory === '/' ? '' : directory}/${name}`
 }
 
-/** Yields all pages of a directory. */
-export async function* entriesOf(files: FileService, path: string): AsyncGenerator<readonly EntryInfo[]> {
-  let after: string | undefined
-  do {
-    const { entries, next } = await files.list(path, { after })
-    yield entries
-    after = next
-  } while (after !== undefined)
-}
-
 /** A path in the store, as the source or target of `althing fs cp`. */
 export class StorePlace implements CopyPlace {
   readonly path: string
@@ -52,13 +42,12 @@ export class StorePlace implements CopyPlace {
     return new StorePlace(this.#files, path)
   }
 
-  look(): Promise<EntryInfo | undefined> {
+  stat(): Promise<EntryInfo | undefined> {
     return this.#files.stat(this.path)
   }
 
   async *children(): AsyncGenerator<Child> {
-    for await (const page of entriesOf(this.#files, this.path))
-      for (const entry of page) yield { name: entry.name, look: () => entry }
+    for await (const entry of this.#files.list(this.path)) yield { name: entry.name, stat: () => entry }
   }
 
   makeDirectory(): Promise<void> {

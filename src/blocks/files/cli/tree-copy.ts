@@ -45,7 +45,7 @@ const entrySystemCodes = [
   'EILSEQ',
 ]
 
-/** Copies files and trees, many at a time, in bounded memory. */
+/** Copies files and trees for `althing fs cp`, many at a time. Each file reserves its memory from a shared budget. */
 export class TreeCopy {
   readonly totals: CopyTotals = { files: 0, directories: 0, bytes: 0, kept: 0, skipped: 0, failed: 0 }
   readonly #options: TreeCopyOptions
@@ -64,6 +64,7 @@ export class TreeCopy {
       this.#options.onLeftOut('skipped', from.shown, `it is ${found.what}`)
     } else if (found.kind === 'file') {
       const { size } = found
+      // A large file holds at most one block of 64 MiB in memory, plus what is read ahead.
       const cost = size <= maxSmallBytes ? maxSmallBytes : Math.min(size, 64 * mebibyte) + 4 * mebibyte
       await this.#files.start(cost, () => this.#guarded(from.shown, () => this.#file(size, from, to)))
     } else {
@@ -88,10 +89,10 @@ export class TreeCopy {
   async #directory(from: CopyPlace, to: CopyPlace): Promise<void> {
     await this.#retried(() => to.makeDirectory())
     this.totals.directories++
-    for await (const { name, look } of from.children()) {
+    for await (const { name, stat } of from.children()) {
       if (this.#stop.signal.aborted) return
       const path = `${from.shown.replace(/\/$/, '')}/${name}`
-      await this.#guarded(path, () => this.add(look(), from.child(name), to.child(name)))
+      await this.#guarded(path, () => this.add(stat(), from.child(name), to.child(name)))
     }
   }
 
@@ -102,7 +103,7 @@ export class TreeCopy {
   }
 
   async #isKept(to: CopyPlace): Promise<boolean> {
-    const isKept = this.#options.skipExisting && (await to.look())?.kind === 'file'
+    const isKept = this.#options.skipExisting && (await to.stat())?.kind === 'file'
     if (isKept) this.totals.kept++
     return isKept
   }

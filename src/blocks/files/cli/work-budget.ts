@@ -36,11 +36,9 @@ export class WorkBudget {
   }
 
   #admit(): void {
-    for (
-      let next = this.#waiting[0];
-      next !== undefined && next.cost <= this.#left;
-      next = this.#waiting[0]
-    ) {
+    for (;;) {
+      const [next] = this.#waiting
+      if (next === undefined || next.cost > this.#left) return
       this.#waiting.shift()
       this.#left -= next.cost
       next.admit()

@@ -20,13 +20,16 @@ export interface FileContext extends OperationContext {
   files?(): FileService
 }
 
-export async function withFiles<T>(
-  context: FileContext,
+export function withFiles<T>(context: FileContext, work: (files: FileService) => Promise<T>): Promise<T> {
+  return context.files === undefined ? withNewFiles(context, work) : work(context.files())
+}
+
+export async function withNewFiles<T>(
+  { store, world, openBlobs, accept }: FileContext,
   work: (files: FileService) => Promise<T>,
+  keepDeletedFor?: number,
 ): Promise<T> {
-  if (context.files !== undefined) return await work(context.files())
-  const { store, world, openBlobs, accept } = context
-  const files = new FileService({ store, world, openBlobs, accept })
+  const files = new FileService({ store, world, openBlobs, accept, keepDeletedFor })
   try {
     return await work(files)
   } finally {

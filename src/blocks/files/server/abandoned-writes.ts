@@ -1,4 +1,5 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
+import { deleteKey, writtenAt } from '../../../core/block/key-operations.ts'
 import type { Operation } from '../../../core/contracts/store.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
 import type { SystemStore } from '../../../cluster/node/system-store.ts'
@@ -20,10 +21,11 @@ export function endOfWrite(content: string): Operation[] {
   ]
 }
 
-// Runs on the leader. Ends the writes and backups of clients that have died, and deletes old fences. It measures with
-// its own clock how long each key has been unchanged.
+// Runs on the leader, and deletes what dead clients have left: the keys of open blob writes and of backups' holds,
+// and also old fencing tokens. It measures with its own clock how long each key has been unchanged.
 export class AbandonedWrites {
   readonly #clock: Clock
+  /** When each key was first seen at its current revision, by revision and key. */
   #sinceMs = new Map<string, number>()
 
   constructor(clock: Clock) {
@@ -34,9 +36,8 @@ export class AbandonedWrites {
     const nowMs = this.#clock.monotonicMs()
     const before = this.#sinceMs
     this.#sinceMs = new Map()
-    for (const kv of [blobKeys.open, blobKeys.hold, blobKeys.fence].flatMap((keyOf) =>
-      catalog.under(keyOf('')),
-    )) {
+    const prefixes = [blobKeys.open(''), blobKeys.hold(''), blobKeys.fence('')]
+    for (const kv of prefixes.flatMap((prefix) => catalog.under(prefix))) {
       const { key, modRevision } = kv
       const sinceMs = before.get(`${modRevision} ${key}`) ?? nowMs
       this.#sinceMs.set(`${modRevision} ${key}`, sinceMs)
@@ -45,8 +46,7 @@ export class AbandonedWrites {
       if (nowMs - sinceMs < (key.startsWith(blobKeys.fence('')) ? maxFenceAgeMs : abandonedAfterMs)) continue
       const { isUpload = false, startedMs = 0 } = (jsonOf(kv) ?? {}) as Partial<OpenRecord>
       if (isUpload && this.#clock.wallMs() - startedMs < maxUploadAgeMs) continue
-      const unchanged = { target: 'modRevision', key, op: '=', value: modRevision } as const
-      await system.transact([unchanged], isWrite ? endOfWrite(content) : [{ op: 'delete', key }])
+      await system.transact([writtenAt(key, modRevision)], isWrite ? endOfWrite(content) : [deleteKey(key)])
     }
   }
 }

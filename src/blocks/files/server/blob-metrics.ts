@@ -1,5 +1,5 @@
 // The Prometheus metrics of a node's blob storage.
-import type { BlobGauges } from '../../../cluster/operating/operations-status.ts'
+import type { BlobGauges, BlockHealth } from '../../../cluster/operating/operations-status.ts'
 import type { BlockNodeStatus } from '../../../core/contracts/block-admin.ts'
 import type { MetricTable, Series } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
@@ -82,9 +82,7 @@ export const plugin = blockMetrics<Source>({
   },
 })
 
-function ofCluster(
-  field: 'blocks' | 'coded' | 'degraded' | 'unreadable' | 'bytes' | 'pending' | 'pendingBytes',
-) {
+function ofCluster(field: keyof BlockHealth | 'coded' | 'bytes' | 'pending' | 'pendingBytes') {
   return ({ blobs }: Source): number | undefined => blobs?.status?.[field]
 }
 

@@ -11,7 +11,7 @@ import type { BlockLink } from '../adapters/cluster/block-link.ts'
 import { BlockReader, windowChunks } from '../adapters/cluster/block-reader.ts'
 import { blobKeys, type BlockRecord, isCoded, type ObjectRecord, pieceBytes, whole } from './block-record.ts'
 
-interface ReadCall {
+export interface TimedCall {
   readonly signal: AbortSignal | undefined
   readonly timeoutMs: number
 }
@@ -20,7 +20,8 @@ const maxRecords = 1_024
 const windowsAhead = 4
 const backoff = { minMs: 50, maxMs: 1_000 }
 
-/** Reads a cluster's blobs for one client. It caches where blocks are stored, and asks again if they have moved. */
+// Reads a cluster's blobs for one client. A blob is a list of blocks, whose ids are its `content` id plus a suffix.
+// The class caches each block's record of where it is stored, and reloads that if the block has moved.
 export class BlobReads {
   readonly #world: World
   readonly #store: Store
@@ -35,7 +36,12 @@ export class BlobReads {
     this.#reader = new BlockReader(link)
   }
 
-  async *bytes(object: ObjectRecord, start: number, end: number, call: ReadCall): AsyncGenerator<Uint8Array> {
+  async *bytes(
+    object: ObjectRecord,
+    start: number,
+    end: number,
+    call: TimedCall,
+  ): AsyncGenerator<Uint8Array> {
     for await (const chunks of readAhead(this.#windows(object, start, end, call), windowsAhead)) {
       for (const chunk of chunks) {
         if (call.signal?.aborted === true) throw abortedError(call.signal)
@@ -44,7 +50,8 @@ export class BlobReads {
     }
   }
 
-  async locate({ content, blocks }: ObjectRecord, call: ReadCall): Promise<BlobLocation[]> {
+  /** Finds the running hosts that store each byte range of a blob. */
+  async locate({ content, blocks }: ObjectRecord, call: TimedCall): Promise<BlobLocation[]> {
     const running = (await this.#link.holders(call)).filter(({ isConnected }) => isConnected)
     const locations: BlobLocation[] = []
     let offset = 0
@@ -67,22 +74,20 @@ export class BlobReads {
     return locations
   }
 
+  /** Splits a byte range into reads of at most `windowChunks` chunks, each within one block. */
   *#windows(
     { content, blocks }: ObjectRecord,
     start: number,
     end: number,
-    call: ReadCall,
+    call: TimedCall,
   ): Generator<() => Promise<Uint8Array[]>> {
     let blockStart = 0
     for (const [suffix, size] of blocks) {
       const from = Math.max(0, start - blockStart)
       const to = Math.min(size, end - blockStart)
       blockStart += size
-      for (
-        let first = Math.floor(from / chunkBytes);
-        from < to && first < chunksIn(to);
-        first += windowChunks
-      ) {
+      if (from >= to) continue
+      for (let first = Math.floor(from / chunkBytes); first < chunksIn(to); first += windowChunks) {
         const count = Math.min(windowChunks, chunksIn(to) - first)
         yield async () => [
           ...within(await this.#read(content + suffix, first, count, call), first * chunkBytes, from, to),
@@ -92,7 +97,7 @@ export class BlobReads {
   }
 
   /** Retries while nodes are unreachable. Fails for damage that remains after reloading the block's record. */
-  #read(id: string, first: number, count: number, call: ReadCall): Promise<Uint8Array[]> {
+  #read(id: string, first: number, count: number, call: TimedCall): Promise<Uint8Array[]> {
     const attempt = async (): Promise<Uint8Array[]> => {
       const known = await (this.#records.get(id) ?? this.#fetch(id, call)).catch(() => this.#fetch(id, call))
       try {
@@ -111,7 +116,7 @@ export class BlobReads {
     })
   }
 
-  #fetch(id: string, call: ReadCall): Promise<BlockRecord> {
+  #fetch(id: string, call: TimedCall): Promise<BlockRecord> {
     const fetching = this.#store.range({ key: blobKeys.block(id) }, call).then(({ kvs: [kv] }) => {
       if (kv === undefined) throw refusal('not-found', 'the blob was replaced or deleted while it was read')
       const record = jsonOf(kv)

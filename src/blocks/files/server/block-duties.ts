@@ -5,7 +5,7 @@ import { BlockCatalog } from './block-catalog.ts'
 import { BlockKeeper } from './block-keeper.ts'
 import { BlockLink, type NodeSpace, blockMethod } from '../adapters/cluster/block-link.ts'
 import { blobKeys, contentIdForm, type Piece } from './block-record.ts'
-import { BlockServer, rightFor } from './block-server.ts'
+import { BlockServer, permissionFor } from './block-server.ts'
 import type { BlockMember } from './node-heartbeats.ts'
 import { PieceFiles } from './piece-files.ts'
 import { PieceUpkeep } from './piece-upkeep.ts'
@@ -21,7 +21,8 @@ import { blockSource } from './held-blocks.ts'
 /** Free space for this many blocks is kept beyond the log's reserve, for the writes in flight. */
 const blocksReserved = 4
 
-/** A node's part in blob storage: it stores and verifies block pieces, and repairs blocks while it is the leader. */
+// A node's part in blob storage. Blobs are stored in blocks, and a block in pieces (replicas or erasure-coded parts).
+// `server` stores and reads this node's pieces, `#upkeep` verifies them, and `keeper` repairs blocks on the leader.
 export class BlockDuties implements NodeDuty {
   readonly method = blockMethod
   readonly server: BlockServer
@@ -66,7 +67,7 @@ export class BlockDuties implements NodeDuty {
   /** Serves block requests even while the node drains, since it still has its blocks. */
   serve({ id, body, ref }: OwnedRequest, { access, gate, replies, region }: ServedSession): void {
     const check = (): void => {
-      const permission = rightFor(body)
+      const permission = permissionFor(body)
       // Access to blocks needs the permission on the keys that list them.
       if (permission !== 'admin')
         access.authorize(ref, `blocks.${permission}`, (principal) =>

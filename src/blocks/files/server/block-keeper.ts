@@ -66,10 +66,9 @@ const fetchTimeoutMs = 300_000
 /** A block whose task has failed waits this long, so that others go first. */
 const retryDelayMs = 5_000
 
-/**
- * Runs on the leader, and repairs, moves and erasure-codes blocks until each is stored where it belongs. It has no
- * durable state. It changes a record only if that is unchanged since planning, so a former leader can do no harm.
- */
+// Runs on the leader, and repairs, moves and erasure-codes the blocks of blob data until each is stored where it
+// belongs. A block's record lists its pieces: replicas or erasure-coded parts. The keeper has no durable state. It
+// changes a record only if that is unchanged since planning, so a former leader can do no harm.
 export class BlockKeeper {
   readonly #options: BlockKeeperOptions
   readonly #jobs: Jobs
@@ -112,7 +111,7 @@ export class BlockKeeper {
     this.#startTasks()
   }
 
-  /** Whether a member must stay: it can still hand over pieces, or a block would be unreadable without it. */
+  /** Whether a leaving node must stay: it is reachable and has pieces, or a block would be unreadable without it. */
   needs(node: number, answering: ReadonlySet<number>): boolean {
     const nodes = [...answering]
       .filter((id) => id !== node)
@@ -191,15 +190,16 @@ export class BlockKeeper {
   async markDamaged(block: string, damaged: Piece): Promise<void> {
     const isThatPiece = ({ node, index, generation }: Piece): boolean =>
       node === damaged.node && index === damaged.index && generation === damaged.generation
-    for (
-      let entry = this.#options.catalog.block(block);
-      entry?.record.pieces.some((piece) => isThatPiece(piece) && piece.isDamaged !== true) === true;
-      entry = this.#options.catalog.block(block)
-    )
-      await this.#rewrite(
-        entry,
-        entry.record.pieces.map((piece) => (isThatPiece(piece) ? { ...piece, isDamaged: true } : piece)),
+    // The rewrite fails if the record has changed meanwhile, so repeat until the mark is there or the piece is gone.
+    for (;;) {
+      const entry = this.#options.catalog.block(block)
+      if (entry?.record.pieces.some((piece) => isThatPiece(piece) && piece.isDamaged !== true) !== true)
+        return
+      const marked = entry.record.pieces.map((piece) =>
+        isThatPiece(piece) ? { ...piece, isDamaged: true } : piece,
       )
+      await this.#rewrite(entry, marked)
+    }
   }
 
   #askNodes(): Promise<void> {
@@ -207,6 +207,7 @@ export class BlockKeeper {
     return this.#heartbeats.ask(members(), link(), catalog.settings.deadAfterMs)
   }
 
+  /** Surveys all blocks and nodes, and queues the task that each block needs, most urgent first. */
   #plan(): Survey {
     const { catalog, members, world } = this.#options
     const { settings, all: entries } = catalog
@@ -219,17 +220,13 @@ export class BlockKeeper {
     for (const { record } of entries)
       for (const { node, index } of record.pieces) {
         const holder = byId.get(node)
-        if (holder !== undefined)
-          Object.assign(holder, {
-            pieces: holder.pieces + 1,
-            usedBytes: holder.usedBytes + pieceBytes(record.size, index),
-          })
+        if (holder === undefined) continue
+        holder.pieces++
+        holder.usedBytes += pieceBytes(record.size, index)
       }
-    const planner = new BlockPlanner(
-      nodes.map((node) => ({ ...node })),
-      settings,
-      world.clock.wallMs(),
-    )
+    // The planner changes `usedBytes`, so it gets copies.
+    const nodeCopies = nodes.map((node) => ({ ...node }))
+    const planner = new BlockPlanner(nodeCopies, settings, world.clock.wallMs())
     for (const { entry, task } of this.#running.values()) planner.expect(entry.record, task)
     this.#waiting = entries
       .flatMap((entry) => {
@@ -240,10 +237,8 @@ export class BlockKeeper {
       .sort((a, b) => a.task.urgency - b.task.urgency)
     const nowMs = world.clock.monotonicMs()
     for (const [id, { atMs }] of this.#failed) if (nowMs - atMs > retryDelayMs) this.#failed.delete(id)
-    Object.assign(this.#rate, {
-      tokensMax: settings.repairBytesPerSecond,
-      tokensPerMs: settings.repairBytesPerSecond / 1_000,
-    })
+    this.#rate.tokensMax = settings.repairBytesPerSecond
+    this.#rate.tokensPerMs = settings.repairBytesPerSecond / 1_000
     this.#survey = { settings, nodes, entries, planner }
     return this.#survey
   }
@@ -276,6 +271,7 @@ export class BlockKeeper {
     }
   }
 
+  /** Has the target nodes fetch their new pieces, and then rewrites the block's record. */
   async #run({ entry, task }: Planned): Promise<void> {
     const { link, world } = this.#options
     const { record, modRevision: generation } = entry
@@ -283,6 +279,7 @@ export class BlockKeeper {
       link().call(node, { verb: 'fetch', record, index, generation }, { timeoutMs: fetchTimeoutMs }),
     )
     try {
+      // Let every fetch end before a failure ends the task.
       await Promise.allSettled(fetched)
       await Promise.all(fetched)
       const kept = record.pieces.filter((piece) => !task.drop.includes(piece))
@@ -301,6 +298,7 @@ export class BlockKeeper {
     ])
   }
 
+  /** The keys of the first 100 blobs that contain one of these blocks. */
   #keysWith(blocks: readonly BlockRecord[]): string[] {
     if (blocks.length === 0) return []
     const contents = new Set(blocks.map(({ id }) => contentOf(id)))

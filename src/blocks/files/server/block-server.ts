@@ -3,6 +3,7 @@ import type { BlobFence } from '../../../core/contracts/blobs.ts'
 import { hostOf } from '../../../core/contracts/address.ts'
 import { asAlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
+import { staleFence } from '../blob-rules.ts'
 import { ChunkFramer, checkedChunks, chunkBytes, chunksIn } from '../adapters/checked-chunks.ts'
 import { readAhead } from '../adapters/read-ahead.ts'
 import { isWhole, malformed } from '../../../cluster/client/protocol.ts'
@@ -29,7 +30,6 @@ import {
 import type { PieceFiles } from './piece-files.ts'
 import type { PieceUpkeep } from './piece-upkeep.ts'
 import { placeBlock } from './place-blocks.ts'
-import { staleFence } from './stale-fence.ts'
 
 export interface BlockServerOptions {
   readonly world: World
@@ -52,13 +52,14 @@ type RequestOf<Verb> = Extract<BlockRequest, { verb: Verb }>
 const maxBlockChunks = 1_024
 
 /** The permission that a request needs. The body has not been validated yet. */
-export function rightFor(body: unknown): 'read' | 'write' | 'admin' {
+export function permissionFor(body: unknown): 'read' | 'write' | 'admin' {
   const verb = (body as Partial<BlockRequest> | null)?.verb
   if (verb === 'read' || verb === 'holders') return 'read'
   return verb === 'write' || verb === 'place' ? 'write' : 'admin'
 }
 
-/** Serves a node's `blocks` method: places, stores, reads and rebuilds the pieces of blocks. */
+// Serves a node's `blocks` method. Blobs are stored in blocks, and a block in pieces: whole replicas, or
+// erasure-coded parts. Each piece is one file on one node. `block-link.ts` describes the requests.
 export class BlockServer {
   readonly #options: BlockServerOptions
 
@@ -88,6 +89,7 @@ export class BlockServer {
     }
   }
 
+  /** Chooses the nodes for a new block, starting near the writer. A write needs two, if the cluster has them. */
   #place({ without }: RequestOf<'place'>, { remoteAddress, region }: BlockCaller): Placement {
     const { holders, catalog, world } = this.#options
     if (!Array.isArray(without)) throw malformed('block storage request')
@@ -101,6 +103,7 @@ export class BlockServer {
     return { nodes, nodesMin: Math.max(1, Math.min(2, replicas, all.length)), blockBytes }
   }
 
+  /** Stores chunks of a replica, and forwards them to the pipeline's next node. A `size` marks the last request. */
   async #write(request: RequestOf<'write'>): Promise<null> {
     const { files, link } = this.#options
     const { block, generation, first, framed, size, next, fence } = request
@@ -158,6 +161,7 @@ export class BlockServer {
     }
   }
 
+  /** Builds a piece on this node from the block's other pieces, for a repair. */
   async #fetch({ record, index, generation }: RequestOf<'fetch'>): Promise<null> {
     const { files, link, self } = this.#options
     if (!isBlockRecord(record) || !isWhole(index + 1) || index >= allPieces || !isWhole(generation))

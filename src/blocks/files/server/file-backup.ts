@@ -28,7 +28,8 @@ declare module '../../../server/backup/backup-types.ts' {
 /** The backup's section for blob data. `backup-blocks.ts` describes its records. */
 export const fileSection: SectionKind<'blocks'> = { type: 'blocks', code: 9, format: 3 }
 
-/** How a cluster's backup saves, verifies and restores the blocks of files and blobs. */
+// How a cluster's backup saves, verifies and restores the blocks of files and blobs. `own` is always the default
+// store, which lists the blocks. A store's "marks" say whether it has file contents, and under which identity.
 export const fileBackup: BlockBackup = {
   ...fileListing,
   section: fileSection,

@@ -1,4 +1,5 @@
 import { errorText } from '../../../core/base/error-text.ts'
+import { randomId } from '../../../core/block/names.ts'
 import { AlthingError, asAlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
 import { retry } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -28,7 +29,11 @@ export interface HeldBlocksOptions {
 const renewEveryMs = abandonedAfterMs / 6
 const windowsAhead = 4
 /** The timeout is shorter than the time that a client waits for one read of a backup. */
-const patience = { timeoutMs: 20_000, backoff: { minMs: 100, maxMs: 1_000 } }
+const retryRules = {
+  timeoutMs: 20_000,
+  backoff: { minMs: 100, maxMs: 1_000 },
+  mayRepeat: (error: unknown) => isAlthingError(error, 'unavailable'),
+}
 
 /**
  * Reads the blocks for one backup. While its hold is in the store, no node deletes any block file. So every block of
@@ -43,7 +48,7 @@ class HeldBlocks implements HeldData {
 
   constructor(options: HeldBlocksOptions) {
     this.#options = options
-    this.#id = Buffer.from(options.world.random.bytes(12)).toString('hex')
+    this.#id = randomId(options.world, 12)
   }
 
   /** Never rejects: without the hold a backup may fail, but it cannot be wrong. */
@@ -63,9 +68,11 @@ class HeldBlocks implements HeldData {
     this.#renewedAtMs = undefined
   }
 
-  /** Fixes the blocks to back up. With `mayLack`, an unreadable part is yielded without bytes. */
-  freeze(own: StoreState, mayLack: boolean): { blocks: number } {
-    const records = blocksIn(own)
+  /**
+   * Fixes the blocks to back up: those in this snapshot. With `mayLack`, an unreadable part is yielded without bytes.
+   */
+  freeze(snapshot: StoreState, mayLack: boolean): { blocks: number } {
+    const records = blocksIn(snapshot)
     this.#frozen = { [Symbol.iterator]: () => this.#steps(records, mayLack) }
     return { blocks: records.length }
   }
@@ -97,10 +104,7 @@ class HeldBlocks implements HeldData {
     const { world, catalog } = this.#options
     const read = () => reader.read(catalog.block(frozen.id)?.record ?? frozen, whole, first, windowChunks)
     try {
-      return await retry(world, read, {
-        ...patience,
-        mayRepeat: (error) => isAlthingError(error, 'unavailable'),
-      })
+      return await retry(world, read, retryRules)
     } catch (error) {
       const cause = asAlthingError(error)
       const advice = 'Try again. If its replicas are permanently lost, --serializable saves what is left'
@@ -111,11 +115,7 @@ class HeldBlocks implements HeldData {
   async #setHold(isHeld: boolean): Promise<void> {
     const { world, operators } = this.#options
     const send = () => operators.call(['blocks.hold', { id: this.#id, isHeld }], itself)
-    await retry(world, send, {
-      ...patience,
-      timeoutMs: 5_000,
-      mayRepeat: (error) => isAlthingError(error, 'unavailable'),
-    }).catch((error: unknown) =>
+    await retry(world, send, { ...retryRules, timeoutMs: 5_000 }).catch((error: unknown) =>
       world.logger.log(
         'warn',
         'could not renew the protection that keeps file data from being deleted during a backup; if the backup fails, take it again',

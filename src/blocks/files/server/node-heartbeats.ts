@@ -38,7 +38,7 @@ export class NodeHeartbeats {
     const nowMs = this.#clock.monotonicMs()
     for (const id of this.#heard.keys())
       if (!members.some((member) => member.id === id)) this.#heard.delete(id)
-    const first: Promise<void>[] = []
+    const firstAnswers: Promise<void>[] = []
     for (const { id } of members) {
       const known = this.#heard.get(id)
       const heard = known ?? { heardAtMs: nowMs, askedAtMs: Number.NEGATIVE_INFINITY }
@@ -47,11 +47,12 @@ export class NodeHeartbeats {
         continue
       heard.askedAtMs = nowMs
       heard.asking = this.#ask(id, heard, link)
-      if (known === undefined) first.push(heard.asking)
+      if (known === undefined) firstAnswers.push(heard.asking)
     }
-    await Promise.all(first)
+    await Promise.all(firstAnswers)
   }
 
+  /** A member's state, judged by its last heartbeat. It is `dead` once it has been silent for `deadAfterMs`. */
   nodeOf({ isLeaving, ...member }: BlockMember, deadAfterMs: number): HeardNode {
     const { space, heardAtMs = Number.POSITIVE_INFINITY } = this.#heard.get(member.id) ?? {}
     const silentForMs = Math.max(0, Math.round(this.#clock.monotonicMs() - heardAtMs))

@@ -1,11 +1,12 @@
 import { bytesFromText, prefixRange } from '../../../core/base/bytes.ts'
+import { kvsOf, writtenAt } from '../../../core/block/key-operations.ts'
 import { noSuchUpload } from '../../../core/contracts/blob-arguments.ts'
-import { type AlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
+import { type AlthingError, refusal, unchanged } from '../../../core/contracts/errors.ts'
 import type { Compare, Operation, Store, TxnReply } from '../../../core/contracts/store.ts'
+import { staleFence } from '../blob-rules.ts'
 import { abandonedAfterMs, endOfWrite } from './abandoned-writes.ts'
 import { jsonOf } from './block-catalog.ts'
 import { blobKeys, type BlockList, type BlockRecord, type OpenRecord } from './block-record.ts'
-import { staleFence } from './stale-fence.ts'
 import { BlockWriter, type WriteCall } from '../adapters/cluster/block-writer.ts'
 
 export interface Written {
@@ -19,7 +20,8 @@ export function putting(key: string, value: unknown): Operation {
   return { op: 'put', key, value: bytesFromText(JSON.stringify(value)) }
 }
 
-/** A blob write or upload in flight. Its transactions succeed only while its key exists and its token is current. */
+// A blob write or multipart upload in flight on a cluster. It has an "open" key in the store, under its random
+// `content` id. Its transactions succeed only while that key exists and its fencing token, if any, is current.
 export class OpenWrite {
   readonly content: string
   readonly record: OpenRecord
@@ -60,19 +62,20 @@ export class OpenWrite {
     }
   }
 
-  /** Resolves to `undefined` on success, or to the `reads` if `compare` failed. Rejects if ended or fenced off. */
+  // Commits `then` and resolves to `undefined`. If `compare` fails, resolves to the replies of `reads` instead.
+  // Rejects if the write has ended or its token is stale.
   async transact(
     compare: readonly Compare[],
     then: readonly Operation[],
     reads: readonly Operation[] = [],
   ): Promise<TxnReply['replies'] | undefined> {
     const { fence, signal, timeoutMs } = this.#call
-    const open = blobKeys.open(this.content)
-    const keys = fence === undefined ? [open] : [open, blobKeys.fence(fence.name)]
+    const fenceKey = fence && blobKeys.fence(fence.name)
+    const keys = [blobKeys.open(this.content), ...(fenceKey === undefined ? [] : [fenceKey])]
+    // Guess that the fence was never raised. A failed transaction reads its real revision for the next try.
     for (let fenceRevision = 0; ; ) {
-      const guards: Compare[] = [{ target: 'createRevision', key: open, op: '>', value: 0 }]
-      if (keys[1] !== undefined)
-        guards.push({ target: 'modRevision', key: keys[1], op: '=', value: fenceRevision })
+      const guards = [this.#isOpen()]
+      if (fenceKey !== undefined) guards.push(writtenAt(fenceKey, fenceRevision))
       const request = {
         compare: [...guards, ...compare],
         then,
@@ -80,10 +83,8 @@ export class OpenWrite {
       }
       const { succeeded, replies } = await this.#store.txn(request, { signal, timeoutMs })
       if (succeeded) return undefined
-      const [opened, raised] = replies.map((reply, i) =>
-        reply.op === 'range' && i < keys.length ? reply.kvs[0] : undefined,
-      )
-      if (opened === undefined) throw this.#endedError()
+      if (kvsOf({ replies }).length === 0) throw this.#endedError()
+      const raised = fence && kvsOf({ replies }, 1)[0]
       const greatest = raised === undefined ? 0 : Number(jsonOf(raised))
       if (fence !== undefined && greatest > fence.token) throw staleFence(fence, greatest)
       if ((raised?.modRevision ?? 0) === fenceRevision) return replies.slice(keys.length)
@@ -94,19 +95,19 @@ export class OpenWrite {
   /** Deletes the write, or one part, unless it has committed. If this fails, the leader cleans up later. */
   giveUp(part?: string): void {
     const { content } = this
-    const isOpen = { target: 'createRevision', key: blobKeys.open(content), op: '>', value: 0 } as const
     const then = part === undefined ? endOfWrite(content) : [droppingPart(content, part)]
-    this.#store.txn({ compare: [isOpen], then }).catch(() => {})
+    this.#store.txn({ compare: [this.#isOpen()], then }).catch(() => {})
   }
 
+  #isOpen(): Compare {
+    return { target: 'createRevision', key: blobKeys.open(this.content), op: '>', value: 0 }
+  }
+
+  /** Records finished blocks. Rewriting the write's key also tells the leader that it is not abandoned. */
   async #touch(records: readonly BlockRecord[]): Promise<void> {
     this.#touchedAtMs = this.#call.world.clock.monotonicMs()
-    await this.transact(
-      [],
-      [putting(blobKeys.open(this.content), this.record), ...records.map(putBlockRecord)],
-    ).catch((error: AlthingError) => {
-      throw withOutcome(error, 'none')
-    })
+    const heartbeat = putting(blobKeys.open(this.content), this.record)
+    await this.transact([], [heartbeat, ...records.map(putBlockRecord)]).catch(unchanged)
   }
 
   #endedError(): AlthingError {

@@ -1,3 +1,4 @@
+import { randomId } from '../../../core/block/names.ts'
 import { asAlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { DiskFile, World } from '../../../core/contracts/world.ts'
 import { checkedChunks, framedBytes, framedChunkBytes } from '../adapters/checked-chunks.ts'
@@ -120,14 +121,10 @@ export class PieceFiles {
         'overloaded',
         `this node is at its limit of ${maxIncoming} concurrent block writes; try again later`,
       )
-    const { disk, random } = this.#world
-    const path = `${this.#directory}/${Buffer.from(random.bytes(8)).toString('hex')}.tmp`
-    const incoming = {
-      path,
-      file: this.#prepare().then(() => disk.open(path, { create: true })),
-      bytes: 0,
-      writtenAtMs: 0,
-    }
+    const { disk } = this.#world
+    const path = `${this.#directory}/${randomId(this.#world)}.tmp`
+    const file = this.#prepare().then(() => disk.open(path, { create: true }))
+    const incoming = { path, file, bytes: 0, writtenAtMs: 0 }
     this.#incoming.set(name, incoming)
     return incoming
   }

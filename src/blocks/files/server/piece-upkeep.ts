@@ -35,7 +35,8 @@ interface Held {
 
 type Checked = NonNullable<ScrubReport['checked']>
 
-/** Maintains the block pieces on one node: finds damaged or missing ones, and deletes files that no block needs. */
+// Maintains the pieces (replicas or erasure-coded parts) of blocks on one node. Tidying deletes files that no block
+// needs, and reports missing ones. Scrubbing verifies the checksums of all the others.
 export class PieceUpkeep {
   readonly #options: PieceUpkeepOptions
   readonly #jobs: Jobs
@@ -96,16 +97,16 @@ export class PieceUpkeep {
     const expected = this.#held()
     const names = new Set(await files.names())
     await catalog.catchUp()
-    const before = this.#unused
-    const isHeld = catalog.under(blobKeys.hold('')).length > 0
-    this.#unused = isHeld ? new Set() : new Set([...names].filter((name) => this.#isUnused(name)))
+    const unusedBefore = this.#unused
+    const isBackupRunning = catalog.under(blobKeys.hold('')).length > 0
+    this.#unused = isBackupRunning ? new Set() : new Set([...names].filter((name) => this.#isUnused(name)))
     for (const name of this.#unused)
-      if (before.has(name) && !this.#closed.signal.aborted) await files.remove(name)
+      if (unusedBefore.has(name) && !this.#closed.signal.aborted) await files.remove(name)
     for (const { record, piece } of expected)
       if (!names.has(fileName(record.id, piece))) await reportDamaged(record.id, piece)
   }
 
-  /** Once true, this stays true, so no block can come to need a file while it is being deleted. */
+  /** Whether no block lists this file, or ever will. Once true, that stays true, so deleting the file is safe. */
   #isUnused(name: string): boolean {
     const { catalog, self } = this.#options
     const file = parseFileName(name)
@@ -118,6 +119,7 @@ export class PieceUpkeep {
     const isListed = entry.record.pieces.some(
       (piece) => piece.node === self && fileName(file.block, piece) === name,
     )
+    // A piece's generation is the record's revision when it was requested. A newer record will never list it.
     return !isListed && entry.modRevision > file.generation
   }
 

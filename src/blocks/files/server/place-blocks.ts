@@ -1,4 +1,6 @@
-// Decides which nodes store each block of blob data: for new blocks, and for repair, balancing and erasure coding.
+// Decides which nodes store each block of blob data: for new blocks, and for repair, balancing and erasure coding. A
+// block's pieces are either replicas, with the index `whole`, or six data and three parity pieces.
+import { sum } from '../../../core/base/sum.ts'
 import type { BlockNodeStatus, BlockRepair, BlockSettings } from '../../../core/contracts/block-admin.ts'
 import type { NodeLocation } from '../../../core/contracts/location.ts'
 import type { Random } from '../../../core/contracts/world.ts'
@@ -26,7 +28,7 @@ export interface BlockTask {
   readonly reason: BlockRepair['reason']
   /** Tasks with a lower value run first. */
   readonly urgency: number
-  readonly add: readonly Pick<Piece, 'node' | 'index'>[]
+  readonly add: readonly Slot[]
   readonly drop: readonly Piece[]
 }
 
@@ -34,6 +36,11 @@ export interface BlockTask {
 const minCodedBytes = 4 * 1024 * 1024
 /** Nodes may differ in used bytes by this share of the fuller one, before blocks are moved. */
 const maxImbalance = 0.1
+
+/** The urgency of the tasks that follow all repairs. A repair's urgency is the number of pieces it can still lose. */
+const urgencies = { unreadable: 9, spread: 10, encode: 11, balance: 12 }
+
+type Slot = Pick<Piece, 'node' | 'index'>
 
 function zoneOf({ region = '', zone = '' }: NodeLocation = {}): string {
   return `${region}/${zone}`
@@ -53,6 +60,7 @@ export function placeBlock<Node extends NodeLocation>(
   while (chosen.length < Math.min(count, nodes.length)) {
     const left = nodes.filter((node) => !chosen.includes(node))
     const [first, second] = chosen.map(zoneOf)
+    // The rule for the first, second and third replica. Further ones may go anywhere.
     const isWanted = (node: Node): boolean =>
       [near.includes(node), zoneOf(node) !== first, zoneOf(node) === second][chosen.length] ?? true
     chosen.push(pickRandom(left.filter(isWanted)) ?? (pickRandom(left) as Node))
@@ -118,7 +126,7 @@ export class BlockPlanner {
         )
       : Array.from({ length: Math.max(0, this.#replicas - staying.length) }, () => whole)
     if (missing.length === 0 && unwanted.length === 0) return undefined
-    const add: Pick<Piece, 'node' | 'index'>[] = []
+    const add: Slot[] = []
     for (const index of missing) {
       const node = this.#target([...staying, ...add], index !== whole)
       if (node !== undefined) add.push({ node: node.id, index })
@@ -132,7 +140,7 @@ export class BlockPlanner {
     // An unreadable block goes last, so that it does not hold up the blocks that can be repaired.
     return {
       reason: isComplete && add.length > 0 ? 'decommission' : 'repair',
-      urgency: spare < 0 ? 9 : spare,
+      urgency: spare < 0 ? urgencies.unreadable : spare,
       add,
       drop,
     }
@@ -147,17 +155,22 @@ export class BlockPlanner {
       this.#wallMs - writtenMs >= coldAfterMs &&
       size >= Math.min(minCodedBytes, blockBytes)
     if (!isCoded(record) && isCold && this.#up.length >= allPieces) {
-      const add: Pick<Piece, 'node' | 'index'>[] = []
+      const add: Slot[] = []
       for (let index = 0; index < allPieces; index++)
         add.push({ node: (this.#target(add, false) as BlockNode).id, index })
-      return { reason: 'encode', urgency: 11, add, drop: pieces }
+      return { reason: 'encode', urgency: urgencies.encode, add, drop: pieces }
     }
     const byFullness = pieces.toSorted((a, b) => this.#usedAt(b) - this.#usedAt(a))
     if (!isCoded(record) && pieces.length > replicas) {
       const spare = byFullness.find(
         (piece) => this.#risk(pieces.filter((each) => each !== piece)) <= this.#risk(pieces),
       )
-      return { reason: 'spread', urgency: 10, add: [], drop: [spare ?? (byFullness[0] as Piece)] }
+      return {
+        reason: 'spread',
+        urgency: urgencies.spread,
+        add: [],
+        drop: [spare ?? (byFullness[0] as Piece)],
+      }
     }
     for (const piece of byFullness) {
       const task = this.#move(record, piece)
@@ -166,6 +179,7 @@ export class BlockPlanner {
     return undefined
   }
 
+  /** Moves a piece if that lowers the risk, or else if its node is much fuller than the target. */
   #move({ pieces, size }: BlockRecord, piece: Piece): BlockTask | undefined {
     const others = pieces.filter((each) => each !== piece)
     const to = this.#target(others, false)
@@ -173,16 +187,16 @@ export class BlockPlanner {
       return undefined
     const moved = { node: to.id, index: piece.index }
     const gain = this.#risk(pieces) - this.#risk([...others, moved])
-    if (gain > 0) return { reason: 'spread', urgency: 10, add: [moved], drop: [piece] }
+    if (gain > 0) return { reason: 'spread', urgency: urgencies.spread, add: [moved], drop: [piece] }
     const used = this.#usedAt(piece)
     const isUneven = used - to.usedBytes > Math.max(1.5 * pieceBytes(size, piece.index), maxImbalance * used)
     return gain === 0 && isUneven
-      ? { reason: 'balance', urgency: 12, add: [moved], drop: [piece] }
+      ? { reason: 'balance', urgency: urgencies.balance, add: [moved], drop: [piece] }
       : undefined
   }
 
   /** The safest node for a new piece, and among equals the emptiest. `mayShare` allows two pieces on one node. */
-  #target(others: readonly Pick<Piece, 'node' | 'index'>[], mayShare: boolean): BlockNode | undefined {
+  #target(others: readonly Slot[], mayShare: boolean): BlockNode | undefined {
     const index = others[0]?.index ?? whole
     let best: { readonly node: BlockNode; readonly risk: number } | undefined
     for (const node of this.#up) {
@@ -195,20 +209,21 @@ export class BlockPlanner {
   }
 
   /** Scores a placement. It is 0 if no node has two pieces and the block survives the loss of any one zone. */
-  #risk(pieces: readonly Pick<Piece, 'node' | 'index'>[]): number {
+  #risk(pieces: readonly Slot[]): number {
     const zones = pieces.map(({ node }) => zoneOf(this.#nodes.get(node)))
-    const excess = (places: readonly unknown[], tolerated: number): number =>
-      places.reduce<number>(
-        (sum, place, i) =>
-          sum + Math.max(0, places.slice(0, i + 1).filter((each) => each === place).length - tolerated),
-        0,
-      )
     const nodes = pieces.map(({ node }) => node)
     const tolerated = pieces[0]?.index === whole ? Math.max(1, pieces.length - 1) : allPieces - dataPieces
+    // Two pieces on one node are worse than any crowding of zones.
     return 100 * excess(nodes, 1) + excess(zones, tolerated)
   }
 
   #usedAt({ node }: Piece): number {
     return this.#nodes.get(node)?.usedBytes ?? 0
   }
+}
+
+/** Counts the pieces beyond the `tolerated` number in each place. Each further piece in one place weighs one more. */
+function excess(places: readonly unknown[], tolerated: number): number {
+  const countUpTo = (i: number) => places.slice(0, i + 1).filter((place) => place === places[i]).length
+  return sum(places.map((_, i) => Math.max(0, countUpTo(i) - tolerated)))
 }

@@ -59,10 +59,10 @@ async function restoreBlocks(
   readAgain: () => AsyncIterable<BackupPart>,
 ): Promise<void> {
   const left = new Set([...holders].flatMap(([id, nodes]) => (nodes.includes(node) ? [id] : [])))
-  let isWithin = false
+  let isInBlockSection = false
   for await (const part of left.size === 0 ? [] : readAgain()) {
-    if (part.type !== 'data') isWithin = part.type === 'blocks'
-    else if (isWithin) {
+    if (part.type !== 'data') isInBlockSection = part.type === 'blocks'
+    else if (isInBlockSection) {
       const { id, size, offset, bytes } = decodeBlockPart(part.data)
       if (!left.has(id)) continue
       const framer = new ChunkFramer(pieceName(id, whole), offset / chunkBytes, bytes.length)
@@ -80,14 +80,18 @@ async function restoreBlocks(
     )
 }
 
-export function planFiles({ backup, own, options }: RestoreStart): BlockRestore {
-  const isWhole = own.group === 1
+/** Plans a restore. Group 1 is the default store, and only a backup of the whole cluster brings its blocks. */
+export function planFiles({ backup, own: restoredGroup, options }: RestoreStart): BlockRestore {
+  const isWholeCluster = restoredGroup.group === 1
   let placed: RestoredBlocks
   return {
     adjust({ id, name, state, configuration }) {
       if (id === 1)
-        placed = placeBlocks(state, isWhole ? backup.blocks?.whole : undefined, configuration.voters)
-      const stores = [[name, marksIn(state)] as const, ...(id === 1 && isWhole ? backup.shardFiles : [])]
+        placed = placeBlocks(state, isWholeCluster ? backup.blocks?.whole : undefined, configuration.voters)
+      const stores = [
+        [name, marksIn(state)] as const,
+        ...(id === 1 && isWholeCluster ? backup.shardFiles : []),
+      ]
       if (options.blobsElsewhere !== true)
         for (const [store, marks] of stores) assertBytesRestored(store, marks, placed.state)
       return withoutIdleIdentity(id === 1 ? placed.state : state)

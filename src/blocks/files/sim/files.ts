@@ -66,6 +66,7 @@ class FileWorkload extends Workload {
     })
   }
 
+  /** The first process opens the journal's writer, and is then killed. */
   async take(user: User): Promise<void> {
     const files = serviceOf(user)
     await insisted(user, () => files.openWriter(journal))
@@ -77,6 +78,7 @@ class FileWorkload extends Workload {
     files.write('/top/cut', endless()).catch(() => {})
   }
 
+  /** The second process waits for that writer, checks all files, removes them, and checks that nothing is left. */
   override async takeOver(user: User): Promise<void> {
     const files = serviceOf(user)
     // The first process holds the file by now, so this waits for its death.
@@ -172,6 +174,7 @@ class FileWorkload extends Workload {
     await allOf(paths.map(move))
   }
 
+  /** Writes six small files, which share a blob. Then keeps one, and removes the directory with the others. */
   async #burst(user: User, files: FileService): Promise<void> {
     const number = this.#bursts++
     const directory = `/top/bursts/${number}`
@@ -186,6 +189,9 @@ class FileWorkload extends Workload {
     await files.remove(directory, { recursive: true })
   }
 
+  /**
+   * Makes one write, at once or as a slow stream, and records its outcome. `stage.strike` pauses or kills a process.
+   */
   async #written(
     user: User,
     files: FileService,

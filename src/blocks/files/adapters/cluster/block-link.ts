@@ -1,5 +1,5 @@
 import { AlthingError, asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
-import type { BlobFence } from '../../../../core/contracts/blobs.ts'
+import { type BlobFence, blobLimits } from '../../../../core/contracts/blobs.ts'
 import type { NodeLocation } from '../../../../core/contracts/location.ts'
 import type { CallOptions } from '../../../../core/contracts/store.ts'
 import type { World } from '../../../../core/contracts/world.ts'
@@ -10,15 +10,19 @@ import type { Plain } from '../../../../cluster/operating/operator-calls.ts'
 import { methods } from '../../../../cluster/client/protocol.ts'
 import type { RpcConnection } from '../../../../cluster/client/rpc-connection.ts'
 import type { BlockRecord } from '../../server/block-record.ts'
+import { closedBlobs } from '../blob-calls.ts'
 
 /** The number of the `blocks` method in the client protocol. See {@link BlockRequest} for its bodies. */
 export const blockMethod = 16
 
-/** A request to a node's block storage. The keeper is the leader's service that repairs blocks. */
+// A request to a node's block storage. Blobs are stored in blocks, and a block in pieces: whole replicas, or
+// erasure-coded parts. The keeper is the leader's service that repairs blocks.
 export type BlockRequest =
   /** Asks where to store a new block. The reply is a {@link Placement}. */
   | { readonly verb: 'place'; readonly without: readonly number[] }
-  /** Chunks of a replica, to store and forward to `next`. The last request has `size`, and waits for the sync. */
+  /**
+   * Chunks from number `first` on, to store and forward to the nodes `next`. The last request has `size`, and syncs.
+   */
   | {
       readonly verb: 'write'
       readonly block: string
@@ -93,7 +97,7 @@ export class BlockLink {
     return [...this.#failedAtMs].filter(([, atMs]) => nowMs - atMs < shunnedMs).map(([node]) => node)
   }
 
-  /** The node's handshake time. It is -1 on this machine, and infinite while unconnected, which starts a dial. */
+  /** Ranks nodes for reading: -1 on this machine, else the handshake time. Infinite until connected; asking dials. */
   distanceMs(node: number): number {
     const address = this.#addressOf(node)
     if (address === undefined) return Number.POSITIVE_INFINITY
@@ -118,7 +122,7 @@ export class BlockLink {
     request: BlockRequest,
     { signal, timeoutMs = hopTimeoutMs }: CallOptions = {},
   ): Promise<unknown> {
-    if (this.isClosed) return Promise.reject(refusal('closed', 'the blob storage client is closed'))
+    if (this.isClosed) return Promise.reject(closedBlobs())
     const bound = { timeoutMs, outcome: () => 'none' as const }
     const calling = withDeadline(this.#world, { signal }, bound, (settle) => {
       const send = async (): Promise<void> => {
@@ -131,28 +135,21 @@ export class BlockLink {
       send().catch(settle.reject)
     })
     return calling.catch((cause: unknown) => {
-      throw this.isClosed ? refusal('closed', 'the blob storage client is closed') : blaming(node, cause)
+      throw this.isClosed ? closedBlobs() : blaming(node, cause)
     })
   }
 
   /** Asks any node where to store a new block. */
-  async place(
-    without: readonly number[],
-    options: CallOptions & { readonly timeoutMs: number },
-  ): Promise<Placement> {
+  async place(without: readonly number[], options: CallOptions): Promise<Placement> {
     return (await this.#callAny(blockMethod, { verb: 'place', without }, options)) as Placement
   }
 
-  async holders(options: CallOptions & { readonly timeoutMs: number }): Promise<readonly BlockHolder[]> {
+  async holders(options: CallOptions): Promise<readonly BlockHolder[]> {
     return (await this.#callAny(blockMethod, { verb: 'holders' }, options)) as BlockHolder[]
   }
 
   /** Makes an operator call, which must be safe to repeat. */
-  operate(
-    name: string,
-    argument: Plain,
-    options: CallOptions & { readonly timeoutMs: number },
-  ): Promise<unknown> {
+  operate(name: string, argument: Plain, options: CallOptions = {}): Promise<unknown> {
     return this.#callAny(methods.operate, [name, argument], options)
   }
 
@@ -160,7 +157,9 @@ export class BlockLink {
     this.#pool.close()
   }
 
-  /** A single node may listen on another address than its log says. The first connection reveals if it is alone. */
+  /**
+   * Connects to a node. A lone node may listen on another address than it advertises, so any connection serves then.
+   */
   async #connection(address: string): Promise<RpcConnection> {
     const pool = this.#pool
     const direct = pool.readyAt(address)
@@ -169,24 +168,22 @@ export class BlockLink {
     return pool.isAlone ? any : (pool.readyAt(address) ?? (await pool.connectTo(address)))
   }
 
-  #callAny(
-    method: number,
-    body: unknown,
-    options: CallOptions & { readonly timeoutMs: number },
-  ): Promise<unknown> {
-    const { timeoutMs } = options
+  #callAny(method: number, body: unknown, options: CallOptions): Promise<unknown> {
+    const { timeoutMs = blobLimits.timeoutMsDefault } = options
+    const decode = (answer: unknown): unknown => answer
     return callCluster(this.#world, this.#pool, {
       method,
       body,
       isMutation: false,
-      decode: (answer) => answer,
+      decode,
       options,
       timeoutMs,
     })
   }
 }
 
-/** Names the node in an error. The outcome is `none`: a piece alone changes no blob. Closing means unavailable. */
+// Names the node at fault in an error. A node that is closing or has failed counts as `unavailable`. The outcome is
+// `none`, since storing a piece does not yet change any blob.
 function blaming(node: number, cause: unknown): AlthingError {
   const { code, message, details } = asAlthingError(cause)
   if (details?.['node'] !== undefined) return cause as AlthingError

@@ -18,6 +18,7 @@ import {
 /** The number of chunks in one request: 1 MiB. */
 export const windowChunks = 16
 
+/** Nodes whose distances round to the same multiple of this count as equally near. */
 const sameDistanceMs = 10
 
 /** Failures that trying another replica would not fix. */
@@ -36,7 +37,8 @@ export class BlockReader {
     this.#self = self
   }
 
-  /** Reads up to `count` chunks of a piece. Rejects with `corrupt` if the data is lost, or else with `unavailable`. */
+  // Reads up to `count` chunks, from chunk `first` on. `index` is the number of an erasure-coded piece, or `whole`
+  // for the block's own bytes. Rejects with `corrupt` if the data is lost, or else with `unavailable`.
   async read(
     record: BlockRecord,
     index: number,
@@ -59,6 +61,7 @@ export class BlockReader {
     return singly
   }
 
+  /** Reads the wanted form of the block from the form that is stored. Resolves to `undefined` if that fails. */
   async #piece(span: Span, index: number): Promise<Uint8Array[] | undefined> {
     if (index === whole)
       return await (isCoded(span.record) ? this.#readFromDataPieces(span) : this.#readStored(span, whole))
@@ -98,9 +101,9 @@ export class BlockReader {
         first: at % perPiece,
         count: Math.min(count - chunks.length, perPiece - (at % perPiece)),
       }
-      const found = await this.#piece(part, Math.floor(at / perPiece))
-      if (found === undefined) return undefined
-      chunks.push(...found)
+      const chunksOfPiece = await this.#piece(part, Math.floor(at / perPiece))
+      if (chunksOfPiece === undefined) return undefined
+      chunks.push(...chunksOfPiece)
     }
     return chunks.map((chunk, i) => chunk.subarray(0, record.size - (first + i) * chunkBytes))
   }
@@ -112,6 +115,7 @@ export class BlockReader {
       const from = data * chunksIn(pieceBytes(record.size, 0)) + first
       const stored = Math.min(count, chunksIn(record.size) - from)
       const chunks = stored <= 0 ? [] : await this.#readStored({ ...span, first: from, count: stored }, whole)
+      // This pads with zeros. The extra byte is there because `concat` ignores the length for an empty list.
       return chunks && Buffer.concat([...chunks, new Uint8Array(1)], count * chunkBytes)
     }
     const wanted = index < dataPieces ? [index] : Array.from({ length: dataPieces }, (_, data) => data)
@@ -147,6 +151,7 @@ export class BlockReader {
     )[0] as Uint8Array
   }
 
+  /** Sorts pieces for reading. Recently failed nodes go last, then damaged pieces, then other nodes than this one. */
   #byPreference(pieces: readonly Piece[]): Piece[] {
     const { shunned } = this.#link
     const cost = ({ node, isDamaged }: Piece): number =>

@@ -30,7 +30,8 @@ const permanentCodes = new Set([
   'incompatible-peer',
 ])
 
-/** Streams one block through a pipeline of nodes. It keeps the bytes, to restart on other nodes if one fails. */
+// Streams one block of a blob to a cluster. It sends frames (checksummed runs of up to 1 MiB) to the first node of a
+// pipeline, which forwards them to the next. It keeps the frames, to restart on other nodes if one fails.
 export class BlockWriter {
   readonly #call: WriteCall
   readonly #id: string
@@ -41,15 +42,12 @@ export class BlockWriter {
   /** The payload bytes in `#frames`. */
   #bytes = 0
   #attempt = 0
-  #sent = 0
+  #framesSent = 0
   #inFlight: Promise<unknown>[] = []
 
   static async open(call: WriteCall, id: string): Promise<BlockWriter> {
-    return new BlockWriter(
-      call,
-      id,
-      await place(call, call.link.shunned, call.world.clock.monotonicMs() + call.timeoutMs),
-    )
+    const endMs = call.world.clock.monotonicMs() + call.timeoutMs
+    return new BlockWriter(call, id, await findPipeline(call, call.link.shunned, endMs))
   }
 
   private constructor(call: WriteCall, id: string, placement: Placement) {
@@ -99,28 +97,24 @@ export class BlockWriter {
 
   /** Sends the first `count` frames, and waits until at most `maxInFlight` requests are in flight. */
   async #send(count: number, maxInFlight: number): Promise<void> {
-    while (this.#sent < count) {
-      const request = this.#request(this.#sent++, null)
+    while (this.#framesSent < count) {
+      const request = this.#request(this.#framesSent, null)
+      this.#framesSent++
+      // The request is awaited later, unless an earlier one fails.
       request.catch(() => {})
-      if (this.#inFlight.push(request) >= maxRequests) await this.#inFlight.shift()
+      this.#inFlight.push(request)
+      if (this.#inFlight.length >= maxRequests) await this.#inFlight.shift()
     }
     while (this.#inFlight.length > maxInFlight) await this.#inFlight.shift()
   }
 
+  /** Sends one frame to the pipeline's first node. The last frame carries the block's `size`, which seals it. */
   #request(frame: number, size: number | null): Promise<unknown> {
     const { link, signal, fence = null } = this.#call
     const [node = 0, ...next] = this.#placement.nodes
     const { first = 0, framed = new Uint8Array(0) } = this.#frames[frame] ?? {}
-    const request = {
-      verb: 'write',
-      block: this.#id,
-      generation: this.#attempt,
-      first,
-      framed,
-      size,
-      next,
-      fence,
-    } as const
+    const generation = this.#attempt
+    const request = { verb: 'write', block: this.#id, generation, first, framed, size, next, fence } as const
     return link.call(node, request, { signal, timeoutMs: hopTimeoutMs * (next.length + 1) })
   }
 
@@ -135,9 +129,9 @@ export class BlockWriter {
         endMs ??= world.clock.monotonicMs() + timeoutMs
         if (permanentCodes.has(error.code) || world.clock.monotonicMs() >= endMs) throw error
         link.shun(Number(error.details?.['node']))
-        this.#placement = await place(this.#call, link.shunned, endMs, error)
+        this.#placement = await findPipeline(this.#call, link.shunned, endMs, error)
         this.#attempt++
-        this.#sent = 0
+        this.#framesSent = 0
         this.#inFlight = []
       }
     }
@@ -145,7 +139,7 @@ export class BlockWriter {
 }
 
 /** Asks for a pipeline. Recently failed nodes are used only if the others are too few, and only after a pause. */
-async function place(
+async function findPipeline(
   call: WriteCall,
   shunned: readonly number[],
   endMs: number,
@@ -162,13 +156,7 @@ async function place(
     // Waiting would not free any space.
     if (failure?.code === 'no-space') throw failure
     await pause(world, backoffMs(world.random, backoff, failures + 2), signal, true)
-    if (world.clock.monotonicMs() >= endMs)
-      throw (
-        failure ??
-        refusal(
-          'unavailable',
-          `writing a block needs ${nodesMin} nodes, but only ${nodes.length} are reachable`,
-        )
-      )
+    const message = `writing a block needs ${nodesMin} nodes, but only ${nodes.length} are reachable`
+    if (world.clock.monotonicMs() >= endMs) throw failure ?? refusal('unavailable', message)
   }
 }

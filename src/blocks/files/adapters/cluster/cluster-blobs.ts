@@ -1,6 +1,8 @@
-import { byteStringFromText, prefixRange } from '../../../../core/base/bytes.ts'
+import { prefixRange } from '../../../../core/base/bytes.ts'
 import { sharedAbortController } from '../../../../core/base/shared-abort.ts'
-import { isAsRead, writtenAt } from '../../../../core/block/key-operations.ts'
+import { isAsRead, kvsOf, writtenAt } from '../../../../core/block/key-operations.ts'
+import { randomId } from '../../../../core/block/names.ts'
+import { byCreation, readWholeRange } from '../../../../core/block/range-pages.ts'
 import {
   assertConditions,
   checkAttributes,
@@ -17,21 +19,15 @@ import {
 } from '../../../../core/contracts/blob-arguments.ts'
 import type * as contract from '../../../../core/contracts/blobs.ts'
 import { blobLimits } from '../../../../core/contracts/blobs.ts'
-import { asAlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
-import type {
-  CallOptions,
-  Compare,
-  KeyValue,
-  Operation,
-  OperationReply,
-  Store,
-} from '../../../../core/contracts/store.ts'
+import { asAlthingError, refusal, unchanged } from '../../../../core/contracts/errors.ts'
+import type { CallOptions, Compare, KeyValue, Operation, Store } from '../../../../core/contracts/store.ts'
 import { traceMethods } from '../../../../core/contracts/tracing.ts'
 import type { World } from '../../../../core/contracts/world.ts'
 import { BlobCall } from '../blob-calls.ts'
+import { compareKeys, publicPart, staleFence } from '../../blob-rules.ts'
 import { joinedEtag, tagged } from '../etags.ts'
 import { endOfWrite } from '../../server/abandoned-writes.ts'
-import { BlobReads } from '../../server/blob-reads.ts'
+import { BlobReads, type TimedCall } from '../../server/blob-reads.ts'
 import { jsonOf } from '../../server/block-catalog.ts'
 import type { BlockLink } from './block-link.ts'
 import {
@@ -41,7 +37,6 @@ import {
   type OpenRecord,
   type PartRecord,
 } from '../../server/block-record.ts'
-import { staleFence } from '../../server/stale-fence.ts'
 import type { WriteCall } from './block-writer.ts'
 import { ClusterBlockAdmin } from './cluster-block-admin.ts'
 import { infoOf, listBlobs } from '../../server/list-blobs.ts'
@@ -54,8 +49,9 @@ const clusterBlobCapabilities: contract.BlobCapabilities = {
   partBytesMin: 0,
 }
 
-// Blob storage on a cluster. The bytes go to the nodes as blocks, and one transaction in the default store then makes
-// them a blob. `block-record.ts` describes the keys.
+// Blob storage on a cluster. A write first registers an "open" key under a random content id. The bytes then go to
+// the nodes as blocks, and one transaction in the default store makes them a blob. Every change is a compare-and-swap
+// loop, in which `before` is the key as last read. `block-record.ts` describes the keys.
 export class ClusterBlobs implements contract.Blobs {
   readonly capabilities = clusterBlobCapabilities
   readonly admin: ClusterBlockAdmin
@@ -91,7 +87,8 @@ export class ClusterBlobs implements contract.Blobs {
       const { chunks, etag } = tagged(given, options.md5, content)
       const { size, blocks, last } = await write.write('0', chunks)
       const object = { size, etag: etag(), modifiedMs: this.#nowMs, ...attributes, content, blocks }
-      return await this.#commit(write, object, before, options, [], last)
+      // Without extra comparisons, the commit always has a result.
+      return (await this.#commit(write, object, before, options, [], last)) as contract.BlobInfo
     } catch (error) {
       write.giveUp()
       throw error
@@ -106,14 +103,17 @@ export class ClusterBlobs implements contract.Blobs {
   async get(key: string, options: contract.GetBlobOptions = {}): Promise<contract.BlobContent> {
     spanOf(options)
     checkConditions(options)
-    const object = await this.#object(key, options)
+    const object = await this.#existingObject(key, options)
     assertConditions(key, object.etag, options)
     const { start, end } = spanOf(options, object.size)
-    return { info: infoOf(key, object), body: this.#reads.bytes(object, start, end, withTimeout(options)) }
+    return {
+      info: infoOf(key, object),
+      body: this.#reads.bytes(object, start, end, withDefaultTimeout(options)),
+    }
   }
 
   list(options: contract.ListBlobsOptions = {}): Promise<contract.BlobList> {
-    return listBlobs(this.#store, options, withTimeout(options))
+    return listBlobs(this.#store, options, withDefaultTimeout(options))
   }
 
   async delete(
@@ -128,9 +128,9 @@ export class ClusterBlobs implements contract.Blobs {
       if (before === undefined) return
       const request = {
         compare: [isAsRead(objectKey, before)],
-        then: [{ op: 'delete', key: objectKey } as const, ...dropping(before)],
+        then: [{ op: 'delete', key: objectKey } as const, ...deleteBlocksOf(before)],
       }
-      isDone = (await this.#store.txn(request, withTimeout(options))).succeeded
+      isDone = (await this.#store.txn(request, withDefaultTimeout(options))).succeeded
     }
   }
 
@@ -150,8 +150,8 @@ export class ClusterBlobs implements contract.Blobs {
   ): Promise<contract.BlobPart> {
     checkPartNumber(number)
     const given = this.#abortableChunks(chunksOf(body), options)
-    const write = await this.#upload(upload, options)
-    const attempt = this.#randomHex(6)
+    const write = await this.#findUpload(upload, options)
+    const attempt = randomId(this.#world, 6)
     const { chunks, etag } = tagged(given, options.md5, attempt)
     const { size, blocks, last } = await write.write(attempt, chunks).catch((error: unknown) => {
       write.giveUp(attempt)
@@ -165,11 +165,11 @@ export class ClusterBlobs implements contract.Blobs {
         putting(key, { ...part, blocks }),
         touch,
         ...last,
-        ...(before === undefined ? [] : droppingParts(write, [partOf(before)])),
+        ...(before === undefined ? [] : deleteBlocksOfPart(partOf(before), write.content)),
       ]
       const replies = await write.transact([isAsRead(key, before)], then, [{ op: 'range', key }])
       if (replies === undefined) return part
-      before = kvIn(replies[0])
+      before = kvsOf({ replies })[0]
     }
   }
 
@@ -177,10 +177,8 @@ export class ClusterBlobs implements contract.Blobs {
     upload: contract.UploadName,
     options: CallOptions = {},
   ): Promise<readonly contract.BlobPart[]> {
-    const { content } = await this.#upload(upload, options)
-    return (await this.#all(blobKeys.parts(content), options))
-      .map(partOf)
-      .map(({ number, size, etag, modifiedMs }) => ({ number, size, etag, modifiedMs }))
+    const { content } = await this.#findUpload(upload, options)
+    return (await this.#keysUnder(blobKeys.parts(content), options)).map(partOf).map(publicPart)
   }
 
   async completeUpload(
@@ -190,9 +188,9 @@ export class ClusterBlobs implements contract.Blobs {
   ): Promise<contract.BlobInfo> {
     checkPartNames(names)
     checkConditions(options)
-    const write = await this.#upload(upload, options)
+    const write = await this.#findUpload(upload, options)
     const { content, record } = write
-    const stored = (await this.#all(blobKeys.parts(content), options).catch(unchanged)).map(partOf)
+    const stored = (await this.#keysUnder(blobKeys.parts(content), options).catch(unchanged)).map(partOf)
     const parts = chosenParts(names, stored)
     const size = parts.reduce((sum, part) => sum + part.size, 0)
     const blocks = parts.flatMap((part) => part.blocks)
@@ -207,35 +205,25 @@ export class ClusterBlobs implements contract.Blobs {
     // Writing a part also rewrites the upload's key, so this proves that no part was replaced since the read.
     const untouched = writtenAt(blobKeys.open(content), write.modRevision)
     const before = await this.#get(blobKeys.object(record.key), options).catch(unchanged)
-    const info = await this.#commit(
-      write,
-      object,
-      before,
-      options,
-      [untouched],
-      [{ op: 'delete', ...prefixRange(blobKeys.parts(content)) }],
-    ).catch((error: unknown) => (error === partReplaced ? undefined : Promise.reject(error as Error)))
+    const dropParts = { op: 'delete', ...prefixRange(blobKeys.parts(content)) } as const
+    const info = await this.#commit(write, object, before, options, [untouched], [dropParts])
+    // A part was replaced, so start again with the new one.
     if (info === undefined) return await this.completeUpload(upload, names, options)
     await this.#dropUnused(object).catch(() => {})
     return info
   }
 
   async abortUpload(upload: contract.UploadName, options: CallOptions = {}): Promise<void> {
-    const write = await this.#upload(upload, options)
+    const write = await this.#findUpload(upload, options)
     await write.transact([], endOfWrite(write.content))
   }
 
   async listUploads(prefix = '', options: CallOptions = {}): Promise<readonly contract.BlobUpload[]> {
     checkBlobKey(prefix, 'prefix', true)
-    const order = (a: string, b: string): number => {
-      if (a === b) return 0
-      return byteStringFromText(a) < byteStringFromText(b) ? -1 : 1
-    }
-    return (await this.#all(blobKeys.open(''), options))
-      .sort((a, b) => a.createRevision - b.createRevision)
+    return byCreation(await this.#keysUnder(blobKeys.open(''), options))
       .map((kv) => ({ id: kv.key.slice(blobKeys.open('').length), ...(jsonOf(kv) as OpenRecord) }))
       .filter(({ isUpload, key }) => isUpload && key.startsWith(prefix))
-      .sort((a, b) => order(a.key, b.key))
+      .sort((a, b) => compareKeys(a.key, b.key))
       .map(({ key, id, startedMs }) => ({ key, id, startedMs }))
   }
 
@@ -248,16 +236,16 @@ export class ClusterBlobs implements contract.Blobs {
         then: [putting(key, fence.token)],
         else: [{ op: 'range', key } as const],
       }
-      const { succeeded, replies } = await this.#store.txn(request, withTimeout(options))
+      const { succeeded, replies } = await this.#store.txn(request, withDefaultTimeout(options))
       if (succeeded) return
-      before = kvIn(replies[0])
+      before = kvsOf({ replies })[0]
       const greatest = before === undefined ? 0 : Number(jsonOf(before))
       if (greatest > fence.token) throw staleFence(fence, greatest)
     }
   }
 
   async locate(key: string, options: CallOptions = {}): Promise<readonly contract.BlobLocation[]> {
-    return await this.#reads.locate(await this.#object(key, options), withTimeout(options))
+    return await this.#reads.locate(await this.#existingObject(key, options), withDefaultTimeout(options))
   }
 
   async close(): Promise<void> {
@@ -289,15 +277,11 @@ export class ClusterBlobs implements contract.Blobs {
     return Math.floor(this.#world.clock.wallMs())
   }
 
-  #randomHex(bytes: number): string {
-    return Buffer.from(this.#world.random.bytes(bytes)).toString('hex')
-  }
-
-  #callOf(options: CallOptions, fence?: contract.BlobFence): WriteCall {
+  #writeCall(options: CallOptions, fence?: contract.BlobFence): WriteCall {
     return {
       world: this.#world,
       link: this.#link,
-      ...withTimeout(options),
+      ...withDefaultTimeout(options),
       fence: fence && { name: fence.name, token: fence.token },
     }
   }
@@ -309,16 +293,16 @@ export class ClusterBlobs implements contract.Blobs {
     fence?: contract.BlobFence,
   ): Promise<{ write: OpenWrite; before: KeyValue | undefined }> {
     const key = blobKeys.object(checkBlobKey(given.key))
-    const write = new OpenWrite(this.#store, this.#callOf(options, fence), this.#randomHex(12), {
+    const write = new OpenWrite(this.#store, this.#writeCall(options, fence), randomId(this.#world, 12), {
       ...given,
       startedMs: this.#nowMs,
     })
     const then = [putting(blobKeys.open(write.content), write.record), { op: 'range', key } as const]
-    const { replies } = await this.#store.txn({ then }, withTimeout(options)).catch(unchanged)
-    return { write, before: kvIn(replies[1]) }
+    const reply = await this.#store.txn({ then }, withDefaultTimeout(options)).catch(unchanged)
+    return { write, before: kvsOf(reply, 1)[0] }
   }
 
-  async #upload(
+  async #findUpload(
     upload: contract.UploadName,
     options: CallOptions,
   ): Promise<OpenWrite & { readonly modRevision: number }> {
@@ -328,12 +312,13 @@ export class ClusterBlobs implements contract.Blobs {
       : undefined
     const record = kv && (jsonOf(kv) as OpenRecord)
     if (kv === undefined || record?.isUpload !== true || record.key !== key) throw noSuchUpload(upload.id)
-    return Object.assign(new OpenWrite(this.#store, this.#callOf(options), upload.id, record), {
+    return Object.assign(new OpenWrite(this.#store, this.#writeCall(options), upload.id, record), {
       modRevision: kv.modRevision,
     })
   }
 
-  /** Replaces the current blob and deletes its blocks. Rejects with {@link partReplaced} if `compare` fails. */
+  // Commits `object` as the blob, with the writes `more`, and deletes the blocks of the blob that it replaces. `seen`
+  // is that blob as last read. Resolves to `undefined` if the extra comparisons in `compare` fail.
   async #commit(
     write: OpenWrite,
     object: ObjectRecord,
@@ -341,7 +326,7 @@ export class ClusterBlobs implements contract.Blobs {
     conditions: contract.BlobConditions,
     compare: readonly Compare[],
     more: readonly Operation[],
-  ): Promise<contract.BlobInfo> {
+  ): Promise<contract.BlobInfo | undefined> {
     const { key } = write.record
     const objectKey = blobKeys.object(key)
     const commitWrites = [
@@ -353,59 +338,41 @@ export class ClusterBlobs implements contract.Blobs {
       assertConditions(key, objectOf(before)?.etag, conditions)
       const replies = await write.transact(
         [isAsRead(objectKey, before), ...compare],
-        [...commitWrites, ...dropping(before)],
+        [...commitWrites, ...deleteBlocksOf(before)],
         [{ op: 'range', key: objectKey }],
       )
       if (replies === undefined) return infoOf(key, object)
-      if (kvIn(replies[0])?.modRevision === before?.modRevision && compare.length > 0) throw partReplaced
-      before = kvIn(replies[0])
+      const [current] = kvsOf({ replies })
+      if (current?.modRevision === before?.modRevision && compare.length > 0) return undefined
+      before = current
     }
   }
 
   /** Deletes the blocks of unchosen or unfinished parts. If this fails, they are deleted with the blob. */
   async #dropUnused({ content, blocks }: ObjectRecord): Promise<void> {
     const used = new Set(blocks.map(([suffix]) => blobKeys.block(content + suffix)))
-    const unused = (await this.#all(blobKeys.block(content), {})).filter(({ key }) => !used.has(key))
+    const unused = (await this.#keysUnder(blobKeys.block(content), {})).filter(({ key }) => !used.has(key))
     while (unused.length > 0)
       await this.#store.txn({ then: unused.splice(0, 100).map(({ key }) => ({ op: 'delete', key })) })
   }
 
-  async #object(key: string, options: CallOptions): Promise<ObjectRecord> {
+  async #existingObject(key: string, options: CallOptions): Promise<ObjectRecord> {
     const object = objectOf(await this.#get(blobKeys.object(checkBlobKey(key)), options))
     if (object === undefined) throw noSuchBlob(key)
     return object
   }
 
   async #get(key: string, options: CallOptions): Promise<KeyValue | undefined> {
-    return (await this.#store.range({ key }, withTimeout(options))).kvs[0]
+    return (await this.#store.range({ key }, withDefaultTimeout(options))).kvs[0]
   }
 
-  async #all(prefix: string, options: CallOptions): Promise<KeyValue[]> {
-    let kvs: KeyValue[] = []
-    for (let key = prefix, more = true; more; key = `${kvs.at(-1)?.key}\0`) {
-      const page = await this.#store.range({ ...prefixRange(prefix), key }, withTimeout(options))
-      kvs = kvs.concat(page.kvs)
-      more = page.more
-    }
-    return kvs
+  async #keysUnder(prefix: string, options: CallOptions): Promise<readonly KeyValue[]> {
+    return (await readWholeRange(this.#store, prefixRange(prefix), withDefaultTimeout(options))).kvs
   }
 }
 
-const partReplaced = refusal(
-  'conflict',
-  'a part of the multipart upload was replaced while the upload was being completed; complete it again',
-)
-
-function withTimeout({ signal, timeoutMs = blobLimits.timeoutMsDefault }: CallOptions): {
-  signal: AbortSignal | undefined
-  timeoutMs: number
-} {
+function withDefaultTimeout({ signal, timeoutMs = blobLimits.timeoutMsDefault }: CallOptions): TimedCall {
   return { signal, timeoutMs }
-}
-
-/** Rethrows with the outcome `none`, for failures before the step that changes a blob. */
-function unchanged(error: unknown): never {
-  throw withOutcome(asAlthingError(error), 'none')
 }
 
 function objectOf(kv: KeyValue | undefined): ObjectRecord | undefined {
@@ -421,18 +388,14 @@ function partOf(kv: KeyValue): PartRecord {
   return jsonOf(kv) as PartRecord
 }
 
-function kvIn(reply: OperationReply | undefined): KeyValue | undefined {
-  return reply?.op === 'range' ? reply.kvs[0] : undefined
-}
-
 /** The operations that delete a blob's blocks. */
-function dropping(kv: KeyValue | undefined): Operation[] {
+function deleteBlocksOf(kv: KeyValue | undefined): Operation[] {
   const object = objectOf(kv)
   return object === undefined ? [] : [{ op: 'delete', ...prefixRange(blobKeys.block(object.content)) }]
 }
 
-function droppingParts({ content }: OpenWrite, parts: readonly PartRecord[]): Operation[] {
-  return parts.flatMap(({ blocks: [first] }) =>
-    first === undefined ? [] : [droppingPart(content, first[0].split('.')[1] ?? '')],
-  )
+/** The operations that delete a part's blocks. The suffix of each block's id has the form `.ATTEMPT.N`. */
+function deleteBlocksOfPart({ blocks }: PartRecord, content: string): Operation[] {
+  const attempt = blocks[0]?.[0].split('.')[1]
+  return attempt === undefined ? [] : [droppingPart(content, attempt)]
 }

@@ -33,7 +33,7 @@ export interface NewBlobFile extends BlobAttributes {
 }
 
 const format = 1
-const frameBytes = 8
+const prefixBytes = 8
 /** Allows for control characters in a key or in metadata, which take six bytes each as JSON. */
 const maxDescriptionBytes = 32 * 1024
 const firstReadBytes = 1024
@@ -43,33 +43,44 @@ const batchBytes = batchChunks * chunkBytes
 /** Writes the whole file, without syncing it. `beforeWrite` may refuse each write by throwing. */
 export async function writeBlobFile(
   file: DiskFile,
-  { chunks, etag, ...known }: NewBlobFile,
+  { chunks, etag, ...attributes }: NewBlobFile,
   wallMs: () => number,
   beforeWrite: (bytes: number) => Promise<void>,
 ): Promise<Description> {
+  // The size and etag are known only at the end, so reserve the width of the longest possible description.
   const max = Number.MAX_SAFE_INTEGER
-  const width = encodeDescription({ ...known, size: max, modifiedMs: -max, etag: ' '.repeat(48) }).byteLength
+  const width = encodeDescription({
+    ...attributes,
+    size: max,
+    modifiedMs: -max,
+    etag: ' '.repeat(48),
+  }).byteLength
   const write = async (offset: number, pieces: Uint8Array[]): Promise<void> => {
     await beforeWrite(pieces.reduce((sum, piece) => sum + piece.byteLength, 0))
     await file.write(offset, pieces)
   }
   let size = 0
-  let framer = new ChunkFramer(nameOf(known), 0, batchBytes)
+  let framer = new ChunkFramer(nameOf(attributes), 0, batchBytes)
   for await (const chunk of chunks) {
     for (let rest = framer.add(chunk); framer.isFull; rest = framer.add(rest)) {
-      await write(frameBytes + width + framedBytes(size), [framer.finish()])
+      await write(prefixBytes + width + framedBytes(size), [framer.finish()])
       size += batchBytes
-      framer = new ChunkFramer(nameOf(known), chunksIn(size), batchBytes)
+      framer = new ChunkFramer(nameOf(attributes), chunksIn(size), batchBytes)
     }
   }
-  const description = { ...known, size: size + framer.bytes, etag: etag(), modifiedMs: Math.floor(wallMs()) }
+  const description = {
+    ...attributes,
+    size: size + framer.bytes,
+    etag: etag(),
+    modifiedMs: Math.floor(wallMs()),
+  }
   const text = Buffer.alloc(width, ' ')
   text.set(encodeDescription(description))
   const head = [uint32(width), uint32(crc32(text)), text]
   const tail = [framer.finish(), ...head.toReversed()]
   if (size === 0) await write(0, [...head, ...tail])
   else {
-    await write(frameBytes + width + framedBytes(size), tail)
+    await write(prefixBytes + width + framedBytes(size), tail)
     await write(0, head)
   }
   return description
@@ -80,7 +91,7 @@ export async function readBlobFile(file: DiskFile, path: string): Promise<BlobFi
   const text = (await textAtHead(file)) ?? (await textAtTail(file))
   if (text === undefined)
     throw refusal('corrupt', `the header and trailer of blob file ${path} are both damaged`, { path })
-  return { description: decodeDescription(text, path), offset: frameBytes + text.byteLength }
+  return { description: decodeDescription(text, path), offset: prefixBytes + text.byteLength }
 }
 
 /** Yields the bytes from `start` up to `end`. Throws `corrupt` at a damaged chunk. */
@@ -134,18 +145,20 @@ export function decodeDescription(text: Uint8Array, path: string): Description {
 
 async function textAtHead(file: DiskFile): Promise<Uint8Array | undefined> {
   const first = await file.read(0, firstReadBytes)
-  if (first.byteLength < frameBytes) return undefined
+  if (first.byteLength < prefixBytes) return undefined
   const length = uint32At(first, 0)
   if (length > maxDescriptionBytes) return undefined
-  const isRead = frameBytes + length <= first.byteLength
-  const text = isRead ? first.subarray(frameBytes, frameBytes + length) : await file.read(frameBytes, length)
+  const isRead = prefixBytes + length <= first.byteLength
+  const text = isRead
+    ? first.subarray(prefixBytes, prefixBytes + length)
+    : await file.read(prefixBytes, length)
   return checked(text, uint32At(first, 4))
 }
 
 async function textAtTail(file: DiskFile): Promise<Uint8Array | undefined> {
-  const end = (await file.size()) - frameBytes
+  const end = (await file.size()) - prefixBytes
   if (end < 0) return undefined
-  const frame = await file.read(end, frameBytes)
+  const frame = await file.read(end, prefixBytes)
   const length = uint32At(frame, 4)
   if (length > Math.min(end, maxDescriptionBytes)) return undefined
   return checked(await file.read(end - length, length), uint32At(frame, 0))

@@ -20,7 +20,7 @@ export class BlobFiles {
   readonly #spaceLowBytes: number
   readonly #readers: FileReaders
   /** A queue for each path that is being changed. */
-  readonly #turns = new Map<string, InOrder>()
+  readonly #queues = new Map<string, InOrder>()
 
   constructor(world: FolderWorld, directory: string, spaceLowBytes: number) {
     this.world = world
@@ -36,23 +36,24 @@ export class BlobFiles {
 
   /** Runs `work` after all earlier work on the same path. */
   async inTurn<T>(path: string, work: () => Promise<T>): Promise<T> {
-    const turns = this.#turns.get(path) ?? new InOrder()
-    this.#turns.set(path, turns)
+    const turns = this.#queues.get(path) ?? new InOrder()
+    this.#queues.set(path, turns)
     const result = turns.run(work)
     const { idle } = turns
     try {
       return await result
     } finally {
-      if (turns.idle === idle) this.#turns.delete(path)
+      if (turns.idle === idle) this.#queues.delete(path)
     }
   }
 
   /** Resolves once the changes in flight on this path are durable, or have failed. */
   async settled(path: string): Promise<void> {
-    await this.#turns.get(path)?.idle
+    await this.#queues.get(path)?.idle
   }
 
-  /** Writes and syncs a temporary file. `publish` may call `place` once to rename it. Otherwise it is removed. */
+  // Writes and syncs a temporary file, and then calls `publish`. That may call `place` once, to rename the file to
+  // its final path. If it does not, the file is removed.
   async stage<T>(
     call: BlobCall,
     content: NewBlobFile,
@@ -91,6 +92,7 @@ export class BlobFiles {
         const file = await reader.file
         return file && (await readBlobFile(file, this.#fullPath(path))).description
       } catch (error) {
+        // An evicted reader was closed because the file is being replaced, so read the new one.
         if (!reader.isEvicted) throw error
       } finally {
         await reader.close()

@@ -8,8 +8,6 @@ import {
   checkPartNames,
   checkPartNumber,
   chunksOf,
-  noSuchBlob,
-  spanOf,
 } from '../../../../core/contracts/blob-arguments.ts'
 import type {
   BlobAttributes,
@@ -51,12 +49,13 @@ export interface FolderParts {
   readonly fences: FolderFences
 }
 
-/** A client of blob storage in a local folder. Each blob is one file in the subfolder `keys`. */
+// A client of blob storage in a local folder. Each blob is one file in the subfolder `keys`. This class checks the
+// arguments, and `BlobCalls.run` adds the timeout and cancellation to each call.
 export class FolderBlobs implements Blobs {
   readonly capabilities: BlobCapabilities
   readonly #folder: FolderParts
   readonly #calls: BlobCalls
-  readonly #closed: () => void
+  readonly #onClosed: () => void
 
   constructor(folder: FolderParts, closed: () => void) {
     traceMethods('blobs', FolderBlobs)
@@ -64,7 +63,7 @@ export class FolderBlobs implements Blobs {
     this.capabilities = { durability, conditionalWrites: true, verifiesReads: true, partBytesMin: 0 }
     this.#folder = folder
     this.#calls = new BlobCalls(files.world, diskFailure)
-    this.#closed = closed
+    this.#onClosed = closed
   }
 
   put(key: string, body: BlobBody, options: PutBlobOptions = {}): Promise<BlobInfo> {
@@ -86,16 +85,12 @@ export class FolderBlobs implements Blobs {
   }
 
   get(key: string, options: GetBlobOptions = {}): Promise<BlobContent> {
-    return this.#calls.run(options, async () => {
-      const conditions = { ifMatch: options.ifMatch }
-      checkConditions(conditions)
-      spanOf(options)
+    return this.#calls.get(key, options, async () => {
       const found = await this.#describeDurable(checkBlobKey(key))
-      if (found === undefined) throw noSuchBlob(key)
-      assertConditions(key, found.etag, conditions)
-      const { start, end } = spanOf(options, found.size)
-      const body = this.#calls.stream(options, () => this.#folder.files.read(pathOf(key), found, start, end))
-      return { info: infoOf(found), body }
+      const { files } = this.#folder
+      return (
+        found && { info: infoOf(found), read: (_, start, end) => files.read(pathOf(key), found, start, end) }
+      )
     })
   }
 
@@ -172,9 +167,10 @@ export class FolderBlobs implements Blobs {
 
   async close(): Promise<void> {
     await this.#calls.close()
-    this.#closed()
+    this.#onClosed()
   }
 
+  /** Writes the content to a temporary file. If the fence and the conditions allow, renames it to the blob's file. */
   #store(
     call: BlobCall,
     content: NewBlobFile,

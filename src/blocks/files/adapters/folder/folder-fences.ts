@@ -1,7 +1,7 @@
 import { errorText } from '../../../../core/base/error-text.ts'
 import type { BlobFence } from '../../../../core/contracts/blobs.ts'
-import { refusal } from '../../../../core/contracts/errors.ts'
 import type { BlobCall } from '../blob-calls.ts'
+import { staleFence } from '../../blob-rules.ts'
 import type { Description } from './blob-file.ts'
 import { type BlobFiles, fileNameOf } from './blob-files.ts'
 
@@ -19,6 +19,7 @@ export class FolderFences {
     this.#files = files
   }
 
+  /** Stores a new token, unless a higher one is stored. At most once an hour, it also removes expired tokens. */
   async raise(call: BlobCall, fence: BlobFence): Promise<void> {
     const files = this.#files
     const content = { key: fence.name, id: files.newId(), chunks: [], etag: () => String(fence.token) }
@@ -41,11 +42,7 @@ export class FolderFences {
       const raised = await this.#files.describeKey('fences', fence.name)
       const token = raised === undefined || this.#isExpired(raised) ? 0 : Number(raised.etag)
       if (fence.token >= token) return await work()
-      throw refusal(
-        'stale-token',
-        `fencing token ${fence.token} of ${fence.name} is stale; the current token is ${token}`,
-        { token },
-      )
+      throw staleFence(fence, token, { token })
     })
   }
 

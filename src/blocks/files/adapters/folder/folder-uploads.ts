@@ -1,4 +1,3 @@
-import { compareBytes, bytesFromText } from '../../../../core/base/bytes.ts'
 import {
   checkAttributes,
   checkBlobKey,
@@ -13,6 +12,7 @@ import type {
   UploadName,
 } from '../../../../core/contracts/blobs.ts'
 import type { BlobCall } from '../blob-calls.ts'
+import { compareUploads, publicPart } from '../../blob-rules.ts'
 import { joinedEtag, tagged } from '../etags.ts'
 import type { Description, NewBlobFile } from './blob-file.ts'
 import type { BlobFiles } from './blob-files.ts'
@@ -39,17 +39,14 @@ export class FolderUploads {
   begin(call: BlobCall, key: string, attributes: BlobAttributes): Promise<BlobUpload> {
     const files = this.#files
     const id = files.newId()
-    return files.stage(
-      call,
-      { key, id, ...attributes, chunks: [], etag: () => id },
-      async (upload, place) => {
-        await files.makeFolder(`parts/${id}`)
-        await files.sync('parts')
-        await place(`uploads/${id}`)
-        await files.sync('uploads')
-        return uploadOf(upload)
-      },
-    )
+    const content = { key, id, ...attributes, chunks: [], etag: () => id }
+    return files.stage(call, content, async (upload, place) => {
+      await files.makeFolder(`parts/${id}`)
+      await files.sync('parts')
+      await place(`uploads/${id}`)
+      await files.sync('uploads')
+      return uploadOf(upload)
+    })
   }
 
   async putPart(
@@ -60,13 +57,13 @@ export class FolderUploads {
     isMd5: boolean | undefined,
   ): Promise<BlobPart> {
     const files = this.#files
-    await this.#require(upload)
+    await this.#existingUpload(upload)
     const id = files.newId()
     return await files.stage(call, { key: upload.key, id, ...tagged(body, isMd5, id) }, (part, place) =>
       this.#whileOpen(upload, async () => {
         await place(`parts/${upload.id}/${number}`)
         await files.sync(`parts/${upload.id}`)
-        return partOf({ ...part, number })
+        return publicPart({ ...part, number })
       }),
     )
   }
@@ -75,13 +72,8 @@ export class FolderUploads {
     return this.#whileOpen(upload, async () => {
       const names = await this.#files.list(`parts/${upload.id}`)
       const numbers = names.map(Number).filter(Number.isInteger)
-      return (
-        await this.#parts(
-          call,
-          upload,
-          numbers.toSorted((a, b) => a - b),
-        )
-      ).map(partOf)
+      numbers.sort((a, b) => a - b)
+      return (await this.#describeParts(call, upload, numbers)).map(publicPart)
     })
   }
 
@@ -94,14 +86,8 @@ export class FolderUploads {
   ): Promise<T> {
     const files = this.#files
     return this.#whileOpen(upload, async (found) => {
-      const parts = chosenParts(
-        names,
-        await this.#parts(
-          call,
-          upload,
-          names.map(({ number }) => number),
-        ),
-      )
+      const numbers = names.map(({ number }) => number)
+      const parts = chosenParts(names, await this.#describeParts(call, upload, numbers))
       const joined = async function* (): AsyncGenerator<Uint8Array> {
         for (const part of parts) {
           call.step()
@@ -130,23 +116,25 @@ export class FolderUploads {
       const found = idPattern.test(id) ? await this.#files.describe(`uploads/${id}`) : undefined
       if (found?.key.startsWith(prefix) === true) uploads.push(uploadOf(found))
     }
-    return uploads.sort(
-      (a, b) => compareBytes(bytesFromText(a.key), bytesFromText(b.key)) || a.startedMs - b.startedMs,
-    )
+    return uploads.sort(compareUploads)
   }
 
-  async #require(upload: UploadName): Promise<Description> {
+  async #existingUpload(upload: UploadName): Promise<Description> {
     const key = checkBlobKey(upload?.key, 'upload.key')
     const found = idPattern.test(upload.id) ? await this.#files.describe(`uploads/${upload.id}`) : undefined
     if (found?.key !== key) throw noSuchUpload(upload.id)
     return found
   }
 
+  /** Runs `work` while no other call can change or end the upload. Rejects with `not-found` if it has ended. */
   #whileOpen<T>(upload: UploadName, work: (found: Description) => Promise<T>): Promise<T> {
-    return this.#files.inTurn(`uploads/${upload?.id}`, async () => await work(await this.#require(upload)))
+    return this.#files.inTurn(
+      `uploads/${upload?.id}`,
+      async () => await work(await this.#existingUpload(upload)),
+    )
   }
 
-  async #parts(
+  async #describeParts(
     call: BlobCall,
     { id }: UploadName,
     numbers: readonly number[],
@@ -174,8 +162,4 @@ export class FolderUploads {
 
 function uploadOf({ key, id, modifiedMs }: Description): BlobUpload {
   return { key, id, startedMs: modifiedMs }
-}
-
-function partOf({ number, etag, size, modifiedMs }: BlobPart): BlobPart {
-  return { number, etag, size, modifiedMs }
 }

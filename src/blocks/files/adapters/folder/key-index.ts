@@ -1,8 +1,8 @@
 import { BTree } from '../../../../core/base/btree.ts'
 import { type ByteString, byteStringFromText, prefixEnd } from '../../../../core/base/bytes.ts'
-import type { checkListing } from '../../../../core/contracts/blob-arguments.ts'
 import type { BlobInfo, BlobList } from '../../../../core/contracts/blobs.ts'
 import type { BlobCall } from '../blob-calls.ts'
+import { BlobPage, commonPrefixOf, type Listing } from '../../blob-rules.ts'
 import { readAhead } from '../read-ahead.ts'
 import type { BlobFiles } from './blob-files.ts'
 
@@ -21,40 +21,27 @@ export class KeyIndex {
 
   /** Updates the index after a blob's file has changed. Call it within `inTurn` for that file. */
   note(key: string, info: BlobInfo | undefined): void {
-    if (info === undefined) this.#blobs?.delete(byteStringFromText(key))
-    else
-      this.#blobs?.set(byteStringFromText(key), {
-        key,
-        size: info.size,
-        etag: info.etag,
-        modifiedMs: info.modifiedMs,
-      })
+    if (info === undefined) return void this.#blobs?.delete(byteStringFromText(key))
+    const { size, etag, modifiedMs } = info
+    this.#blobs?.set(byteStringFromText(key), { key, size, etag, modifiedMs })
   }
 
-  async list(
-    call: BlobCall,
-    { prefix, delimiter, after, limit }: ReturnType<typeof checkListing>,
-  ): Promise<BlobList> {
+  async list(call: BlobCall, listing: Listing): Promise<BlobList> {
     const index = await this.#loaded(call)
-    const start = byteStringFromText(prefix)
-    const afterBytes = byteStringFromText(after)
-    const end = prefixEnd(start) ?? null
-    const blobs: BlobInfo[] = []
-    const prefixes: string[] = []
-    let next: string | undefined
-    for (let from = afterBytes < start ? start : `${afterBytes}\0`; ; ) {
+    const prefix = byteStringFromText(listing.prefix)
+    const after = byteStringFromText(listing.after)
+    const end = prefixEnd(prefix) ?? null
+    const page = new BlobPage(listing)
+    for (let from = after < prefix ? prefix : `${after}\0`; ; ) {
       const info = firstOf(index, from, end)
-      if (info === undefined) return { blobs, prefixes }
-      if (blobs.length + prefixes.length === limit) return { blobs, prefixes, next }
-      const at = delimiter === '' ? -1 : info.key.indexOf(delimiter, prefix.length)
-      const name = at < 0 ? info.key : info.key.slice(0, at + delimiter.length)
-      const bytes = byteStringFromText(name)
+      if (info === undefined || page.size === listing.limit)
+        return page.finish({ hasMore: info !== undefined })
+      const commonPrefix = commonPrefixOf(info.key, listing)
+      const name = commonPrefix ?? info.key
+      const nameBytes = byteStringFromText(name)
       // Skip every key below a common prefix. No UTF-8 text contains the byte 0xff.
-      from = bytes + (at < 0 ? '\0' : '\xff')
-      if (bytes <= afterBytes) continue
-      if (at < 0) blobs.push({ ...info })
-      else prefixes.push(name)
-      next = name
+      from = nameBytes + (commonPrefix === undefined ? '\0' : '\xff')
+      if (nameBytes > after) page.add(name, commonPrefix === undefined ? { ...info } : undefined)
     }
   }
 

@@ -1,4 +1,7 @@
-// The PostgreSQL tables and functions that store blobs.
+// The PostgreSQL tables and functions that store blobs. A "content" is the bytes of one put or part, stored in
+// chunks. A row of `blob_keys` is a blob, and lists its contents. Replaced contents are marked as garbage, and purged
+// later. In functions, `p_` marks a parameter and `v_` a variable. A refusal is a JSON object with the field
+// `refused`.
 import type { BlockSchema } from '../../../../engines/postgres/block-tables.ts'
 import { functions } from '../../../../engines/postgres/migration-sql.ts'
 import {
@@ -88,10 +91,12 @@ begin
 end $$;
 `
 
+/** The id of an advisory lock on a name in this schema. `kind` separates keys (1) from fences (2). */
 const lockOf = (name: string, kind: number): string =>
   `hashtextextended(current_schema() || encode(${name}, 'hex'), ${kind})`
 
-/** The functions on keys. Each one that changes a blob returns a `ChangeReply`. */
+// The functions on keys. Each one that changes a blob returns a `ChangeReply`. `blob_set` replaces a row, or deletes
+// it if the new one has no etag. `blob_fence` refuses a stale token, and with `p_raises` stores the token for a day.
 const keys = `
 -- Locks a key, whether or not it exists. Returns the refusal if a condition fails.
 create function blob_hold(p_key bytea, p_if_match bytea, p_if_absent boolean) returns jsonb language plpgsql as $$

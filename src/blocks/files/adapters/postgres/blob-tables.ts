@@ -10,8 +10,10 @@ import type { Statement } from '../../../../engines/postgres/postgres-connection
 import { Purger } from '../../../../engines/postgres/purger.ts'
 import type { BlobCall } from '../blob-calls.ts'
 import { tagged } from '../etags.ts'
+import { piecesOf } from '../pieces-of.ts'
 import { chunkBytes } from './blob-schema.ts'
 
+/** The reply of an SQL function that changes a blob. `hasGarbage` means that it left contents to purge. */
 export interface ChangeReply {
   readonly refused?: 'condition' | 'fence' | 'upload' | 'parts'
   /** The blob's current etag, if a condition has failed. */
@@ -51,6 +53,7 @@ export class BlobTables {
     )
   }
 
+  /** Calls the SQL function `name`, which changes a blob. It is retried only after a failure that changed nothing. */
   async change(call: BlobCall, name: string, values: readonly unknown[]): Promise<ChangeReply> {
     await this.#retrying(call, () => this.#tables.create())
     call.commit()
@@ -70,29 +73,22 @@ export class BlobTables {
     const id = randomId(this.#tables.access.world, 15)
     const source = tagged(call.taking(chunksOf(body)), md5, id)
     await this.#retrying(call, () => this.#tables.create())
-    let buffer = Buffer.allocUnsafe(chunkBytes)
-    let filled = 0
-    let number = 0
-    const chunk = (data: Buffer): unknown[] => [id, number, crc32(data), data]
+    let chunksSent = 0
+    let last: Buffer = Buffer.alloc(0)
     try {
-      for await (const piece of source.chunks)
-        for (let at = 0; at < piece.length; ) {
-          if (filled === chunkBytes) {
-            const values = chunk(buffer)
-            ;[buffer, filled, number] = [Buffer.allocUnsafe(chunkBytes), 0, number + 1]
-            await this.#retrying(call, () => this.#tables.call('blob_chunk', values, call.signal))
-          }
-          const taken = piece.subarray(at, at + chunkBytes - filled)
-          buffer.set(taken, filled)
-          filled += taken.length
-          at += taken.length
-        }
-      const size = number * chunkBytes + filled
+      for await (const { bytes, isLast } of piecesOf(source.chunks, chunkBytes)) {
+        last = bytes
+        if (isLast) break
+        const values = [id, chunksSent, crc32(bytes), bytes]
+        chunksSent++
+        await this.#retrying(call, () => this.#tables.call('blob_chunk', values, call.signal))
+      }
+      const size = chunksSent * chunkBytes + last.length
       const etag = source.etag()
-      return await commit({ size, etag, values: [size, etag, ...chunk(buffer.subarray(0, filled))] })
+      return await commit({ size, etag, values: [size, etag, id, chunksSent, crc32(last), last] })
     } catch (error) {
       // If this fails too, the chunks expire after a day.
-      if (number > 0)
+      if (chunksSent > 0)
         await this.#tables.call('blob_discard', [id]).then(
           () => this.#purger.wake(),
           () => {},
@@ -101,6 +97,7 @@ export class BlobTables {
     }
   }
 
+  /** Yields a blob's bytes from `start` up to `end`, and verifies each chunk. `contents` lists the blob's parts. */
   async *read(
     call: BlobCall,
     key: string,
@@ -109,10 +106,10 @@ export class BlobTables {
     end: number,
   ): AsyncGenerator<Uint8Array> {
     const text = `select crc, data from ${this.#tables.access.place.schema}.blob_chunks where content = $1 and number >= $2 and number < $3 order by number`
-    let base = 0
+    let partStart = 0
     for (const [id, size] of contents) {
-      const stop = Math.min(size, end - base)
-      for (let at = Math.max(0, start - base); at < stop; ) {
+      const stop = Math.min(size, end - partStart)
+      for (let at = Math.max(0, start - partStart); at < stop; ) {
         const first = Math.floor(at / chunkBytes)
         const next = Math.min(first + chunksPerRead, Math.ceil(stop / chunkBytes))
         const rows = await this.select<{ crc: number; data: Buffer }>(call, {
@@ -123,13 +120,13 @@ export class BlobTables {
           throw refusal('not-found', `blob ${key} was replaced or deleted while it was being read`)
         for (const { crc, data } of rows) {
           if (crc32(data) !== crc)
-            throw refusal('corrupt', `blob ${key} has a checksum mismatch at byte ${base + at}`)
+            throw refusal('corrupt', `blob ${key} has a checksum mismatch at byte ${partStart + at}`)
           const piece = data.subarray(at % chunkBytes).subarray(0, stop - at)
           at += piece.length
           yield piece
         }
       }
-      base += size
+      partStart += size
     }
   }
 

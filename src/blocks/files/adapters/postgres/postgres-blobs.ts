@@ -9,9 +9,7 @@ import {
   checkPartNames,
   checkPartNumber,
   chosenParts,
-  noSuchBlob,
   noSuchUpload,
-  spanOf,
 } from '../../../../core/contracts/blob-arguments.ts'
 import type {
   BlobAttributes,
@@ -32,12 +30,13 @@ import type {
   PutPartOptions,
   UploadName,
 } from '../../../../core/contracts/blobs.ts'
-import { asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
+import { asAlthingError } from '../../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../../core/contracts/store.ts'
 import { traceMethods } from '../../../../core/contracts/tracing.ts'
 import { BlockTables } from '../../../../engines/postgres/block-tables.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
 import { type BlobCall, BlobCalls } from '../blob-calls.ts'
+import { publicPart, staleFence } from '../../blob-rules.ts'
 import { joinedEtag } from '../etags.ts'
 import { blobSchema } from './blob-schema.ts'
 import { BlobTables, type ChangeReply, type Contents } from './blob-tables.ts'
@@ -64,7 +63,8 @@ export async function postgresBlobs(access: PostgresAccess): Promise<Blobs> {
   return new PostgresBlobs(tables)
 }
 
-/** Blob storage in PostgreSQL tables. See `blob-schema.ts`. */
+// Blob storage in PostgreSQL tables. Each method checks its arguments and calls one of the SQL functions of
+// `blob-schema.ts`. `BlobCalls.run` adds the timeout and cancellation.
 class PostgresBlobs implements Blobs {
   readonly capabilities: BlobCapabilities
   readonly #access: PostgresAccess
@@ -94,9 +94,9 @@ class PostgresBlobs implements Blobs {
       const target = targetOf(key, options)
       if (fence !== undefined) checkFence(fence)
       const attributes = checkAttributes(options)
-      const head = [...target, fence && Buffer.from(fence.name), fence?.token, bytesOf(attributes)]
+      const leadingValues = [...target, fence && Buffer.from(fence.name), fence?.token, bytesOf(attributes)]
       return this.#tables.write(call, body, options.md5, async ({ size, etag, values }) => {
-        const reply = await this.#tables.change(call, 'blob_put', [...head, ...values])
+        const reply = await this.#tables.change(call, 'blob_put', [...leadingValues, ...values])
         assertAccepted(reply, key, options)
         return { key, size, etag, modifiedMs: reply.timeMs, ...attributes }
       })
@@ -111,19 +111,13 @@ class PostgresBlobs implements Blobs {
   }
 
   get(key: string, options: GetBlobOptions = {}): Promise<BlobContent> {
-    return this.#calls.run(options, async (call) => {
-      const conditions = { ifMatch: options.ifMatch }
-      checkConditions(conditions)
-      spanOf(options)
+    return this.#calls.get(key, options, async (call) => {
       const row = await this.#find(call, key)
-      if (row === undefined) throw noSuchBlob(key)
-      const info = infoOf(row)
-      assertConditions(key, info.etag, conditions)
-      const { start, end } = spanOf(options, info.size)
-      const body = this.#calls.stream(options, (read) =>
-        this.#tables.read(read, key, row.contents, start, end),
-      )
-      return { info, body }
+      if (row === undefined) return undefined
+      return {
+        info: infoOf(row),
+        read: (bodyCall, start, end) => this.#tables.read(bodyCall, key, row.contents, start, end),
+      }
     })
   }
 
@@ -146,11 +140,8 @@ class PostgresBlobs implements Blobs {
   delete(key: string, options: CallOptions & Pick<BlobConditions, 'ifMatch'> = {}): Promise<void> {
     return this.#calls.run(options, async (call) => {
       const conditions = { ifMatch: options.ifMatch }
-      assertAccepted(
-        await this.#tables.change(call, 'blob_delete', targetOf(key, conditions)),
-        key,
-        conditions,
-      )
+      const reply = await this.#tables.change(call, 'blob_delete', targetOf(key, conditions))
+      assertAccepted(reply, key, conditions)
     })
   }
 
@@ -181,12 +172,7 @@ class PostgresBlobs implements Blobs {
 
   listParts(upload: UploadName, options: CallOptions = {}): Promise<readonly BlobPart[]> {
     return this.#calls.run(options, async (call) =>
-      (await this.#findUpload(call, upload)).parts.map(({ number, size, etag, modifiedMs }) => ({
-        number,
-        size,
-        etag,
-        modifiedMs,
-      })),
+      (await this.#findUpload(call, upload)).parts.map(publicPart),
     )
   }
 
@@ -239,10 +225,11 @@ where key >= $1 and key < $1 || decode('ff', 'hex') order by key, started_ms`,
   raiseFence(fence: BlobFence, options: CallOptions = {}): Promise<void> {
     return this.#calls.run(options, async (call) => {
       checkFence(fence)
+      const raises = true
       const reply = await this.#tables.change(call, 'blob_fence', [
         Buffer.from(fence.name),
         fence.token,
-        true,
+        raises,
       ])
       assertAccepted(reply, fence.name, { fence })
     })
@@ -269,22 +256,26 @@ where key >= $1 and key < $1 || decode('ff', 'hex') order by key, started_ms`,
   }
 }
 
+/** The leading arguments of the SQL functions that change a blob: its key and the conditions. */
 function targetOf(key: string, { ifMatch, ifAbsent }: BlobConditions): unknown[] {
   checkConditions({ ifMatch, ifAbsent })
   return [Buffer.from(checkBlobKey(key)), ifMatch && Buffer.from(ifMatch), ifAbsent === true]
 }
 
+/** An upload's key and id, as SQL arguments. */
 function namesOf(upload: UploadName): Buffer[] {
   const key = checkBlobKey(upload?.key)
   if (typeof upload.id !== 'string') throw noSuchUpload(upload.id)
   return [Buffer.from(key), Buffer.from(upload.id)]
 }
 
-function assertAccepted({ refused, etag, token }: ChangeReply, key: string, options: PutBlobOptions): void {
+function assertAccepted(
+  { refused, etag, token = 0 }: ChangeReply,
+  key: string,
+  options: PutBlobOptions,
+): void {
   if (refused === 'condition') assertConditions(key, etag ?? undefined, options)
-  if (refused !== 'fence') return
-  const message = `fencing token ${options.fence?.token} of ${options.fence?.name} is stale; the current token is ${token}`
-  throw refusal('stale-token', message, { token })
+  if (refused === 'fence') throw staleFence(options.fence as BlobFence, token, { token })
 }
 
 const bytesOf = (attributes: BlobAttributes): Buffer => Buffer.from(JSON.stringify(attributes))

@@ -10,8 +10,6 @@ import {
   checkPartNumber,
   chosenParts,
   chunksOf,
-  noSuchBlob,
-  spanOf,
 } from '../../../../core/contracts/blob-arguments.ts'
 import type {
   BlobAttributes,
@@ -50,7 +48,7 @@ export class S3Blobs implements Blobs {
   readonly #bucket: S3Bucket
   readonly #uploads: S3Uploads
   readonly #calls: BlobCalls
-  readonly #closed: () => void
+  readonly #onClosed: () => void
 
   constructor(bucket: S3Bucket, capabilities: BlobCapabilities, closed: () => void = () => {}) {
     traceMethods('blobs', S3Blobs)
@@ -58,15 +56,20 @@ export class S3Blobs implements Blobs {
     this.#bucket = bucket
     this.#uploads = new S3Uploads(bucket)
     this.#calls = new BlobCalls(bucket.world, s3Error)
-    this.#closed = closed
+    this.#onClosed = closed
   }
 
   put(key: string, body: BlobBody, options: PutBlobOptions = {}): Promise<BlobInfo> {
     const bucket = this.#bucket
     return this.#calls.run(options, async (call) => {
+      // Refuse an invalid key before the body is read.
       bucket.objectOf(key)
       if (options.fence !== undefined) checkFence(options.fence)
-      const write = { key, attributes: checkAttributes(options), conditions: this.#conditions(options) }
+      const write = {
+        key,
+        attributes: checkAttributes(options),
+        conditions: this.#checkedConditions(options),
+      }
       // Send a single request, since the etag of a multipart upload is not an MD5.
       if (options.md5 === true)
         return await putObject(bucket, call, write, await bytesOf(call, body, 'a stream with md5'))
@@ -81,19 +84,12 @@ export class S3Blobs implements Blobs {
   }
 
   get(key: string, options: GetBlobOptions = {}): Promise<BlobContent> {
-    return this.#calls.run(options, async (call) => {
-      const conditions = { ifMatch: options.ifMatch }
-      checkConditions(conditions)
-      spanOf(options)
+    return this.#calls.get(key, options, async (call) => {
       const info = await this.#bucket.head(call, key)
-      if (info === undefined) throw noSuchBlob(key)
-      assertConditions(key, info.etag, conditions)
+      if (info === undefined) return undefined
+      // The caller gets `info` and may change it, so the read keeps a copy.
       const version = { ...info }
-      const span = spanOf(options, info.size)
-      return {
-        info,
-        body: this.#calls.stream(options, (read) => readObject(this.#bucket, read, version, span)),
-      }
+      return { info, read: (bodyCall, start, end) => readObject(this.#bucket, bodyCall, version, start, end) }
     })
   }
 
@@ -104,9 +100,11 @@ export class S3Blobs implements Blobs {
   delete(key: string, options: CallOptions & Pick<BlobConditions, 'ifMatch'> = {}): Promise<void> {
     const bucket = this.#bucket
     return this.#calls.run(options, async (call) => {
-      const conditions = this.#conditions({ ifMatch: options.ifMatch })
+      const conditions = this.#checkedConditions({ ifMatch: options.ifMatch })
       const request = { ...bucket.objectOf(key), ...conditionHeaders(conditions) }
-      // Check first: servers differ on missing objects, and MinIO ignores the condition. Only the probe must see that.
+      // Check `ifMatch` here first, since servers differ on missing objects and MinIO ignores it. The probe of
+      // conditional writes, whose keys have the trial prefix, skips this check: it must see what the server itself
+      // does.
       if (conditions.ifMatch !== undefined && !key.startsWith(trialPrefix))
         assertConditions(key, (await bucket.head(call, key))?.etag, conditions)
       await bucket.change(call, (s3, sending) => s3.deleteObject(request, sending)).catch(missingAsConflict)
@@ -136,6 +134,7 @@ export class S3Blobs implements Blobs {
   listParts(upload: UploadName, options: CallOptions = {}): Promise<readonly BlobPart[]> {
     return this.#calls.run(options, async (call) => {
       const parts = await this.#uploads.listParts(call, upload)
+      // Some servers list replaced parts too. Keep the last of each number.
       return parts.filter(({ number }, i) => parts[i + 1]?.number !== number)
     })
   }
@@ -147,7 +146,7 @@ export class S3Blobs implements Blobs {
   ): Promise<BlobInfo> {
     return this.#calls.run(options, async (call) => {
       checkPartNames(names)
-      const conditions = this.#conditions(options)
+      const conditions = this.#checkedConditions(options)
       const named = new Map(names.map(({ number, etag }) => [number, etag]))
       const isNamed = ({ number, etag }: PartName): number => Number(named.get(number) === etag)
       // Some servers list replaced parts too. Sort the named ones last, since the last of each number wins.
@@ -187,10 +186,10 @@ export class S3Blobs implements Blobs {
 
   async close(): Promise<void> {
     await this.#calls.close()
-    this.#closed()
+    this.#onClosed()
   }
 
-  #conditions({ ifMatch, ifAbsent }: BlobConditions): BlobConditions {
+  #checkedConditions({ ifMatch, ifAbsent }: BlobConditions): BlobConditions {
     checkConditions({ ifMatch, ifAbsent })
     if (this.capabilities.conditionalWrites || (ifMatch === undefined && ifAbsent !== true))
       return { ifMatch, ifAbsent }

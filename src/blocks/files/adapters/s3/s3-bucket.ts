@@ -51,32 +51,38 @@ export class S3Bucket {
     })
   }
 
-  /** Sends a request that is always safe to repeat. `judge` translates each failure, or throws to stop retrying. */
-  async ask<T>(call: BlobCall, request: Request<T>, judge = s3Error): Promise<T> {
+  /**
+   * Sends a request that is always safe to repeat. `translate` converts each failure, or throws to stop the retries.
+   */
+  async ask<T>(call: BlobCall, request: Request<T>, translate = s3Error): Promise<T> {
     for (let attempts = 1; ; attempts++) {
       call.step()
       try {
         return await request(this.#s3, { abortSignal: call.signal })
       } catch (error) {
-        await this.recover(call, judge(error), attempts)
+        await this.recover(call, translate(error), attempts)
       }
     }
   }
 
-  /** Sends the request that changes a blob. After an attempt that may have been applied, a refusal proves nothing. */
+  // Sends the request that changes a blob. Once an attempt has an unknown outcome, its error is the one reported: a
+  // later attempt may be refused only because the earlier one was applied.
   change<T>(call: BlobCall, request: Request<T>): Promise<T> {
     call.commit()
-    let earlier: AlthingError | undefined
+    let earlierFailure: AlthingError | undefined
     return this.ask(call, request, (error) => {
       const failure = s3Error(error)
-      if (earlier !== undefined && earlier.outcome !== 'none') {
-        if (failure.retryable) return earlier
-        throw new AlthingError(earlier.code, earlier.message, { cause: failure, details: earlier.details })
+      if (earlierFailure !== undefined && earlierFailure.outcome !== 'none') {
+        if (failure.retryable) return earlierFailure
+        throw new AlthingError(earlierFailure.code, earlierFailure.message, {
+          cause: failure,
+          details: earlierFailure.details,
+        })
       }
       // Amazon ends an upload whose completion races with another write. The caller must start again.
-      if (earlier?.details?.['status'] === 409 && failure.details?.['reason'] === 'NoSuchUpload')
-        throw earlier
-      return (earlier = failure)
+      if (earlierFailure?.details?.['status'] === 409 && failure.details?.['reason'] === 'NoSuchUpload')
+        throw earlierFailure
+      return (earlierFailure = failure)
     })
   }
 

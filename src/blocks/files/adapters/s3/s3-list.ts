@@ -1,11 +1,10 @@
 // Lists the blobs in an S3 bucket, and evens out the differences between S3 servers.
-import { bytesFromText, compareBytes } from '../../../../core/base/bytes.ts'
-import type { checkListing } from '../../../../core/contracts/blob-arguments.ts'
 import { type BlobInfo, blobLimits, type BlobList } from '../../../../core/contracts/blobs.ts'
 import type { BlobCall } from '../blob-calls.ts'
+import { BlobPage, commonPrefixOf, compareKeys, type Listing } from '../../blob-rules.ts'
 import { etagOf, nextMarker, type S3Bucket } from './s3-bucket.ts'
 
-type Listing = ReturnType<typeof checkListing>
+/** An object or a common prefix (a "folder"), as the server lists it. */
 interface Entry {
   readonly name: string
   /** Undefined for a common prefix. */
@@ -15,48 +14,47 @@ interface Entry {
 /** The key prefix of the blobs that probe a server's conditional writes. Listings hide them. */
 export const trialPrefix = '.althing-trial-'
 
-export function compareKeys(a: string, b: string): number {
-  return compareBytes(bytesFromText(a), bytesFromText(b))
-}
-
 /** Decodes a key of a listing with `EncodingType: 'url'`, which lets control characters pass through XML. */
 export function decodedKey(answer: { readonly EncodingType?: string | undefined }, key = ''): string {
   return answer.EncodingType === 'url' ? decodeURIComponent(key.replaceAll('+', ' ')) : key
 }
 
+/** Lists one page. It groups keys by the delimiter itself, since the server does that only for `/`. */
 export async function listObjects(bucket: S3Bucket, call: BlobCall, listing: Listing): Promise<BlobList> {
-  const { prefix, delimiter, limit } = listing
-  const blobs: BlobInfo[] = []
-  const prefixes: string[] = []
-  let last = listing.after
-  // SeaweedFS ignores the prefix when `after` sorts beyond it.
-  if (compareKeys(last, prefix) > 0 && !last.startsWith(prefix)) return { blobs, prefixes }
+  const { prefix, after, limit } = listing
+  const page = new BlobPage(listing)
+  // No key can match if `after` sorts beyond the prefix, but SeaweedFS would then ignore the prefix.
+  if (compareKeys(after, prefix) > 0 && !after.startsWith(prefix)) return page.finish({ hasMore: false })
   for await (const entry of entries(bucket, call, listing)) {
-    const at = delimiter === '' ? -1 : entry.name.indexOf(delimiter, prefix.length)
-    const name = at < 0 ? entry.name : entry.name.slice(0, at + delimiter.length)
-    // S3 repeats a common prefix when `after` is within it.
-    if (compareKeys(name, last) <= 0 || entry.name.startsWith(trialPrefix)) continue
-    if (blobs.length + prefixes.length === limit) return { blobs, prefixes, next: last }
-    if (at < 0 && entry.info !== undefined) blobs.push(entry.info)
-    else prefixes.push(name)
-    last = name
-    if (blobs.length + prefixes.length === blobLimits.maxListed) return { blobs, prefixes, next: last }
+    const commonPrefix = commonPrefixOf(entry.name, listing)
+    const name = commonPrefix ?? entry.name
+    // Many keys share a common prefix. S3 also repeats the common prefix that `after` is within.
+    const isRepeat = compareKeys(name, page.last) <= 0
+    if (isRepeat || entry.name.startsWith(trialPrefix)) continue
+    if (page.size === limit) return page.finish({ hasMore: true })
+    page.add(name, commonPrefix === undefined ? entry.info : undefined)
+    // This is also the server's largest page. Assume that more follow, since finding out would cost a request.
+    if (page.size === blobLimits.maxListed) return page.finish({ hasMore: true })
   }
-  return { blobs, prefixes }
+  return page.finish({ hasMore: false })
 }
 
+/** Yields the server's entries in key order, and fetches its pages as they are needed. */
 async function* entries(
   bucket: S3Bucket,
   call: BlobCall,
   { prefix, delimiter, after, limit }: Listing,
 ): AsyncGenerator<Entry> {
+  const serverGroupsKeys = delimiter === '' || delimiter === '/'
+  // Ask for two extra entries: one may repeat a common prefix, and one shows whether more follow.
+  const pageSize = Math.min(limit + 2, blobLimits.maxListed)
   const request = {
     Bucket: bucket.name,
     Prefix: bucket.prefix + prefix,
     // Many servers support no other delimiter.
     Delimiter: delimiter === '/' ? delimiter : undefined,
     StartAfter: compareKeys(after, prefix) < 0 || after === '' ? undefined : bucket.prefix + after,
-    MaxKeys: delimiter === '' || delimiter === '/' ? Math.min(limit + 2, blobLimits.maxListed) : undefined,
+    MaxKeys: serverGroupsKeys ? pageSize : undefined,
     EncodingType: 'url',
   } as const
   let token: string | undefined
@@ -66,10 +64,10 @@ async function* entries(
       s3.listObjectsV2({ ...request, ContinuationToken }, options),
     )
     const nameOf = (key: string | undefined): string => decodedKey(page, key).slice(bucket.prefix.length)
-    const objects = (page.Contents ?? []).map((each): Entry => {
-      const key = nameOf(each.Key)
-      const modifiedMs = each.LastModified?.getTime() ?? 0
-      return { name: key, info: { key, size: each.Size ?? 0, etag: etagOf(each), modifiedMs } }
+    const objects = (page.Contents ?? []).map((object): Entry => {
+      const key = nameOf(object.Key)
+      const modifiedMs = object.LastModified?.getTime() ?? 0
+      return { name: key, info: { key, size: object.Size ?? 0, etag: etagOf(object), modifiedMs } }
     })
     const commonPrefixes = (page.CommonPrefixes ?? []).map(({ Prefix }): Entry => ({ name: nameOf(Prefix) }))
     yield* [...objects, ...commonPrefixes].sort((a, b) => compareKeys(a.name, b.name))

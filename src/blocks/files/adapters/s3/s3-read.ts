@@ -9,7 +9,8 @@ export async function* readObject(
   bucket: S3Bucket,
   call: BlobCall,
   info: BlobInfo,
-  { start, end }: { readonly start: number; readonly end: number },
+  start: number,
+  end: number,
 ): AsyncGenerator<Uint8Array> {
   for (let at = start, attempts = 1; at < end; attempts++) {
     const body = await openRange(bucket, call, info, at, end)

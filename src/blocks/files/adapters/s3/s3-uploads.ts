@@ -9,11 +9,13 @@ import type {
 } from '../../../../core/contracts/blobs.ts'
 import { ifError } from '../../../../core/contracts/errors.ts'
 import type { BlobCall } from '../blob-calls.ts'
+import { compareUploads } from '../../blob-rules.ts'
 import { attributesToS3 } from './s3-attributes.ts'
 import { conditionHeaders, etagOf, missingAsConflict, nextMarker, type S3Bucket } from './s3-bucket.ts'
-import { compareKeys, decodedKey } from './s3-list.ts'
+import { decodedKey } from './s3-list.ts'
 
-/** S3's multipart upload requests. `send` is `'change'` if a request is the call's write, or `'ask'` if a step. */
+// Sends S3's multipart upload requests. `send` names the method of `S3Bucket` to use: `change` if the request is the
+// caller's write itself, or `ask` if it is only a step of a larger write, and so is safe to repeat.
 export class S3Uploads {
   readonly #bucket: S3Bucket
 
@@ -51,7 +53,7 @@ export class S3Uploads {
     const parts = await this.#listedParts(call, upload)
     const isOpen =
       parts.length > 0 ||
-      (await this.#listed(call, this.#bucket.prefix + upload.key)).some(({ id }) => id === upload.id)
+      (await this.#listUploads(call, this.#bucket.prefix + upload.key)).some(({ id }) => id === upload.id)
     if (!isOpen) throw noSuchUpload(upload.id)
     return parts.sort((a, b) => a.number - b.number || a.modifiedMs - b.modifiedMs)
   }
@@ -91,24 +93,19 @@ export class S3Uploads {
     await this.#bucket.change(call, (s3, options) => s3.abortMultipartUpload(request, options))
   }
 
-  /** MinIO treats a non-empty prefix as a whole key. So if no longer key is found, this lists the whole bucket. */
+  /** Lists open uploads. MinIO treats a prefix as a whole key, so if no longer key is found, this lists the bucket. */
   async list(call: BlobCall, prefix: string): Promise<BlobUpload[]> {
-    const found = await this.#listed(call, this.#bucket.prefix + prefix)
+    const found = await this.#listUploads(call, this.#bucket.prefix + prefix)
     if (found.some(({ key }) => key !== prefix)) return found
-    const all = (await this.#listed(call, '').catch(ifError('permission-denied'))) ?? []
+    const all = (await this.#listUploads(call, '').catch(ifError('permission-denied'))) ?? []
     return [...found, ...all.filter(({ key }) => key !== prefix && key.startsWith(prefix))]
   }
 
-  async #listed(call: BlobCall, Prefix: string): Promise<BlobUpload[]> {
+  async #listUploads(call: BlobCall, Prefix: string): Promise<BlobUpload[]> {
     const bucket = this.#bucket
     const uploads: BlobUpload[] = []
     for (let markers: { KeyMarker?: string; UploadIdMarker?: string } = {}; ; ) {
-      const request = {
-        Bucket: bucket.name,
-        Prefix,
-        EncodingType: 'url',
-        ...markers,
-      } as const
+      const request = { Bucket: bucket.name, Prefix, EncodingType: 'url', ...markers } as const
       const page = await bucket.ask(call, (s3, options) => s3.listMultipartUploads(request, options))
       for (const { Key, UploadId = '', Initiated } of page.Uploads ?? []) {
         const key = decodedKey(page, Key)
@@ -120,8 +117,7 @@ export class S3Uploads {
         })
       }
       const UploadIdMarker = nextMarker(page, page.NextUploadIdMarker, markers.UploadIdMarker)
-      if (UploadIdMarker === undefined)
-        return uploads.sort((a, b) => compareKeys(a.key, b.key) || a.startedMs - b.startedMs)
+      if (UploadIdMarker === undefined) return uploads.sort(compareUploads)
       markers = { KeyMarker: decodedKey(page, page.NextKeyMarker), UploadIdMarker }
     }
   }

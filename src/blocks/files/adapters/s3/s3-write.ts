@@ -9,6 +9,7 @@ import {
 } from '../../../../core/contracts/blobs.ts'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import type { BlobCall } from '../blob-calls.ts'
+import { piecesOf } from '../pieces-of.ts'
 import { attributesToS3 } from './s3-attributes.ts'
 import { conditionHeaders, etagOf, missingAsConflict, type S3Bucket } from './s3-bucket.ts'
 import { S3Uploads } from './s3-uploads.ts'
@@ -92,32 +93,6 @@ export async function wholeOf(chunks: AsyncIterable<Uint8Array>, what: string): 
     break
   }
   throw tooLong(what, maxHeldBytes)
-}
-
-/** Copies a stream into pieces of `pieceBytes`. The last may be shorter, and there is always at least one. */
-async function* piecesOf(
-  chunks: AsyncIterable<Uint8Array>,
-  pieceBytes: number,
-): AsyncGenerator<{ readonly bytes: Uint8Array; readonly isLast: boolean }> {
-  let piece = Buffer.alloc(0)
-  let filled = 0
-  for await (const chunk of chunks) {
-    for (let rest = chunk; rest.byteLength > 0; ) {
-      if (filled === pieceBytes) {
-        yield { bytes: piece, isLast: false }
-        piece = Buffer.allocUnsafe(pieceBytes)
-        filled = 0
-      }
-      const taken = rest.subarray(0, pieceBytes - filled)
-      const needed = filled + taken.byteLength
-      if (needed > piece.byteLength)
-        piece = Buffer.concat([piece], Math.min(pieceBytes, Math.max(needed, 4 * filled)))
-      piece.set(taken, filled)
-      filled = needed
-      rest = rest.subarray(taken.byteLength)
-    }
-  }
-  yield { bytes: piece.subarray(0, filled), isLast: true }
 }
 
 function tooLong(what: string, limit: number): Error {

@@ -100,19 +100,24 @@ async function conditionsOfWrite(path: string, { context, signal }: Call): Promi
   return etag === undefined ? { ifAbsent: true } : { ifMatch: etag }
 }
 
+/** Answers a GET or HEAD with the file or one range of it, after checking the conditional headers. */
 async function download(path: string, request: Call, room: TransferRoom, world: World): Promise<Response> {
   const { context, signal } = request
   const files = callersFiles()
   const isHead = context.req.method === 'HEAD'
-  const given = context.req.header()
+  const requestHeaders = context.req.header()
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     const { info, body } = await files.stream(path, { signal })
-    const failed = failedCondition(given, info.etag)
+    const failed = failedCondition(requestHeaders, info.etag)
     if (failed === 'If-Match') throw preconditionFailed(path, failed)
     if (failed !== undefined) return new Response(null, { status: 304, headers: versionHeaders(info) })
-    const span = isHead ? undefined : wantedSpan(given, info)
+    const span = isHead ? undefined : wantedSpan(requestHeaders, info)
     if (span === 'unsatisfiable') {
-      const error = invalidArgument('Range', given['range'], `within the ${info.size} bytes of ${path}`)
+      const error = invalidArgument(
+        'Range',
+        requestHeaders['range'],
+        `within the ${info.size} bytes of ${path}`,
+      )
       return context.json({ error }, 416, { 'Content-Range': `bytes */${info.size}` })
     }
     const { start, end } = span ?? { start: 0, end: info.size }
@@ -142,11 +147,12 @@ async function streamOf(
   // Absent if the console is mounted in a Hono app that does not run on `node:http`.
   const { outgoing } = context.env as Partial<HttpBindings>
   const chunks = body[Symbol.asyncIterator]()
-  const holds = [room.enter(length), currentCaller().hold()]
+  // The download holds its share of memory, and the caller's services, until `end` releases both.
+  const releases = [room.enter(length), currentCaller().hold()]
   let stall: Timer | undefined
   const end = (): void => {
     stall?.cancel()
-    for (const release of holds.splice(0)) release()
+    for (const release of releases.splice(0)) release()
     chunks.return?.().catch(() => {})
   }
   if (outgoing?.destroyed === true) end()
@@ -156,7 +162,7 @@ async function streamOf(
     throw error
   })
   const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
-    const cut = (): void => {
+    const disconnect = (): void => {
       end()
       if (outgoing === undefined) controller.error(new Error('the download was interrupted'))
       else outgoing.destroy()
@@ -165,18 +171,18 @@ async function streamOf(
     try {
       const { done, value } = first ?? (await chunks.next())
       first = undefined
-      if (outgoing?.destroyed === true || holds.length === 0) return
+      if (outgoing?.destroyed === true || releases.length === 0) return
       if (done === true) controller.close()
       else controller.enqueue(value)
       if (done === true && outgoing === undefined) end()
-      else stall = timers.after(stalledMs, cut)
+      else stall = timers.after(stalledMs, disconnect)
     } catch (error) {
       if (!signal.aborted)
         logger.log('warn', 'a file download was interrupted; the client received only part of the file', {
           path: context.req.path,
           error: asAlthingError(error).message,
         })
-      cut()
+      disconnect()
     }
   }
   return new ReadableStream({ pull, cancel: end }, { highWaterMark: 0 })
