@@ -20,7 +20,7 @@ export const shardOperatingMutations: readonly Mutation[] = [
   {
     name: 'migration-raises-one-shard',
     file: 'programs/migration/migration.ts',
-    find: 'store.capabilities.sharded === true ? everyKey : { key: markerKey }',
+    find: 'store.capabilities.sharded === true ? clientKeys : { key: markerKey }',
     replace: '{ key: markerKey }',
     source: 'each shard has a clock of its own',
     test: 'blocks/shards/shard-operations.test.ts',

@@ -11,10 +11,10 @@ import {
 import { blocks } from '../../blocks/services.ts'
 import { type Finding, ok, warning } from '../../server/diagnosis/finding.ts'
 
-/** What each block needs: `recipe` is its name, and `uses` an optional method of the store that it cannot do without. */
+/** What each block needs. `recipe` is its name, and `uses` names an optional store method that it requires. */
 const requirements = Object.values(blocks).map(({ needs }) => needs())
-/** Where a block can run, if the store lacks the method that it uses. */
 
+/** Where a block can run, if the store lacks the method that it uses. */
 const providers = {
   openLog: 'with a separate engine for topics (the `log` option)',
   openBlobs: 'with separate blob storage (the `blobs` option)',

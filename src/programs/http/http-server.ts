@@ -143,10 +143,8 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
   const health = new HealthWatch({
     world,
     ask: async () => {
-      const [cluster, blockMetrics] = await Promise.all([
-        clusterView(nodeContext),
-        merged(plugins.map((each) => each.sample?.(nodeContext))),
-      ])
+      const sample = () => merged(plugins.map((each) => each.sample?.(nodeContext)))
+      const [cluster, blockMetrics] = await Promise.all([clusterView(nodeContext), sample()])
       history.add(liveMetricsOf(cluster, blockMetrics))
       return answersOf(cluster)
     },
@@ -169,9 +167,9 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
     live: new LiveFeed(world, async () => JSON.stringify(await snapshots.take())),
     streams: new StreamSlots(maxStreams),
     metrics: async (accept) => options.metrics(await gauges(), accept),
-    metricWatches: plugins.flatMap(
-      (each) => (localSamples && each.watchMetrics?.(localSamples, nodeContext, options)) ?? [],
-    ),
+    metricWatches: localSamples
+      ? plugins.flatMap((each) => each.watchMetrics?.(localSamples, nodeContext, options) ?? [])
+      : [],
   }
 }
 

@@ -45,9 +45,7 @@ export class Vitals {
     ]
   }
 
-  /**
-   * Records a disk sync: how long it took as a whole, and how long the writing thread waited for the disk, if known.
-   */
+  /** Records a disk sync. `waitMs` is the part of its time that was spent waiting for the disk, if that was sampled. */
   synced(seconds: number, waitMs: number | undefined): void {
     if (waitMs !== undefined) this.#newWaitsMs.push(waitMs)
     this.#syncSeconds.add(seconds)

@@ -182,6 +182,7 @@ export class ClusterView {
     return step
   }
 
+  /** Checks a member's first step after a start, and then takes what it has read as the state of its disk. */
   #restarted(step: MemberStep): void {
     const { member, raft, after } = step
     if (member.hasGivenUp && after.lastIndex === 0) member.durable.forgetLog()

@@ -122,6 +122,7 @@ export class GroupUnderTest {
     return violation && this.#withGroupId(violation)
   }
 
+  /** Checks and records a member's step, and the entries that it applies. Ignores a step from before a restart. */
   #stepped(
     node: NodeId,
     life: number,

@@ -38,6 +38,7 @@ const builtIn = {
 
 export type MachineName = keyof typeof builtIn | keyof Declared<'machines'>
 
+/** The built-in simulations, and those that building blocks declare. Each has `nodes`, its range of group sizes. */
 async function loadMachines(): Promise<Readonly<Record<MachineName, MachineSim>>> {
   const loaders = Object.entries(declared('machines'))
   const loaded = await Promise.all(loaders.map(async ([name, load]) => [name, (await load()).machine]))

@@ -64,15 +64,15 @@ function formatList(title: string, items: readonly string[]): string {
 
 function formatReport(report: MigrationReport): string {
   const { keys, bytes, expiring, stayed = [], revision, newRevision, passes, topics, blobs } = report
-  const moved =
-    (topics === undefined ? '' : `Topics that were copied with their offsets: ${topics}.\n`) +
-    (report.jobs === undefined ? '' : `Jobs that were copied: ${report.jobs}.\n`) +
-    (report.runs === undefined ? '' : `Workflow runs that were copied: ${report.runs}.\n`)
-  const copied =
-    blobs === undefined ? '' : `Blobs that were copied: ${blobs.count} (${formatBytes(blobs.bytes)}).\n`
-  const timed = expiring === undefined ? '' : `Keys that were copied with their time to live: ${expiring}.\n`
+  const copied = [
+    expiring === undefined ? '' : `Keys that were copied with their time to live: ${expiring}.\n`,
+    topics === undefined ? '' : `Topics that were copied with their offsets: ${topics}.\n`,
+    report.jobs === undefined ? '' : `Jobs that were copied: ${report.jobs}.\n`,
+    report.runs === undefined ? '' : `Workflow runs that were copied: ${report.runs}.\n`,
+    blobs === undefined ? '' : `Blobs that were copied: ${blobs.count} (${formatBytes(blobs.bytes)}).\n`,
+  ]
   return (
-    `${keys} keys (${formatBytes(bytes)}) are the same in both stores, verified in comparison pass ${passes}.\n${timed}${moved}${copied}` +
+    `${keys} keys (${formatBytes(bytes)}) are the same in both stores, verified in comparison pass ${passes}.\n${copied.join('')}` +
     formatList('Stayed behind', stayed) +
     `The old store ended at revision ${revision}; the new one is at ${newRevision}. Now use the new store in your programs.\n`
   )

@@ -73,6 +73,7 @@ async function restore(options: RestoreOptions): Promise<void> {
   }
 }
 
+/** Verifies the backup, plans the new cluster, and makes its folders. `name` is what errors call the backup. */
 async function restoreFile(
   { file, ...options }: RestoreOptions,
   name: string,
@@ -123,6 +124,7 @@ async function restoreFile(
   )
 }
 
+/** The members whose folders are made here: all of them, or the one that `--id` or `--advertise` selects. */
 function membersToMake(
   members: readonly Member[],
   { id, advertise, clusterId }: Pick<RestoreOptions, 'id' | 'advertise' | 'clusterId'>,

@@ -2,6 +2,7 @@ import { z } from 'zod'
 import type { HttpContext } from '../http-context.ts'
 import { plainRoute, type Route } from '../../../server/http/route.ts'
 
+/** The routes for probes and metrics. They are called all the time, so `isQuiet` keeps them out of traces. */
 export function systemRoutes(http: HttpContext): Route[] {
   return [
     plainRoute({

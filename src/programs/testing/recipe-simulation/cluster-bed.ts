@@ -80,6 +80,7 @@ export class ClusterBed extends FaultyCluster implements RecipeBed {
     super.heal()
   }
 
+  /** The takeover test starts a holder here, and its successor with `queue`. It then kills one after the other. */
   enter(first: NamedProgram): void {
     this.#holder = this.#spawn(first)
   }
@@ -100,6 +101,7 @@ export class ClusterBed extends FaultyCluster implements RecipeBed {
     this.cluster.handOverPartitions()
   }
 
+  /** Counts the rare situations that this run has reached, for its report. */
   reached(): Record<string, number> {
     const { own, groups, refusals } = this.cluster
     const { restarts } = own.view
@@ -111,6 +113,7 @@ export class ClusterBed extends FaultyCluster implements RecipeBed {
     return { restarts, refusals, partitionsFetched, invitations, removals, replacements }
   }
 
+  /** Starts a client that adds, removes and replaces members until the cluster is healed. */
   #changeMembers(): ClientProcess {
     const { simulation, configuration } = this.#options
     const { cluster, survival } = this

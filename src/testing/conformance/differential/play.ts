@@ -79,7 +79,7 @@ export async function play(
   commands: readonly DrawnCommand[],
   options: PlayOptions,
 ): Promise<Difference | undefined> {
-  const run = await Playing.begin(options)
+  const run = await DifferentialPlay.begin(options)
   let at = 0
   let hasMatched = false
   try {
@@ -101,7 +101,7 @@ export async function play(
 }
 
 /** One run of the commands, against the engine and the model in step. A mismatch throws {@link Differs}. */
-class Playing {
+class DifferentialPlay {
   readonly #stores: readonly Store[]
   readonly #world: PlayOptions['world']
   readonly #model: StoreModel
@@ -121,7 +121,7 @@ class Playing {
   }
 
   /** Both are compacted up to their start, so that an engine with a history behaves like a new one. */
-  static async begin(options: PlayOptions): Promise<Playing> {
+  static async begin(options: PlayOptions): Promise<DifferentialPlay> {
     const { world, model } = options
     const prefix = `d${Buffer.from(world.random.bytes(6)).toString('hex')}/`
     const store = options.stores[0] as Store
@@ -130,7 +130,7 @@ class Playing {
     const { revision } = await store.txn({ then: [{ op: 'delete', key: prefix }] })
     await store.compact(revision)
     model.apply({ ...stamp, type: 'compact', revision: model.revision })
-    return new Playing(options, new EngineTerms(prefix, revision))
+    return new DifferentialPlay(options, new EngineTerms(prefix, revision))
   }
 
   async step(command: DrawnCommand): Promise<void> {

@@ -24,6 +24,7 @@ export class ElectionBed implements Bed {
       heartbeatMs: 300,
     })
     this.time = this.#cluster.network
+    // The diagram marks heartbeats: each `alive`, and the `passed` that acknowledges it, matched by its sequence.
     const heartbeats = new Set<string>()
     this.#cluster.network.carrier = ({ from, to, message }, kind, deliver) => {
       const sequence = 'sequence' in message ? message.sequence : 0
@@ -51,6 +52,7 @@ export class ElectionBed implements Bed {
     return { role, rank: ranks[role], fields: { term, leader }, log: [] }
   }
 
+  /** Runs after each event. It reports two leaders as a violation, and returns the nodes to redraw. */
   settle(): Iterable<number> {
     const { leaders } = this.#cluster
     if (leaders.size > 1) {

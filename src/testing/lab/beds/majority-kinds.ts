@@ -13,6 +13,7 @@ import { majorityOf } from '../bed.ts'
 import { type Description, detailsOf } from '../lab-network.ts'
 import type { LogKind } from './log-bed.ts'
 
+/** Each `LogKind` tells the lab how to run one protocol, and how to label its messages in the diagram. */
 export function raftKind(): LogKind {
   return {
     disk: 'raft',

@@ -43,6 +43,7 @@ export class QuorumBed extends GroupBed implements Bed {
     })
   }
 
+  /** Restarts a node, and tells it that all nodes are members and hold a replica, which never changes here. */
   override revive(id: number): void {
     super.revive(id)
     const { ids } = this.bench
@@ -63,6 +64,7 @@ export class QuorumBed extends GroupBed implements Bed {
     return { role, rank: hasQuorum ? 'follows' : 'unsettled', fields, log: [] }
   }
 
+  /** The group is stalled if it has no quorum, or if a running node lacks the latest write. */
   stall(): Stall | undefined {
     const { network, ids } = this.bench
     const { running } = network
@@ -73,6 +75,7 @@ export class QuorumBed extends GroupBed implements Bed {
     )
   }
 
+  /** Builds the call's read or write. `n` is the number of replicas, and `r` and `w` are the two quorums. */
   #requestOf({ value, copies }: Call): Request {
     const n = this.bench.ids.length
     const needed = Math.min(n, copies ?? majorityOf(n))
