@@ -228,8 +228,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'next-in-line-does-not-look-at-the-line-again',
     file: 'blocks/locks/lock-queue.ts',
-    find: "if (seen !== 'nothing' && waitsFor.grantsTurn === true) return place.takeTurn()",
-    replace: "if (seen !== 'nothing') return place.takeTurn()",
+    find: "if (wokenBy !== 'unknown' && waitsFor.grantsTurn === true) return place.takeTurn()",
+    replace: "if (wokenBy !== 'unknown') return place.takeTurn()",
     source: 'etcd3 issue 176: who watches a waiter that gives up believes that its turn has come',
     expected: ['first-in-line', 'lock-exclusive'],
     recipe: 'lock',
@@ -264,8 +264,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'one-permit-too-many',
     file: 'blocks/semaphores/semaphore-wait-queue.ts',
-    find: 'if (taken + permits <= limit) {',
-    replace: 'if (taken + permits <= limit + 1) {',
+    find: 'if (neededByOthers + permits <= limit) {',
+    replace: 'if (neededByOthers + permits <= limit + 1) {',
     source: 'Dijkstra, Cooperating sequential processes, 1965',
     expected: ['held-together'],
     recipe: 'semaphore',
@@ -299,8 +299,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'permit-counted-twice',
     file: 'blocks/semaphores/semaphore-wait-queue.ts',
-    find: 'taken += entry.permits',
-    replace: 'taken += 2 * entry.permits',
+    find: 'neededByOthers += entry.permits',
+    replace: 'neededByOthers += 2 * entry.permits',
     source: 'as many must hold as there are permits, no fewer',
     test: 'blocks/semaphores/semaphore.test.ts',
   },

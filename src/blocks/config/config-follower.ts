@@ -336,7 +336,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   }
 
   /** Whether the view has the same versions, of the same history, as the published state, and so the same values. */
-  #isPublished(seen: Records, records: Records, view: ConfigView<Values>): boolean {
+  #isPublished(applied: Records, records: Records, view: ConfigView<Values>): boolean {
     const { latest } = this.#states
     return (
       latest !== undefined &&
@@ -344,8 +344,8 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       latest.version === view.version &&
       latest.globalVersion === view.globalVersion &&
       latest.sealed.length === view.sealed.length &&
-      isSameHistory(seen.global, records.global) &&
-      isSameHistory(seen.service, records.service)
+      isSameHistory(applied.global, records.global) &&
+      isSameHistory(applied.service, records.service)
     )
   }
 

@@ -79,7 +79,7 @@ export class CronParticipant {
   #lastSeen: SeenState | undefined
   /** When this instance may try the change that takes this revision to `decidedUntilMs`. See `#untilTurnMs`. */
   #turn: { readonly modRevision: number; readonly decidedUntilMs: number; readonly atMs: number } | undefined
-  #times: { readonly definition: string; readonly times: CronTimes } | undefined
+  #times: { readonly key: string; readonly times: CronTimes } | undefined
 
   constructor(options: ParticipantOptions) {
     this.#options = options
@@ -208,7 +208,9 @@ export class CronParticipant {
     }
   }
 
-  /** Does whatever is due now, and returns the time until the next step. */
+  /**
+   * Installs the schedule, or else writes its next change once it is this instance's turn. Returns the time to sleep.
+   */
   async #step(): Promise<number> {
     const { clock, view } = this.#options
     const seen = this.#currentState()
@@ -247,7 +249,8 @@ export class CronParticipant {
   async #install(seen: SeenState | undefined, nowMs: number): Promise<boolean> {
     const { store, view, name, id, stated } = this.#options
     const definition = definitionAmong(view.kvs, this.#options, seen?.state)
-    if (isDeepStrictEqual(seen?.state.definition, definition)) {
+    const isStored = isDeepStrictEqual(seen?.state.definition, definition)
+    if (isStored) {
       // The view may still show a schedule that has just been removed.
       const key = scheduleKey(name)
       const { kvs } = await store.range({ key, keysOnly: true }, { signal: this.#stopping.signal })
@@ -285,10 +288,7 @@ export class CronParticipant {
     return true
   }
 
-  /**
-   * Computes the next change, or `undefined` if there is none. If the schedule was removed, it stops this
-   * participant.
-   */
+  /** Computes the next change, if any. If the schedule was removed, it stops this participant. */
   #plan(state: CronState | undefined, nowMs: number): Plan | undefined {
     if (state === undefined) {
       if (this.#lastSeen === undefined) return undefined
@@ -347,8 +347,7 @@ export class CronParticipant {
   #timesOf(definition: CronDefinition): CronTimes {
     const { schedule, everyMs, timeZone } = definition
     const key = JSON.stringify([schedule, everyMs, timeZone])
-    if (this.#times?.definition !== key)
-      this.#times = { definition: key, times: timesOfDefinition(definition) }
+    if (this.#times?.key !== key) this.#times = { key, times: timesOfDefinition(definition) }
     return this.#times.times
   }
 

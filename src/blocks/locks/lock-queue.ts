@@ -71,7 +71,7 @@ export class LockQueue {
   readonly #reads: QueueReads
   readonly #awake = new AwakeWaiters()
   /** How many callers are joining each semaphore's queue right now. */
-  readonly #entering = new Map<ByteString, number>()
+  readonly #joiningCounts = new Map<ByteString, number>()
 
   constructor(options: LockQueueOptions) {
     this.#options = options
@@ -115,7 +115,7 @@ export class LockQueue {
     limit: WaitLimit,
     signal: AbortSignal | undefined,
   ): Promise<Turn> {
-    const joining = this.#enqueue(request, lease)
+    const joining = this.#join(request, lease)
     const places = await (signal === limit.signal ? limit.race(joining) : untilAborted(joining, signal))
     const [first] = places
     if (first === undefined) throw invalidArgument('lines', [], 'at least one lock to wait for')
@@ -135,12 +135,14 @@ export class LockQueue {
   }
 
   /**
-   * Takes a turn that needs no wait. If only a later read showed it, the key must be written, since another waiter
-   * may be watching it. Returns `undefined` if a semaphore's limit has changed meanwhile.
+   * Takes a turn that needs no wait. If a semaphore's turn showed only in a read after the join, the key must be
+   * written, since another waiter may be watching it. Returns `undefined` if the limit has changed meanwhile.
    */
   async #takeFree(entry: LockEntry, places: readonly Place[]): Promise<LockEntry | undefined> {
-    if (places.every(({ queue, revision, fence }) => !queue.isSemaphore || revision === fence.token))
-      return entry
+    const needsWrite = places.some(
+      ({ queue, revision, fence }) => queue.isSemaphore && revision !== fence.token,
+    )
+    if (!needsWrite) return entry
     const held = { ...entry, heldSinceMs: this.#options.world.clock.wallMs() }
     return (await this.#confirm(held, places)) ? held : undefined
   }
@@ -156,26 +158,26 @@ export class LockQueue {
     })
   }
 
-  /** Joins the queues. If many callers of this process join one semaphore at once, the surplus joins as a burst. */
-  async #enqueue(request: TurnRequest, lease: KeptLease): Promise<readonly Place[]> {
+  /** Joins the queues. Callers that exceed a semaphore's limit by joining at once form a "burst" (see `maxBurst`). */
+  async #join(request: TurnRequest, lease: KeptLease): Promise<readonly Place[]> {
     const [queue] = request.queues
-    if (queue?.expectedLimit === undefined) return await this.#enter(request, lease, { isInBurst: false })
+    if (queue?.expectedLimit === undefined) return await this.#writeKeys(request, lease, { isInBurst: false })
     const { key } = queue.span
-    const joiningCount = this.#entering.get(key) ?? 0
-    this.#entering.set(key, joiningCount + 1)
+    const joiningCount = this.#joiningCounts.get(key) ?? 0
+    this.#joiningCounts.set(key, joiningCount + 1)
     try {
-      return await this.#enter(request, lease, {
+      return await this.#writeKeys(request, lease, {
         isInBurst: joiningCount > queue.expectedLimit && joiningCount < maxBurst,
       })
     } finally {
-      const left = (this.#entering.get(key) as number) - 1
-      if (left > 0) this.#entering.set(key, left)
-      else this.#entering.delete(key)
+      const left = (this.#joiningCounts.get(key) as number) - 1
+      if (left > 0) this.#joiningCounts.set(key, left)
+      else this.#joiningCounts.delete(key)
     }
   }
 
   /** Writes the caller's keys. Except in a burst, the same transaction reads the earlier callers. */
-  async #enter(
+  async #writeKeys(
     request: TurnRequest,
     lease: KeptLease,
     { isInBurst }: { isInBurst: boolean },
@@ -244,11 +246,11 @@ export class LockQueue {
       if (waitsFor === undefined) return
       const followed = place.follow()
       this.#awake.delete(place)
-      const seen = await this.#waitUntilOver(waitsFor, place.revision + 1, limit.signal, followed)
+      const wokenBy = await this.#watchFor(waitsFor, place.revision + 1, limit.signal, followed)
       this.#awake.add(place)
       limit.throwIfEnded()
-      if (seen !== 'nothing' && waitsFor.grantsTurn === true) return place.takeTurn()
-      const isUpdated = seen === 'event' && followed !== undefined && place.updateFrom(followed.snapshot)
+      if (wokenBy !== 'unknown' && waitsFor.grantsTurn === true) return place.takeTurn()
+      const isUpdated = wokenBy === 'event' && followed !== undefined && place.updateFrom(followed.snapshot)
       if (!isUpdated) await limit.race(this.#refresh(place))
     }
   }
@@ -257,32 +259,35 @@ export class LockQueue {
     await place.refresh(place.queue.isSemaphore ? await this.#reads.together(place.queue) : undefined)
   }
 
-  /** Resolves with what ended the wait: the awaited event, a resync without keys, or `nothing` reliable. */
-  async #waitUntilOver(
+  /**
+   * Watches the awaited keys. Resolves with `event` after the awaited event, with `no-keys` if the watch missed
+   * events and found the keys gone, and otherwise with `unknown`.
+   */
+  async #watchFor(
     awaited: WakeCondition,
     fromRevision: number,
     signal: AbortSignal,
     followed: FollowedView | undefined,
-  ): Promise<'event' | 'no-keys' | 'nothing'> {
+  ): Promise<'event' | 'no-keys' | 'unknown'> {
     const { store, world } = this.#options
     const { key, end, isOver } = awaited
     const watch = store.watch({ key, ...(end !== undefined && { end }), fromRevision, signal })
     try {
       for await (const batch of watch) {
-        if (batch.kind === 'resync') return batch.kvs.length === 0 ? 'no-keys' : 'nothing'
+        if (batch.kind === 'resync') return batch.kvs.length === 0 ? 'no-keys' : 'unknown'
         if (batch.kind !== 'events') continue
         followed?.apply(batch.events)
         if (batch.events.some(isOver)) return 'event'
       }
     } catch (error) {
-      if (signal.aborted) return 'nothing'
+      if (signal.aborted) return 'unknown'
       if (isAlthingError(error, 'closed')) throw error
       reportFailure(world, 'could not watch a lock for its release; retrying', error)
       await pause(world, watchRetryMs, signal)
     } finally {
       watch.close()
     }
-    return 'nothing'
+    return 'unknown'
   }
 
   /**

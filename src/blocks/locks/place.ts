@@ -11,6 +11,7 @@ type RangeReply = Extract<OperationReply, { readonly op: 'range' }>
 
 /** Extra keys to read, because a few later parties may sort among the earlier ones. */
 const extraKeys = 2
+/** The page size when the first read did not reach enough earlier parties. */
 const maxPage = 1_000
 const hasTurn: QueuePosition = { waitsFor: undefined, turnsAhead: 0, compare: [] }
 
@@ -87,7 +88,8 @@ export class Place {
     // Stands in for the reply that `joinReads` would have had.
     const reply = { op: 'range', kvs: lastKv ? [lastKv] : [], count, more: false } as const
     const place = new Place(store, queue, fence, [reply])
-    const before = whole.kvs.slice(0, Math.min(count, 1))
+    // `admit` goes by the earliest party alone.
+    const before = count > 0 ? whole.kvs.slice(0, 1) : []
     const { storedLimit } = whole
     queue.admit?.({ before, hasAllBefore: count <= 1, counts: [count], later: [], storedLimit })
     await place.refresh(whole)
@@ -230,11 +232,8 @@ export class Place {
     for (let { more } = first; more; ) {
       if (kvs.filter((kv) => this.#isBefore(kv)).length >= this.queue.nearestCount)
         return { kvs, isAll: false }
-      const { op: _, ...next } = lastKeysOf(
-        this.queue,
-        { key: span.key, end: kvs.at(-1)?.key ?? '' },
-        maxPage,
-      )
+      const unread = { key: span.key, end: kvs.at(-1)?.key ?? '' }
+      const { op: _, ...next } = lastKeysOf(this.queue, unread, maxPage)
       const page = await this.#store.range({ ...next, skipCount: true })
       kvs.push(...page.kvs)
       more = page.more

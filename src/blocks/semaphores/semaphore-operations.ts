@@ -116,9 +116,9 @@ function linesOfSemaphore(shown: Shown, nowMs: number): string[] {
   const held = holders.map(
     (each) => `  holds ${each.permits}: ${partyText(each)}, ${holderFacts(each, nowMs).join(', ')}`,
   )
-  const line = waiters.map(
+  const waiting = waiters.map(
     (each, i) =>
       `  ${i + 1}. waits for ${each.permits}: ${partyText(each)}, for ${agoMs(each.queuedAtMs, nowMs)}`,
   )
-  return [head, ...held, ...line]
+  return [head, ...held, ...waiting]
 }

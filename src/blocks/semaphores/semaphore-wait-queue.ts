@@ -49,8 +49,8 @@ export interface SemaphoreState {
  */
 export function semaphoreState(kvs: readonly KeyValue[]): SemaphoreState {
   const limitKv = kvs.find(({ key }) => isLimitKey(key))
-  const given = limitKv && decodeLimit(limitKv.value)
-  const override = limitKv && given && { ...given, modRevision: limitKv.modRevision }
+  const storedLimit = limitKv && decodeLimit(limitKv.value)
+  const override = limitKv && storedLimit && { ...storedLimit, modRevision: limitKv.modRevision }
   const queue = byCreation(kvs.filter(({ key }) => !isLimitKey(key))).map((kv) => {
     const entry = decoded.get(kv) ?? permitEntry(kv)
     decoded.set(kv, entry)
@@ -78,7 +78,7 @@ function partiesBefore({ parties }: SemaphoreState, own: Fence): readonly Semaph
   return parties.filter(({ kv }) => kv.createRevision < own.token)
 }
 
-/** The wait queue of a semaphore, for a caller that wants `permits`. `stated` is the limit that it passed, if any. */
+/** The wait queue of a semaphore, for a caller that wants `permits`, and may have passed a limit. */
 export function semaphoreWaitQueue(
   name: string,
   permits: number,
@@ -114,7 +114,7 @@ export function semaphoreWaitQueue(
       const position = positionOf(view, state, own, permits, limit, name)
       // `admit` may have seen only callers with the same wrong limit, so check against the limit in force at the turn.
       const isTurn = position !== undefined && position.waitsFor === undefined
-      const { limit: inForce = limit } = state
+      const inForce = state.limit ?? limit
       if (isTurn && inForce < limit && permitsOf(partiesBefore(state, own)) + permits > inForce)
         throw limitsConflict(what, name, limit, inForce)
       return position
@@ -144,25 +144,26 @@ function positionOf(
 ): QueuePosition | undefined {
   const before = partiesBefore(state, own)
   const limitUnchanged = writtenAt(limitKey(name), state.override?.modRevision ?? 0)
-  let taken = 0
+  let neededByOthers = 0
   const waiting: KeyValue[] = []
   for (const { kv, entry } of before) {
-    taken += entry.permits
-    if (taken > limit && entry.heldSinceMs === undefined) waiting.push(kv)
+    neededByOthers += entry.permits
+    if (neededByOthers > limit && entry.heldSinceMs === undefined) waiting.push(kv)
   }
   let turnsAhead = waiting.length + 1
   if (!view.hasAllBefore) {
     if (waiting.length === 0) return undefined
+    // The view lacks the first parties, so estimate from the queue's length at this caller's arrival.
     turnsAhead = Math.max(turnsAhead, (view.counts[0] ?? 0) - limit)
   }
   // A later waiter may have taken its turn just before the limit was lowered.
   const laterHolders = state.parties.filter(
     (party) => party.kv.createRevision > own.token && hasHeldMark(party),
   )
-  taken += permitsOf(laterHolders)
-  if (taken + permits <= limit) {
+  neededByOthers += permitsOf(laterHolders)
+  if (neededByOthers + permits <= limit) {
     // Later parties may hold too, if permits are left or were granted under another limit.
-    const mayOthersHold = taken + permits < limit || state.override !== undefined
+    const mayOthersHold = neededByOthers + permits < limit || state.override !== undefined
     if (view.later === undefined && mayOthersHold) return undefined
     const holders = state.parties.filter(({ kv, holds }) => holds && kv.createRevision !== own.token)
     const live = [...holders.map(({ kv }) => kv.createRevision), own.token]
@@ -170,9 +171,10 @@ function positionOf(
   }
   // Turns come in order, so only the front watches releases. Any other waiter watches the one a front's length ahead.
   const watched = waiting.at(-frontLength(limit)) ?? (view.hasAllBefore ? undefined : waiting[0])
+  const missing = neededByOthers + permits - limit
   const waitsFor =
     watched === undefined
-      ? { ...semaphoreRange(name), isOver: untilFreed([...before, ...laterHolders], taken + permits - limit) }
+      ? { ...semaphoreRange(name), isOver: untilFreed([...before, ...laterHolders], missing) }
       : { key: watched.key, isOver: () => true }
   return { waitsFor, turnsAhead, compare: [limitUnchanged] }
 }
@@ -193,12 +195,12 @@ function untilFreed(parties: readonly SemaphoreParty[], missing: number): WakeCo
   }
 }
 
-function limitsConflict(what: string, name: string, callerLimit: number, theirs: number): AlthingError {
+function limitsConflict(what: string, name: string, callerLimit: number, limitInUse: number): AlthingError {
   return refusal(
     'conflict',
-    `${what} is in use with a limit of ${theirs}, but this call passes ${callerLimit}: use the same limit everywhere, or call ` +
+    `${what} is in use with a limit of ${limitInUse}, but this call passes ${callerLimit}: use the same limit everywhere, or call ` +
       `setLimit("${name}", ...)`,
-    { name, limit: theirs, stated: callerLimit },
+    { name, limit: limitInUse, stated: callerLimit },
   )
 }
 

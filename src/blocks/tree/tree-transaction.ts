@@ -42,7 +42,10 @@ export interface TreeTransaction {
   readonly numbered: Set<string>
 }
 
-/** `put` is the index of the counter's write. `compare` and `then` are those of the parts whose keys get a number. */
+/**
+ * One parent whose new children the store numbers. The numbers are indexes into the transaction: `put` is the
+ * counter's write, and `compare` and `then` are the parts whose keys get a sequence number.
+ */
 interface ParentNumbering extends Numbering {
   readonly parent: string
   put: number
@@ -82,21 +85,8 @@ export function transactionOf(
     const firstCompare = txn.compare.length
     const firstWrite = txn.then.length
     guardNode(txn, draft)
-    const { path, node, stored } = draft
-    if (needsSweep(node) && !needsSweep(stored))
-      txn.then.push({ op: 'put', key: containerKey(path), value: noData })
-    if (needsSweep(stored) && !needsSweep(node)) txn.then.push({ op: 'delete', key: containerKey(path) })
-    if (node !== undefined) {
-      writeNode(txn, draft, node)
-      const ownNumbering = numberings?.get(path)
-      if (ownNumbering === undefined) writeChildren(txn, draft, node, commutes)
-      else {
-        ownNumbering.put = txn.then.length
-        txn.then.push({ ...counterPut(draft, node), previous: true })
-      }
-    } else if (stored !== undefined) {
-      txn.then.push({ op: 'delete', key: nodeKey(path) }, { op: 'delete', ...besideRange(path) })
-    }
+    const { path } = draft
+    writeDraft(txn, draft, commutes, numberings?.get(path))
     const parentNumbering = draft.takesAnyNumber ? numberings?.get(parentOf(path)) : undefined
     if (parentNumbering === undefined) continue
     txn.numbered.add(path)
@@ -105,6 +95,29 @@ export function transactionOf(
   }
   if (plan.changes.length > 1) writeSteps(txn, plan, drawsNumbers)
   return txn
+}
+
+/** Writes or deletes the keys of one path. `numbering` is given if the store numbers this node's new children. */
+function writeDraft(
+  txn: TreeTransaction,
+  draft: Draft,
+  commutes: boolean,
+  numbering?: ParentNumbering,
+): void {
+  const { path, node, stored } = draft
+  // A container or TTL node has one more key, by which the sweep finds it.
+  if (needsSweep(node) && !needsSweep(stored))
+    txn.then.push({ op: 'put', key: containerKey(path), value: noData })
+  if (needsSweep(stored) && !needsSweep(node)) txn.then.push({ op: 'delete', key: containerKey(path) })
+  if (node === undefined) {
+    if (stored !== undefined)
+      txn.then.push({ op: 'delete', key: nodeKey(path) }, { op: 'delete', ...besideRange(path) })
+    return
+  }
+  writeNode(txn, draft, node)
+  if (numbering === undefined) return writeChildren(txn, draft, node, commutes)
+  numbering.put = txn.then.length
+  txn.then.push({ ...counterPut(draft, node), previous: true })
 }
 
 /** Returns the numberings by parent. A parent is left out if a step names a child by a number not yet assigned. */
@@ -152,6 +165,7 @@ function writeNode({ then }: TreeTransaction, draft: Draft, node: TreeNode): voi
   else if (!isNew && sets > 0) note('set', set)
   const hasSameFacts = !isNew && sets <= 1 && node.aversion === stored?.aversion && lease === stored.lease
   if (hasSameFacts) return
+  // The revisions of creation (`czxid`) and last set (`mzxid`) are noted only where the key's own would be wrong.
   const keyVersion = (read.node?.version ?? 0) + (writesData ? 1 : 0)
   const isCzxidImplied = stored === undefined || path === '/' || node.czxid === read.node?.createRevision
   const keptCzxid = isCzxidImplied ? undefined : node.czxid
@@ -162,7 +176,10 @@ function writeNode({ then }: TreeTransaction, draft: Draft, node: TreeNode): voi
   })
 }
 
-/** Records a change of children. With `commutes`, deletions only write a note, and one birth repeats the value. */
+/**
+ * Records a change of children in the node's counter. With `commutes`, the common cases avoid conflicts: deletions
+ * only write the `left` note, and a single birth writes the counter's value again.
+ */
 function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commutes: boolean): void {
   const { path, read, stored, isDeleted } = draft
   if (!draft.haveChildrenChanged && !draft.isNumbered) {
@@ -176,17 +193,17 @@ function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commu
     return
   }
   const key = counterKey(path)
-  const { counter: before } = read
-  if (before === undefined || !commutes) txn.compare.push(isAsRead(key, before))
-  else txn.compare.push({ target: 'value', key, op: '=', value: before.value })
-  const countedAtVersion = counterFrom(before).at
-  if (mayCommute && newBirths === 1 && before !== undefined && countedAtVersion !== undefined) {
-    txn.then.push({ op: 'put', key, value: before.value })
+  const { counter } = read
+  if (counter === undefined || !commutes) txn.compare.push(isAsRead(key, counter))
+  else txn.compare.push({ target: 'value', key, op: '=', value: counter.value })
+  const countedAtVersion = counterFrom(counter).at
+  if (mayCommute && newBirths === 1 && counter !== undefined && countedAtVersion !== undefined) {
+    txn.then.push({ op: 'put', key, value: counter.value })
     return
   }
   // A higher version is harmless: it means unnumbered children, which `at` keeps counted. No version is below `at`.
-  if (before !== undefined && commutes && countedAtVersion !== before.version)
-    txn.compare.push({ target: 'version', key, op: '>', value: before.version - 1 })
+  if (counter !== undefined && commutes && countedAtVersion !== counter.version)
+    txn.compare.push({ target: 'version', key, op: '>', value: counter.version - 1 })
   txn.then.push(counterPut(draft, node))
 }
 
@@ -220,5 +237,6 @@ function writeSteps({ then, numbered }: TreeTransaction, plan: TreePlan, isWide:
     const bytes = value.subarray(part * stepsPartBytes, (part + 1) * stepsPartBytes)
     then.push({ op: 'put', key: keyOf(part), value: bytes, lease: highest.node.lease })
   }
+  // Deletes leftover parts of an earlier, longer note. '.' sorts right after '-'.
   if (isWide) then.push({ op: 'delete', key: keyOf(parts), end: `${first}.` })
 }
