@@ -6,7 +6,7 @@ export const znodeMutations: readonly Mutation[] = [
   {
     name: 'znode-number-from-a-stale-counter',
     file: 'blocks/tree/tree-transaction.ts',
-    find: "else txn.compare.push({ target: 'value', key, op: '=', value: before.value })",
+    find: "else txn.compare.push({ target: 'value', key, op: '=', value: counter.value })",
     replace: '',
     source: 'two endpoints give out the same number',
     test,
