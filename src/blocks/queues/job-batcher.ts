@@ -13,7 +13,7 @@ import type {
   JobToAdd,
 } from '../../core/contracts/job-store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { entriesOf } from './command-entries.ts'
+import { entriesOf } from './job-store-calls.ts'
 
 /** A worker, as the batcher sees it. Just before each request, it may ask for jobs to replace those that end in it. */
 export interface Claimer {

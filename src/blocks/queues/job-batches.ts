@@ -93,8 +93,7 @@ export class JobBatches<Payload> {
       throw invalidArgument('timeout', timeout, `longer than wait, which is ${this.#waitMs} ms`)
   }
 
-  // The number of jobs that the worker may hold now: those of the running batches, plus a full batch for each free
-  // place.
+  // How many jobs the worker may hold now: those of the running batches, plus a full batch for each free place.
   get slots(): number {
     let jobs = Math.max(0, this.#concurrency - this.#running.size) * this.#size
     for (const { held } of this.#running) jobs += held.size

@@ -261,8 +261,7 @@ export class JobRunner<Payload> {
     const { world, keys } = link
     const failed = failureFrom(error, claim.job.worker, world)
     const policy = this.#settings.retriesOf(headerIn(claim.job.body))
-    // If a resilience policy, such as a circuit breaker, refused one of the handler's calls, wait until it may allow
-    // it.
+    // If a circuit breaker or a similar policy refused a call of the handler, wait until it may allow it.
     const refusals = { maxAttempts: policy.attempts, refusedSinceMs: noteOf(claim.job).refusedSinceMs }
     const refusalHint = refusalWait(world, refusalIn(error), refusals)
     const decide = (job: StoredJob) => failure(link, job, policy, failed, refusalHint ?? retryHintFor(error))

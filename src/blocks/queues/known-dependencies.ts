@@ -90,8 +90,7 @@ async function lookUp(
     const places = [keys.of('inbox', id), keys.of('jobs', id)]
     const [lastDeletion, ...unmoved] = await readKeys(store, [forgottenKey(link), ...places], call)
     if (unmoved.some(Boolean) || (await link.get(id, call)) !== undefined) continue
-    // A job that is known to have been added has completed or is yet to commit, unless a failure's record was deleted
-    // since.
+    // A job known to be added has completed or is yet to commit, unless a failure's record was deleted since.
     const isResultOfAdd = typeof job !== 'string' && 'isNew' in job
     const knownSinceMs =
       link.promisedAtMs.get(id) ?? (isResultOfAdd ? addedAtMs(id) - clockErrorMs : undefined)

@@ -23,7 +23,7 @@ import {
 } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { type MigratingJobs, openJobs } from './adapters/open-jobs.ts'
-import { pagesOf } from './adapters/queue-copy.ts'
+import { pagesOf } from './job-store-calls.ts'
 import { JobBatcher, type StepOutcome } from './job-batcher.ts'
 import { moveDispatchedQueue } from './migrations/dispatched-queue.ts'
 import type { DebounceWrite } from './job-debouncer.ts'

@@ -218,8 +218,7 @@ export class QueueOverview {
         (await link.store.range({ ...link.keys.range('members'), countOnly: true }, { signal })).count > 0
       const purged = await changeAll(link, state, change, { ...options, isFromBack: await hasWorkers() })
       if (await hasWorkers()) return purged
-      // Without workers, nothing trims cancelled jobs, and a purge should free room. Their dependents must see them
-      // first.
+      // A purge must free room even if no worker trims the cancelled jobs. Their dependents must see them first.
       await new JobDependencies(link).resolve(signal)
       if ((await link.trim('cancelled', { keep: queueSettings().results.most }, { signal, fence })) > 0)
         await noteForgotten(link, { signal })

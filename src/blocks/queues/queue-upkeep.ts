@@ -65,8 +65,7 @@ export function startUpkeep(
     if (!member.isSenior) emptying.request()
     if (!member.isSenior && counts.blocked > 0) resolving.request()
     if (counts.blocked > 0) sweepingDependencies.request()
-    // Only queues that may have debounce ids pay for this read. No worker sees a job that is cancelled during its
-    // delay.
+    // No worker sees a job that is cancelled during its delay. Only queues with debounce ids pay for this read.
     if ((link.hasDebounced || counts.cancelled > 0) && clock.monotonicMs() >= sweepAtMs) {
       sweepAtMs = clock.monotonicMs() + debounceSweepMs
       sweepingDebounceIds.request()

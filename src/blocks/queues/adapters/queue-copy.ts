@@ -1,17 +1,10 @@
 // Copies a queue from one job store to another: for a migration between engines, or from store keys to tables.
 import { prefixRange } from '../../../core/base/bytes.ts'
-import type {
-  JobCommand,
-  JobQuery,
-  JobStore,
-  JobToAdd,
-  StoredJob,
-} from '../../../core/contracts/job-store.ts'
-import type { CallOptions, Operation } from '../../../core/contracts/store.ts'
+import type { JobCommand, JobToAdd, StoredJob } from '../../../core/contracts/job-store.ts'
+import type { Operation } from '../../../core/contracts/store.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
+import { type JobReads, pagesOf } from '../job-store-calls.ts'
 import { modelKinds, prefixOf } from '../model/layout.ts'
-
-export type JobReads = Pick<JobStore, 'get' | 'list' | 'status'>
 
 export const maxPage = 500
 const addLimits = { bytesMax: 256 * 1024 }
@@ -35,15 +28,6 @@ export async function* copyOfQueue(from: JobReads, queue: string): AsyncGenerato
   const ids = [...orders].sort((a, b) => a[1] - b[1]).map(([id]) => id)
   for (let at = 0; at < ids.length; at += maxPage)
     yield* adding(await from.get(queue, ids.slice(at, at + maxPage)))
-}
-
-export async function* pagesOf(jobs: JobReads, queue: string, query: JobQuery, call?: CallOptions) {
-  let { cursor } = query
-  do {
-    const page = await jobs.list(queue, { ...query, cursor }, call)
-    yield page.jobs
-    cursor = page.cursor
-  } while (cursor !== undefined)
 }
 
 /** Returns the writes that delete a queue's jobs from store keys, where engines without a job store keep them. */

@@ -97,8 +97,7 @@ export class JobFetcher implements Claimer {
     const isServerless = shifts !== undefined
     if (isServerless) {
       this.#nextClaimAtMs = clock.monotonicMs() + (reply.retryAfterMs ?? Infinity)
-      // If the call of `work()` is ending, these jobs go back to the queue. Report them as due, so that another call
-      // comes.
+      // If `work()` is ending, these jobs go back to the queue. Report them as due, so that another call comes.
       const isWorkCallEnding = shifts.isShort
       if (isWorkCallEnding && reply.jobs.length > 0) shifts.due(0)
     }

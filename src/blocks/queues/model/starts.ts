@@ -1,5 +1,4 @@
-// The job starts in a rate limit's sliding window. Their times are rounded up to twentieths of the window, so the
-// limit is never exceeded.
+// The job starts in a rate limit's sliding window. Times are rounded up to twentieths of it, which keeps the limit.
 import type { Rate } from '../../../core/contracts/job-store.ts'
 
 export interface Starts {

@@ -8,7 +8,8 @@ import type { JobMover, JobSurvey } from '../../../server/migration/job-mover.ts
 import type { TopicMoverOptions } from '../../../server/migration/log-mover.ts'
 import { covers } from '../../../server/migration/marker.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
-import { copyOfQueue, deleteModelKeys, type JobReads, maxPage, pagesOf } from '../adapters/queue-copy.ts'
+import { copyOfQueue, deleteModelKeys, maxPage } from '../adapters/queue-copy.ts'
+import { type JobReads, pagesOf } from '../job-store-calls.ts'
 import { StoreJobs } from '../adapters/store/store-jobs.ts'
 import { prefixOf } from '../model/layout.ts'
 

@@ -90,8 +90,7 @@ export class JobCalls {
       name: `althing_add_${this.schema}`,
       text: `call ${this.schema}.add_job($1, $2, $3, $4, $5, $6, $7, null)`,
     }
-    // An unanswered call may still arrive. The server then records the next call even if it changes nothing, and so
-    // refuses the late one.
+    // An unanswered call may still arrive. So that the server refuses it, the next call is always recorded.
     let isInDoubt = false
     return {
       bytesOf: (steps) => steps.reduce((sum, { bytes }) => sum + bytes, 0),

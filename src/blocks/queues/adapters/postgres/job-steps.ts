@@ -15,12 +15,11 @@ import { refusalError } from '../../../../engines/polling/refusals.ts'
 import { hexOf, txnJson } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
 import { idlePlaces } from '../../model/idle-workers.ts'
-import { guardedRange } from '../guarded-range.ts'
 import { heldEndState } from '../plain-job.ts'
 import { limits } from '../../../../engines/postgres/server-settings.ts'
 import { type ClaimColumns, type JobJson, jobOf, jobsOfColumns } from './job-json.ts'
 import { jobKey, queueOfKey } from './sql/store-keys.ts'
-import { entriesOf } from '../../command-entries.ts'
+import { entriesOf, guardedRange } from '../../job-store-calls.ts'
 
 export const maxAtomicJobs = 50_000
 export const jobsPerPart = 1_000

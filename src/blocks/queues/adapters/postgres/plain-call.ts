@@ -3,7 +3,7 @@
 import type { JobChange, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { hexOf } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
-import { guardedRange } from '../guarded-range.ts'
+import { guardedRange } from '../../job-store-calls.ts'
 import { heldEndState, isPlainJob, usualCall } from '../plain-job.ts'
 import { jobsPerPart } from './job-steps.ts'
 import { offersMark } from './sql/offers.ts'

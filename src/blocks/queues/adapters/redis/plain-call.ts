@@ -1,11 +1,10 @@
-// Encodes and decodes the calls of Redis's fast path, `scripts/plain-calls.ts`. Its arguments are the queue, an add
-// (id, body, and a key range that must be empty), a claim (worker, count), and the end of a job that the worker
-// holds.
+// Encodes the calls of Redis's fast path, `scripts/plain-calls.ts`. Its arguments are the queue, an add (id, body, and
+// a key range that must be empty), a claim (worker, count), and the end of a job that the worker holds.
 import type { JobChange, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { storeLimits } from '../../../../core/contracts/store.ts'
 import { boundArgs } from '../../../../engines/redis/command-args.ts'
 import type { RedisArgument } from '../../../../engines/redis/library.ts'
-import { guardedRange } from '../guarded-range.ts'
+import { guardedRange } from '../../job-store-calls.ts'
 import { usualCall } from '../plain-job.ts'
 import type { RawStepReply } from './replies.ts'
 

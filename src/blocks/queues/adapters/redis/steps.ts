@@ -12,12 +12,11 @@ import { boundArgs, bytesOf, flag, txnArgs } from '../../../../engines/redis/com
 import type { RedisArgument } from '../../../../engines/redis/library.ts'
 import type { Place } from '../../../../engines/redis/place.ts'
 import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
-import { guardedRange } from '../guarded-range.ts'
 import { plainReplies } from './plain-call.ts'
 import type { RawStepReply } from './replies.ts'
 import { plainScript, runScript } from './scripts/run.ts'
 import { queueReserve } from '../../queue-reserve.ts'
-import { entriesOf } from '../../command-entries.ts'
+import { entriesOf, guardedRange } from '../../job-store-calls.ts'
 
 const unmovedKeys = keysUnder(queueReserve.unmoved)
 

@@ -14,7 +14,7 @@ import {
   storedStates,
 } from '../../../../core/contracts/job-store.ts'
 import { validateKeyRange, validateMutation } from '../../../../core/model/validate.ts'
-import { entriesOf } from '../../command-entries.ts'
+import { entriesOf } from '../../job-store-calls.ts'
 
 /** A step that is well formed, or an empty one with the error for which it was refused. */
 export interface CheckedStep extends JobStep {

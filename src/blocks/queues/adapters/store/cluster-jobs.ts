@@ -11,7 +11,7 @@ import { bulkLimits } from '../../../../core/model/bulk-txn.ts'
 import { maxAtomicJobs } from './checked-step.ts'
 import { jobMethod, lostReply, receiptKeptMs, withError } from './receipts.ts'
 import { clientEvaluator, type Evaluator, StoreJobs } from './store-jobs.ts'
-import { entriesOf } from '../../command-entries.ts'
+import { entriesOf } from '../../job-store-calls.ts'
 
 type JobCall = [caller: string, sequence: number, isRepeat: boolean, steps: unknown, wallMs: number]
 const isRepeatAt = 2

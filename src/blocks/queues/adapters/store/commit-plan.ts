@@ -110,8 +110,7 @@ export class CommitPlan {
       if (queue.endedFence !== undefined) compare.push(isPresent(queue.endedFence))
       appendWrites(queue, then)
     }
-    // A full store classifies a transaction by its first write (`store-reserve.ts`). So put a new job first, or else
-    // a head.
+    // A full store classifies a transaction by its first write (`store-reserve.ts`). So a new job, or a head, leads.
     const first = then.findIndex(({ key }) =>
       this.#newJobKey ? key === this.#newJobKey : key.endsWith('/head'),
     )

@@ -15,7 +15,7 @@ import { prefixOf } from '../../model/layout.ts'
 import type { Backend, Effects, KeyView } from './backend.ts'
 import type { CheckedStep } from './checked-step.ts'
 import { ticketsIn, maxTurn } from './remote-backend.ts'
-import { entriesOf } from '../../command-entries.ts'
+import { entriesOf } from '../../job-store-calls.ts'
 
 /** Whether the user wrote this: a key outside the queues' own, or a put of `/althing/queues/NAME/inbox/ID`. */
 function isOfUser({ op, key }: Compare | Operation): boolean {

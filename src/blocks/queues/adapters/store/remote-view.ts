@@ -81,8 +81,7 @@ class RemoteView implements KeyView {
   }
 
   async fetch(): Promise<void> {
-    // The first read sets the revision, which on shards covers only the keys that it names. So the queues' heads go
-    // first.
+    // The queues' heads go first: the first read sets the revision, which on shards covers only its own keys.
     const requests = [...this.#missing.values()].sort((a, b) => Number(isHead(b)) - Number(isHead(a)))
     this.#missing.clear()
     while (requests.length > 0) {

@@ -21,8 +21,7 @@ export class SteadyClock {
     this.#clock = clock
   }
 
-  // Only with `isLeading` is `lastMs` stored, which other processes catch up with. A producer must not end delays
-  // early.
+  // Others catch up with a stored `lastMs`. Only `isLeading` stores it, so that producers end no delay early.
   reader({ isLeading }: { readonly isLeading: boolean }): ReadTime {
     return (queue, stored) => {
       const wallMs = this.#clock.wallMs()

@@ -104,8 +104,7 @@ export class StepRunner {
         const { defersIn } = result
         // Only the engine may reuse records: an external server can lose writes, and then repeats their revisions.
         this.#last = this.#isEngine && defersIn === undefined ? last : undefined
-        // A transaction that was too large has deferred some writes. If this fails, any process's next call commits
-        // them.
+        // Commits the writes that an oversized transaction deferred. If this fails, the next call does it.
         if (defersIn !== undefined)
           await this.#backend.commit((view) => deferredWrites(view, defersIn), { timeoutMs }).catch(() => {})
         for (const [call, progress] of result.reached) {

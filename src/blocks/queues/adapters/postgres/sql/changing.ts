@@ -1,9 +1,7 @@
-// The SQL functions for all job commands but `claim`. Each takes `q`, the locked row of its queue, and returns it
-// with the reply as JSON. A line is the jobs of one state, sorted by (rank, seq). A lane is the jobs of one key.
-// `q.tick` is the counter behind versions and positions. `record_moves` updates the queue's counts, and `tables.ts`
-// has the columns.
-// Joins say `name = any(array[x])`, which can only be an index lookup. For `name = x`, a plan from when the table was
-// small may scan it.
+// The SQL functions for all job commands but `claim`. Each takes `q`, the locked row of its queue, and returns it with
+// the reply as JSON. A line is the jobs of one state, sorted by (rank, seq). A lane is the jobs of one key. `q.tick` is
+// the counter behind versions and positions. `record_moves` updates the queue's counts, and `tables.ts` has the
+// columns. Joins say `name = any(array[x])`, which can only be an index lookup. An old plan may scan for `name = x`.
 import { movesOf } from './bookkeeping.ts'
 import { is, never } from './tables.ts'
 
