@@ -1,6 +1,5 @@
-// Supplies a BullMQ worker with jobs. It runs the native `ClaimLoop`, which starts with no slots, under BullMQ's
-// rules. A `Hold` is the lock on an active job. A job stalls, and is requeued, if its worker dies or its lock
-// expires.
+// Supplies a BullMQ worker with jobs. It runs the native `ClaimLoop`, which starts with no slots, under BullMQ's rules.
+// A `Hold` is the lock on an active job. A job stalls, if its worker dies or its lock expires.
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { ClaimReply, QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import { ifError } from '../../core/contracts/errors.ts'

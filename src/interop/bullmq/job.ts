@@ -1,6 +1,5 @@
-// BullMQ's `Job`. Each method edits the stored job in an optimistic transaction: an `Edit`, in which an `Entry` is
-// the decoded job. `call` is BullMQ's name for an operation, for its error messages. A `Hold` is a worker's lock on
-// its job.
+// BullMQ's `Job`. Each method edits the stored job in an optimistic transaction: an `Edit`, in which an `Entry` is the
+// decoded job. `call` is BullMQ's name for an operation, for errors. A `Hold` is a worker's lock on its job.
 import { refusal } from '../../core/contracts/errors.ts'
 import { valueIn } from '../../blocks/queues/job-record.ts'
 import type { Any } from './any.ts'

@@ -1,3 +1,5 @@
+// An endpoint is a node's server for another system's protocol: etcd's or ZooKeeper's. This module gives each one
+// what it needs from the node: a listener, sign-in, metrics, and a store with each caller's permissions.
 import type { Socket } from 'node:net'
 import type { CallerOrigin, Credentials } from '../../cluster/access/access-control.ts'
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
@@ -15,11 +17,11 @@ import type { EndpointName, EndpointStatus } from '../../cluster/node/node-statu
 import type { EndpointMeter } from '../../server/metrics/endpoint-meter.ts'
 import type { CallerStores } from '../../server/http/access/caller-stores.ts'
 import { NodeStores } from '../../server/node-stores.ts'
-import { EndpointListener, type EndpointTls } from './endpoint-listener.ts'
+import { EndpointListener, type RefusalKind, type EndpointTls } from './endpoint-listener.ts'
 import { declaredAdapters } from '../../blocks/declared-adapters.ts'
 import type { TakeBackupOptions, TakenBackup } from '../../server/backup/backup-types.ts'
 
-/** A node's server for another system's protocol, such as etcd's. */
+/** What an endpoint returns once it has started. */
 export interface EndpointServer {
   /** The `host:port` that it is bound to. */
   readonly address: string
@@ -55,7 +57,6 @@ export interface CallerStore {
 const warningEveryMs = 1_000
 const maxElectionMs = 5_000
 
-/** Gives one endpoint of a node (its etcd or ZooKeeper API) its listener, sign-in, and a store for each caller. */
 export class EndpointHost {
   readonly world: World
   readonly node: ClusterNode
@@ -117,13 +118,12 @@ export class EndpointHost {
       logger: this.world.logger,
       takesClients: () => !this.node.isDraining,
       objection: (origin) => this.#objection(origin, needsAccessControl),
-      refused: (from, reason, isDenied) => this.#refused(from, reason, isDenied),
+      refused: (from, reason, kind) => this.#refused(from, reason, kind),
     })
     return this.#listener
   }
 
-  // Signs a caller in, never as a node. Rejects with `unauthenticated`, `permission-denied`, `overloaded` or
-  // `unavailable`.
+  // Signs a caller in. Rejects with `unauthenticated`, `permission-denied`, `overloaded` or `unavailable`.
   signIn({ token, user, password }: Credentials, origin: CallerOrigin): Promise<PrincipalRef> {
     return this.#retryDuringElection(() => this.node.access.authenticate({ token, user, password }, origin))
   }
@@ -175,10 +175,10 @@ export class EndpointHost {
     return undefined
   }
 
-  #refused(from: string, reason: string, isDenied: boolean): void {
+  #refused(from: string, reason: string, kind: RefusalKind): void {
     const endpoint = this.#name
     this.#options.meter.refused(endpoint)
-    if (isDenied) this.node.access.audit?.denied({ who: '', from, what: `${endpoint}.connect` })
+    if (kind === 'denied') this.node.access.audit?.denied({ who: '', from, what: `${endpoint}.connect` })
     const nowMs = this.world.clock.monotonicMs()
     if (nowMs - this.#warnedMs < warningEveryMs) return
     this.#warnedMs = nowMs

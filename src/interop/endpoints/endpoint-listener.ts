@@ -1,3 +1,4 @@
+// The listening socket of an etcd or ZooKeeper endpoint. It adds TLS, limits connections, and refuses denied ones.
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer, type TLSSocket } from 'node:tls'
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
@@ -14,6 +15,9 @@ export interface EndpointTls extends CertificateFiles {
   readonly clientCertificates?: 'required' | 'optional'
 }
 
+/** `denied` is about who the caller is. `failed` is a lack of room, or a broken handshake. */
+export type RefusalKind = 'denied' | 'failed'
+
 export interface EndpointListenerOptions {
   readonly address: string
   readonly logger: Logger
@@ -26,8 +30,7 @@ export interface EndpointListenerOptions {
   objection(origin: CallerOrigin): string | undefined
   /** While this returns false, new connections are closed at once. */
   takesClients(): boolean
-  /** Reports a refused connection. `isDenied` means that the reason is the caller's identity, not a lack of room. */
-  refused(remoteAddress: string, reason: string, isDenied: boolean): void
+  refused(remoteAddress: string, reason: string, kind: RefusalKind): void
   accept(socket: Socket, origin: CallerOrigin): void
 }
 
@@ -35,7 +38,6 @@ export interface EndpointListenerOptions {
 const keepAliveMs = 30_000
 const handshakeHint = "does the client use TLS, and trust this node's certificate?"
 
-/** The listening socket of an etcd or ZooKeeper endpoint. It adds TLS, limits connections, and refuses denied ones. */
 export class EndpointListener {
   readonly #options: EndpointListenerOptions
   readonly #server: Server
@@ -78,7 +80,7 @@ export class EndpointListener {
   review(): void {
     for (const [socket, origin] of this.#accepted) {
       const objection = this.#options.objection(origin)
-      if (objection !== undefined) this.#refuse(socket, objection, true)
+      if (objection !== undefined) this.#refuse(socket, objection, 'denied')
     }
   }
 
@@ -105,7 +107,7 @@ export class EndpointListener {
     server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
       // A load balancer's probe connects and hangs up.
       if (error.code === 'ECONNRESET') socket.destroy()
-      else this.#refuse(socket, dialReason(error, handshakeHint), false)
+      else this.#refuse(socket, dialReason(error, handshakeHint), 'failed')
     })
     return server
   }
@@ -113,7 +115,7 @@ export class EndpointListener {
   #connected(socket: Socket): void {
     socket.on('error', () => socket.destroy())
     const problem = this.#capacityProblem()
-    if (problem !== undefined) return this.#refuse(socket, problem, false)
+    if (problem !== undefined) return this.#refuse(socket, problem, 'failed')
     const name = nameOf(socket)
     this.#sockets.add(socket)
     socket.on('close', () => {
@@ -138,23 +140,23 @@ export class EndpointListener {
     socket.on('error', () => socket.destroy())
     // The certificate's name is checked once, and must not change.
     socket.disableRenegotiation()
-    // The empty set means that no certificate counts as a node's here.
+    // A string is the reason for refusing the certificate. The empty set says that none counts as a node's here.
     const identity = caFile === undefined ? undefined : shownIdentity(socket, clientCertificates, new Set())
-    if (typeof identity === 'string') this.#refuse(socket, identity, true)
+    if (typeof identity === 'string') this.#refuse(socket, identity, 'denied')
     else this.#admit(socket, identity)
   }
 
   #admit(socket: Socket, identity: ConnectionIdentity | undefined): void {
     const origin = { remoteAddress: nameOf(socket), identity }
     const objection = this.#options.objection(origin)
-    if (objection !== undefined) return this.#refuse(socket, objection, true)
+    if (objection !== undefined) return this.#refuse(socket, objection, 'denied')
     this.#accepted.set(socket, origin)
     socket.on('close', () => this.#accepted.delete(socket))
     this.#options.accept(socket, origin)
   }
 
-  #refuse(socket: Socket, reason: string, isDenied: boolean): void {
-    this.#options.refused(this.#accepted.get(socket)?.remoteAddress ?? nameOf(socket), reason, isDenied)
+  #refuse(socket: Socket, reason: string, kind: RefusalKind): void {
+    this.#options.refused(this.#accepted.get(socket)?.remoteAddress ?? nameOf(socket), reason, kind)
     this.#accepted.delete(socket)
     socket.destroy()
   }

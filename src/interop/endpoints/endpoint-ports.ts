@@ -1,3 +1,4 @@
+// Chooses the addresses of the etcd and ZooKeeper endpoints for a cluster on this machine.
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type EndpointName, endpointNames } from '../../cluster/node/node-status.ts'
 import type { EndpointAddresses, NodePlace } from '../../server/cluster-note.ts'
@@ -8,8 +9,7 @@ export type EndpointPorts = Readonly<Partial<Record<EndpointName, number | 'any'
 
 const usualPorts = { etcd: 2379, zookeeper: 2181 } as const
 
-// Chooses the endpoint addresses for each node of a cluster on this machine. `former` has an entry for each node.
-// With `'any'`, a node keeps the address that it had.
+// Returns each node's addresses. `former` has those that each node had, which it keeps with `'any'`.
 export async function localEndpoints(
   wanted: EndpointPorts,
   former: readonly (EndpointAddresses & Pick<NodePlace, 'address' | 'http'>)[],

@@ -1,3 +1,7 @@
+// The gRPC messages of etcd's Lock, Election, Cluster, Maintenance and Auth services, which only our server needs.
+// `one(n, type)` is the protobuf field with the number n, and `many` a repeated field. `method` takes a method's
+// name,
+// its request, its response and, unless that is etcd's main one, its protobuf package.
 import {
   bool,
   bytes,
@@ -10,8 +14,6 @@ import {
   utf8,
 } from '../../core/contracts/protobuf.ts'
 import { keyValue, method, responseHeader } from '../../engines/etcd/messages.ts'
-
-// The gRPC messages of etcd's Lock, Election, Cluster, Maintenance and Auth services, which only our server needs.
 
 const header = one(1, responseHeader)
 const nothing = message({})
@@ -55,7 +57,7 @@ export const electionMethods = {
   resign: method('Election/Resign', message({ leader: one(1, leaderKey) }), done, elections),
 }
 
-/** A member's id is its node's id, so it fits into a number. */
+/** A member's id. etcd allows 64 bits, but here it is the node's id, which fits into a number. */
 const id = one(1, int)
 export const member = message({
   id,

@@ -1,3 +1,5 @@
+// etcd's Auth service. Its users, roles and permissions are those of Althing's own access control. Each change is
+// passed to one of the cluster's operator calls, such as `access.user.add`, whose errors are mapped to etcd's.
 import type { Grant, Right } from '../../cluster/access/grants.ts'
 import {
   type RoleRecord,
@@ -30,7 +32,6 @@ const rightsByType: Readonly<Record<number, readonly Right[]>> = {
   [permissionType.readWrite]: ['read', 'write', 'lease'],
 }
 
-/** etcd's Auth service. Its users, roles and permissions are those of Althing's own access control. */
 export function authService(callers: EtcdCallers): readonly Handler[] {
   return [
     unary(
@@ -71,29 +72,29 @@ const userHandlers: readonly Handler[] = [
   }),
   unary(methods.userGet, async ({ name }, call) => {
     await Operator.admit(call, 'access.user.list')
-    return { header: call.header(), names: userOf(call, name).roles.toSorted() }
+    return { header: call.header(), names: requireUser(call, name).roles.toSorted() }
   }),
   unary(methods.userList, async (_, call) => {
     await Operator.admit(call, 'access.user.list')
     return { header: call.header(), names: namesUnder(call, usersPrefix) }
   }),
   change(methods.userDelete, 'access.user.remove', ({ name }, operator, call) => {
-    userOf(call, name)
-    if (name === rootUser) assertDisabled(call)
+    requireUser(call, name)
+    if (name === rootUser) refuseIfAuthEnabled(call)
     return operator.operate('access.user.remove', { name }, removalErrors('userNotFound'))
   }),
   change(methods.userChangePassword, 'access.user.password', ({ name, password }, operator, call) => {
-    userOf(call, name)
+    requireUser(call, name)
     return operator.operate('access.user.password', { name, password }, { 'not-found': 'userNotFound' })
   }),
   change(methods.userGrantRole, 'access.user.grant', ({ name, role }, operator, call) => {
-    userOf(call, name)
-    grantsOf(call, role)
+    requireUser(call, name)
+    requireRole(call, role)
     return operator.operate('access.user.grant', { name, role }, { 'not-found': 'roleNotFound' })
   }),
   change(methods.userRevokeRole, 'access.user.revoke', ({ name, role }, operator, call) => {
-    if (!userOf(call, name).roles.includes(role)) throw etcdError('roleNotGranted')
-    if (name === rootUser && role === rootRole) assertDisabled(call)
+    if (!requireUser(call, name).roles.includes(role)) throw etcdError('roleNotGranted')
+    if (name === rootUser && role === rootRole) refuseIfAuthEnabled(call)
     return operator.operate('access.user.revoke', { name, role }, removalErrors('roleNotGranted'))
   }),
 ]
@@ -106,7 +107,7 @@ const roleHandlers: readonly Handler[] = [
   }),
   unary(methods.roleGet, async ({ name }, call) => {
     await Operator.admit(call, 'access.role.list')
-    const grants = grantsOf(call, name).toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0))
+    const grants = requireRole(call, name).toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0))
     return { header: call.header(), permissions: grants.flatMap(permissionsOf) }
   }),
   unary(methods.roleList, async (_, call) => {
@@ -114,11 +115,11 @@ const roleHandlers: readonly Handler[] = [
     return { header: call.header(), names: namesUnder(call, rolesPrefix) }
   }),
   change(methods.roleDelete, 'access.role.remove', ({ name }, operator, call) => {
-    grantsOf(call, name)
+    requireRole(call, name)
     return operator.operate('access.role.remove', { name }, removalErrors('roleNotFound'))
   }),
   change(methods.roleGrantPermission, 'access.role.grant', async ({ name, permission }, operator, call) => {
-    grantsOf(call, name)
+    requireRole(call, name)
     const grant = grantOf(permission) as unknown as Plain
     if (name !== rootRole)
       await operator.operate('access.role.grant', { name, grant }, { 'not-found': 'roleNotFound' })
@@ -126,7 +127,7 @@ const roleHandlers: readonly Handler[] = [
   change(methods.roleRevokePermission, 'access.role.revoke', ({ name, ...requested }, operator, call) => {
     const { key, end } = grantedRangeOf(requested)
     // A grant that was made with Althing's own API may begin at the zero byte.
-    const grant = grantsOf(call, name).find(
+    const grant = requireRole(call, name).find(
       (each) =>
         each.group === undefined && each.end === end && (each.key === key || each.key === requested.key),
     )
@@ -136,7 +137,7 @@ const roleHandlers: readonly Handler[] = [
   }),
 ]
 
-/** Handles an admin's change. It answers once this node's replica has it, so the caller's next request sees it. */
+/** Builds the handler for an admin's change. It answers once this node has the change, so the next request sees it. */
 function change<Request>(
   method: ServedMethod<Request, { readonly header?: ResponseHeader }>,
   auditName: string,
@@ -161,22 +162,22 @@ function namesUnder(call: EtcdCall, prefix: string): string[] {
     .map(({ key }) => key.slice(prefix.length))
 }
 
-/** Throws if there is no such user. */
-function userOf(call: EtcdCall, name: string): UserRecord {
+/** Returns a user's record. Throws if there is no such user. */
+function requireUser(call: EtcdCall, name: string): UserRecord {
   const user = recordsOf(call).get<UserRecord>(usersPrefix + name)
   if (user === undefined) throw etcdError('userNotFound')
   return user.value
 }
 
-/** Throws when there is no such role. */
-function grantsOf(call: EtcdCall, role: string): readonly Grant[] {
+/** Returns a role's grants. Throws if there is no such role. */
+function requireRole(call: EtcdCall, role: string): readonly Grant[] {
   if (role === rootRole) return [{ rights: ['read', 'write'], key: '', end: null }]
   const record = recordsOf(call).get<RoleRecord>(rolesPrefix + role)
   if (record === undefined) throw etcdError('roleNotFound')
   return record.value.grants
 }
 
-function assertDisabled(call: EtcdCall): void {
+function refuseIfAuthEnabled(call: EtcdCall): void {
   if (call.node.access.isEnabled) throw etcdError('invalidAuthManagement')
 }
 
@@ -190,7 +191,7 @@ function grantOf(requested: Received<typeof permission> | undefined): Grant {
   return { rights, ...range }
 }
 
-/** etcd has no empty key, so its ranges from the start begin at the zero byte. */
+/** Converts a permission's range. etcd has no empty key, so its ranges from the start begin at the zero byte. */
 function grantedRangeOf(requested: { readonly key: string; readonly rangeEnd: string }): KeyRange {
   const range = keyRangeOf(requested)
   return range.key === '\0' && range.end !== undefined ? { ...range, key: '' } : range

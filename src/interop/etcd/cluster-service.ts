@@ -1,3 +1,4 @@
+// etcd's Cluster service, which lists and changes the members. Its members are the nodes of the Althing cluster.
 import type { Sent } from '../../core/contracts/protobuf.ts'
 import type { Plain } from '../../cluster/operating/operator-calls.ts'
 import { clusterMethods as methods, type member } from './admin-messages.ts'
@@ -9,8 +10,9 @@ import { type Handler, unary } from './service.ts'
 
 /** How long to wait for a membership change. This is less than etcdctl waits for an answer. */
 const waitMs = 4_000
+/** Captures the `host:port` of a URL that has nothing else but a scheme. */
+const peerUrlPattern = /^[a-z]+:\/\/([^/@]+:\d+)$/
 
-/** etcd's Cluster service. Its members are the nodes of the Althing cluster. */
 export const clusterService: readonly Handler[] = [
   unary(methods.list, async ({ linearizable }, call) => {
     if (linearizable) await call.node.access.caughtUp()
@@ -34,8 +36,7 @@ export const clusterService: readonly Handler[] = [
   }),
   unary(methods.update, async ({ id, peerUrls }, call) => {
     const operator = await operatorFor(call, 'member.updateAddress', id)
-    const address =
-      peerUrls.length === 1 ? /^[a-z]+:\/\/([^/@]+:\d+)$/.exec(peerUrls[0] ?? '')?.[1] : undefined
+    const address = peerUrls.length === 1 ? peerUrlPattern.exec(peerUrls[0] ?? '')?.[1] : undefined
     if (address === undefined) throw etcdError('memberBadUrls')
     const refusals = { 'not-found': 'memberNotFound', 'invalid-argument': 'memberBadUrls' } as const
     assertDone(await operator.operate('member.updateAddress', { id, address, waitMs }, refusals), 'isDone')

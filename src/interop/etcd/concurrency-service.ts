@@ -1,3 +1,5 @@
+// etcd's Lock and Election services. Each caller puts a key into a {@link WaitingLine}, and the caller with the
+// oldest key holds the lock or is the leader.
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { Received } from '../../core/contracts/protobuf.ts'
 import type { KeyValue, Operation, TxnReply } from '../../core/contracts/store.ts'
@@ -11,9 +13,10 @@ import { firstOf, type Place, WaitingLine } from './waiting-line.ts'
 
 /** The TTL of the lease that a caller gets if it names none. As in etcd, nobody renews that lease. */
 const defaultTtlMs = 60_000
+/** Marks the calls that may wait for ever. */
 const endless = { isEndless: true }
 
-/** etcd's Lock and Election services. `closing` fires before the endpoint ends its calls. */
+/** Returns the handlers. `closing` fires before the endpoint ends its calls. */
 export function concurrencyService(closing: AbortSignal): readonly Handler[] {
   return [
     unary(
@@ -48,8 +51,8 @@ export function concurrencyService(closing: AbortSignal): readonly Handler[] {
       return { header: call.header(revision) }
     }),
     unary(electionMethods.leader, async ({ name }, call) => {
-      const queue = new WaitingLine(call.store, name)
-      const { revision, kvs } = await queue.read({ keysOnly: false, signal: call.signal })
+      const line = new WaitingLine(call.store, name)
+      const { revision, kvs } = await line.read({ keysOnly: false, signal: call.signal })
       const kv = firstOf(kvs)
       if (kv === undefined) throw new GrpcError('unknown', 'election: no leader')
       return await leaderResponse(call, kv, revision)
@@ -78,16 +81,16 @@ async function takeTurn(
   const granted =
     request.lease === 0n ? await store.grantLease({ ttlMs: defaultTtlMs }, call.options) : undefined
   const lease = granted === undefined ? request.lease : endpoint.leaseIds.idOf(granted.lease)
-  const queue = new WaitingLine(store, request.name)
-  const key = queue.prefix + lease.toString(16)
-  const place = await queue.enter(key, request.value, await endpoint.leaseIds.leaseOf(lease, call.options))
+  const line = new WaitingLine(store, request.name)
+  const key = line.prefix + lease.toString(16)
+  const place = await line.enter(key, request.value, await endpoint.leaseIds.leaseOf(lease, call.options))
   try {
-    const revision = await queue.awaitTurn(place, signal)
+    const revision = await line.awaitTurn(place, signal)
     signal.throwIfAborted()
     return { place, lease, revision }
   } catch (error) {
     // If this fails too, the key is deleted when its lease ends.
-    if (signal.aborted && !closing.aborted && hasLeader(endpoint)) await queue.leave(place).catch(() => {})
+    if (signal.aborted && !closing.aborted && hasLeader(endpoint)) await line.leave(place).catch(() => {})
     throw error
   }
 }

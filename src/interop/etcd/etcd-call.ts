@@ -1,3 +1,4 @@
+// What every handler of the etcd API is given: its call, and through it the endpoint's shared state.
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
@@ -17,6 +18,7 @@ export type ResponseHeader = Sent<typeof responseHeader>
 /** The state that the services of one etcd endpoint share. */
 export interface EtcdEndpoint {
   readonly endpointHost: EndpointHost
+  /** Admission control: makes requests wait, or refuses them, while the node is overloaded. */
   readonly gate: RequestGate
   readonly leaseIds: LeaseIds
   /** The newest revision that a reply of this endpoint has named. */
@@ -40,7 +42,7 @@ export class EtcdCall {
   readonly grpc: GrpcCall
   /** The size of the last request. */
   requestBytes = 0
-  #taken: CallerStore | undefined
+  #callerStore: CallerStore | undefined
 
   constructor(endpoint: EtcdEndpoint, grpc: GrpcCall, principal: PrincipalRef) {
     this.endpoint = endpoint
@@ -48,10 +50,10 @@ export class EtcdCall {
     this.principal = principal
   }
 
-  /** The store with the caller's permissions, until the handler ends. Throws `overloaded`. */
+  /** The store with the caller's permissions. The first use reserves it for this call, or throws `overloaded`. */
   get store(): EndpointStore {
-    this.#taken ??= this.endpoint.endpointHost.take(this.principal)
-    return this.#taken.store
+    this.#callerStore ??= this.endpoint.endpointHost.take(this.principal)
+    return this.#callerStore.store
   }
 
   get node(): ClusterNode {
@@ -106,6 +108,6 @@ export class EtcdCall {
   }
 
   release(): void {
-    this.#taken?.release()
+    this.#callerStore?.release()
   }
 }

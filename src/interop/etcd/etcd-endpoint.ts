@@ -1,3 +1,4 @@
+// Puts the etcd endpoint together: its gRPC services and the JSON gateway, which share one port.
 import { createHash } from 'node:crypto'
 import { RequestGate } from '../../core/admission/request-gate.ts'
 import type { EndpointHost, EndpointServer } from '../endpoints/endpoint-host.ts'
@@ -20,7 +21,7 @@ import { watchService } from './watch-service.ts'
 
 /** As in etcd: 1.5 MiB for a request, plus room for gRPC's overhead. */
 const maxMessageBytes = 2 * 1024 * 1024
-const termKeptMs = 100
+const termCachedMs = 100
 
 /** Serves etcd's v3 API at `listen`. Rejects with `unavailable` when the address is taken. */
 export async function startEtcdEndpoint(endpointHost: EndpointHost, listen: string): Promise<EndpointServer> {
@@ -69,7 +70,7 @@ export async function startEtcdEndpoint(endpointHost: EndpointHost, listen: stri
   }
 }
 
-/** Builds response headers. The member id is the node's id, and the cluster id is a hash of Althing's, a string. */
+/** Returns the builder of response headers. etcd's cluster id is a number, so it is a hash of Althing's, a string. */
 function headersOf({ node, world, clusterId: name }: EndpointHost): EtcdEndpoint['header'] {
   const clusterId = createHash('sha256').update(name).digest().readBigUInt64BE()
   const memberId = BigInt(node.id)
@@ -78,7 +79,7 @@ function headersOf({ node, world, clusterId: name }: EndpointHost): EtcdEndpoint
     const { group } = node.host
     const nowMs = world.clock.monotonicMs()
     // Reading the group's status is too expensive for every reply, so the term is cached.
-    if (group.leader !== cached.leader || nowMs - cached.atMs > termKeptMs)
+    if (group.leader !== cached.leader || nowMs - cached.atMs > termCachedMs)
       cached = { leader: group.leader, term: group.status().term, atMs: nowMs }
     return { clusterId, memberId, revision, raftTerm: cached.term }
   }

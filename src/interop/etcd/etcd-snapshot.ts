@@ -1,3 +1,4 @@
+// etcd's Snapshot call. The file that it streams is an Althing backup, padded so that etcdctl accepts it.
 import { errorText } from '../../core/base/error-text.ts'
 import { reportBackup } from '../../server/backup/report-backup.ts'
 import type { GroupStatus } from '../../cluster/node/node-status.ts'
@@ -16,8 +17,8 @@ const checksumBytes = 32
 /** Well below the 4 MiB that gRPC's clients accept by default. */
 const maxBlobBytes = 1024 * 1024
 
-// Streams an Althing backup as etcd's snapshot. Its size is not known beforehand, so `remainingBytes` counts only the
-// next piece. It is 0 in the last piece, which is how some clients know to stop.
+// Streams the backup in pieces. Its size is not known beforehand, so `remainingBytes` counts only the next piece. It
+// is 0 in the last piece, which is how some clients know to stop.
 export async function* snapshotOf(
   call: EtcdCall,
 ): AsyncGenerator<{ header: ResponseHeader; remainingBytes: number; blob: Uint8Array }> {
@@ -38,14 +39,14 @@ async function* backupOf(call: EtcdCall): AsyncGenerator<Uint8Array> {
   const { endpointHost } = call.endpoint
   const { node, world } = endpointHost
   const operator = await Operator.admit(call, 'backup.begin')
-  const here: CalledNode = {
+  const thisNode: CalledNode = {
     operate: (name, argument = null) =>
       name === 'backup.begin'
         ? operator.operate(name, argument)
         : node.callsOf(node.id).operate(name, argument),
   }
   const backup = endpointHost.takeBackup({
-    groups: [{ group: ownGroup, node: here }],
+    groups: [{ group: ownGroup, node: thisNode }],
     takenAtMs: world.clock.wallMs(),
     nodeOf: replicaFinder(endpointHost),
     openSharded: (name) => new NodeStores(endpointHost, declaredAdapters()).openSharded(call.principal, name),
@@ -54,7 +55,8 @@ async function* backupOf(call: EtcdCall): AsyncGenerator<Uint8Array> {
   try {
     for (;;) {
       const next = await backup.next()
-      if (next.done === true) return await record(endpointHost, next.value)
+      if (next.done === true) return await recordBackup(endpointHost, next.value)
+      // Throws if the caller has lost its permission meanwhile.
       adminName(call, 'backup.read')
       yield Buffer.concat(next.value)
     }
@@ -85,7 +87,7 @@ function replicaFinder({ node }: EndpointHost): (group: number) => Promise<Calle
 }
 
 /** Records the backup, so that the age of the last one can be monitored. The backup is valid without that. */
-async function record({ node, world }: EndpointHost, taken: TakenBackup): Promise<void> {
+async function recordBackup({ node, world }: EndpointHost, taken: TakenBackup): Promise<void> {
   try {
     await reportBackup(node.callsOf(node.host.group.leader), taken)
   } catch (error) {

@@ -1,3 +1,4 @@
+// Translates Althing's errors to the gRPC codes and texts that etcd's clients expect.
 import { asAlthingError, type ErrorCode } from '../../core/contracts/errors.ts'
 import { type GrpcCode, GrpcError } from './grpc/grpc-error.ts'
 

@@ -1,3 +1,4 @@
+// Serves one etcd watch from one store watch. While the client does not read, the store suspends that watch.
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Received, Sent } from '../../core/contracts/protobuf.ts'
 import type { KeyRange, Watch, WatchBatch, WatchEvent } from '../../core/contracts/store.ts'
@@ -26,7 +27,6 @@ const openWithinMs = 7_000
 /** A response ends after the revision that reaches this size. Most clients accept 4 MiB. */
 const maxResponseBytes = 1024 * 1024
 
-/** Serves one etcd watch from one store watch. While the client does not read, the store suspends that watch. */
 export class EtcdWatcher {
   readonly #call: EtcdCall
   readonly #send: Send<WatchResponse>
@@ -39,8 +39,8 @@ export class EtcdWatcher {
   #sentRevision = 0
   /** The revision of the last event that was sent. */
   #eventRevision = 0
-  /** The store's revision when the watch was set, if the watch starts at a later one. */
-  #newestRevision = Number.POSITIVE_INFINITY
+  /** The store's revision when a watch from a future revision was opened. No header may name a later one. */
+  #revisionAtOpen = Number.POSITIVE_INFINITY
   #onAdvance: (() => void) | undefined
   #isClosed = false
 
@@ -56,7 +56,7 @@ export class EtcdWatcher {
     const { startRevision, prevKv: previous } = this.#request
     const { endpointHost } = this.#call.endpoint
     if (startRevision - 1 > endpointHost.node.host.model.revision)
-      this.#newestRevision = (await endpointHost.caughtUp()).revision
+      this.#revisionAtOpen = (await endpointHost.caughtUp()).revision
     const from = startRevision > 0 ? { fromRevision: capped(startRevision) } : {}
     const watch = this.#call.store.watch({ ...this.#range, ...from, previous, progressMs })
     this.#watch = watch
@@ -71,9 +71,8 @@ export class EtcdWatcher {
   async deliver(): Promise<void> {
     try {
       const { startRevision } = this.#request
-      // Some clients resume after this revision. With the newest one, a second disconnect would lose the events to
-      // come.
-      const revision = Math.min(this.#sentRevision, this.#newestRevision)
+      // Some clients resume after this header's revision, so it must not be past any event that is still to be sent.
+      const revision = Math.min(this.#sentRevision, this.#revisionAtOpen)
       await this.#respond({ header: this.#call.header(revision), created: true })
       if (startRevision < 0) await this.#cancelAsCompacted(0)
       while (!this.#isClosed) {
@@ -89,7 +88,7 @@ export class EtcdWatcher {
     }
   }
 
-  /** Resolves when all events up to `revision`, which this node's replica has, were sent. One caller at a time. */
+  /** Waits until all events up to `revision` have been sent. The replica must have reached it. One caller at a time. */
   async reach(revision: number): Promise<void> {
     const needed = this.#lastChangeUpTo(revision)
     while (!this.#isClosed && this.#sentRevision < needed) {
@@ -100,6 +99,7 @@ export class EtcdWatcher {
     this.#advance(revision)
   }
 
+  /** Whether an event after `revision` has been sent already. */
   isPast(revision: number): boolean {
     return !this.#isClosed && this.#eventRevision > revision
   }
@@ -135,7 +135,7 @@ export class EtcdWatcher {
     this.#onAdvance?.()
   }
 
-  /** The store keeps no events of its compaction revision, so a watch from exactly there is told the next one. */
+  /** Cancels a watch whose events are gone. The revision that it names is the first that can still be watched. */
   async #cancelAsCompacted(fromRevision: number): Promise<void> {
     const { compactRevision } = await this.#call.endpoint.endpointHost.caughtUp()
     await this.#respond({ canceled: true, compactRevision: Math.max(compactRevision, fromRevision + 1) })

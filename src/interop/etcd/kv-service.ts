@@ -1,3 +1,4 @@
+// etcd's KV service: range, put, delete, transaction and compaction, on the default store.
 import { deletableParts } from '../../core/store/own-keys.ts'
 import { methods, type ReceivedOperation, type SentOperationResponse } from '../../engines/etcd/messages.ts'
 import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
@@ -15,7 +16,6 @@ import { admitted, type Handler, unary } from './service.ts'
 import { checkPut, checkTxn } from './txn-checks.ts'
 import { runTxn } from './txn.ts'
 
-/** etcd's KV service: range, put, delete, transaction and compaction, on the default store. */
 export const kvService: readonly Handler[] = [
   admitted(methods.range, async (range, call) => {
     checkRange(range)
@@ -54,7 +54,8 @@ export const kvService: readonly Handler[] = [
 
   admitted(methods.txn, (txn, call) => {
     checkTxn(txn)
-    if (![...txn.success, ...txn.failure].every(({ range }) => range !== undefined)) call.assertWritable()
+    const onlyReads = [...txn.success, ...txn.failure].every(({ range }) => range !== undefined)
+    if (!onlyReads) call.assertWritable()
     return runTxn(call, txn)
   }),
 

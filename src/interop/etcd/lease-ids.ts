@@ -1,3 +1,5 @@
+// Translates between the store's leases and etcd's 64-bit lease ids. An id is either assigned, and computed from the
+// lease, or chosen by a client, and recorded in a key. `own` is the store with the node's own permissions.
 import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
 import type { CallOptions, KeyValue, LeaseId, WatchBatch } from '../../core/contracts/store.ts'
 import { allUnder } from '../../cluster/node/system-store.ts'
@@ -15,7 +17,6 @@ const maxEnded = 10_000
 /** A lease that never exists. */
 export const unknownLease: LeaseId = Number.MAX_SAFE_INTEGER
 
-/** Translates between the store's leases and etcd's lease ids, which are either assigned or chosen by a client. */
 export class LeaseIds {
   readonly #endpointHost: EndpointHost
   readonly #watcher: Watcher
@@ -67,7 +68,7 @@ export class LeaseIds {
     return (await this.#endpointHost.own.txn({ compare: [isFree], then: [put] }, options)).succeeded
   }
 
-  /** Waits until {@link idOf} is right for these keys, which another node may have read. */
+  /** Waits until {@link idOf} is right for these keys, which another node may have read at a later revision. */
   reach(kvs: readonly (KeyValue | undefined)[]): Promise<unknown> | undefined {
     const { revision } = this.#endpointHost.node.host.model
     const isBehind = kvs.some((kv) => kv !== undefined && kv.lease !== 0 && kv.modRevision > revision)

@@ -1,3 +1,4 @@
+// etcd's Lease service, on the store's leases. etcd counts in seconds, and `lease-ids.ts` translates its ids.
 import type { RightSet } from '../../cluster/access/grants.ts'
 import { needAny, needRange } from '../../cluster/access/requirements.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
@@ -21,7 +22,6 @@ const minTtlSeconds = 2
 const maxRenewalsInFlight = 256
 const leaderSearch = { attemptsMax: 50, pauseMs: 100 }
 
-/** etcd's Lease service, on the store's leases. */
 export const leaseService: readonly Handler[] = [
   admitted(methods.leaseGrant, async (request, call) => {
     const { leaseIds, endpointHost } = call.endpoint
@@ -42,7 +42,7 @@ export const leaseService: readonly Handler[] = [
       return { header: call.header((await call.store.revokeLease(lease, call.options)).revision) }
     // Revoking needs write permission on the lease's keys. The caller need not have it for the key that records the id.
     const keys = await keysOf(lease, call)
-    const rights = leaseRights(call)
+    const rights = requireLeaseRights(call)
     for (const key of keys) needRange(rights, 'write', { key })
     return { header: call.header((await endpointHost.own.revokeLease(lease, call.options)).revision) }
   }),
@@ -50,7 +50,7 @@ export const leaseService: readonly Handler[] = [
   twoWayStream(methods.leaseKeepAlive, keepAlive),
 
   unary(methods.leaseTimeToLive, async ({ id, keys: wantsKeys }, call) => {
-    const rights = leaseRights(call)
+    const rights = requireLeaseRights(call)
     const status = id === 0n ? undefined : await statusFromLeader(await leaseWithId(id, call), call)
     if (status === undefined) return { header: call.header(), id, ttl: -1 }
     const keys = wantsKeys ? await keysOf(status.lease, call) : []
@@ -65,7 +65,7 @@ export const leaseService: readonly Handler[] = [
 
   unary(methods.leaseLeases, async (_, call) => {
     const replica = await call.endpoint.endpointHost.caughtUp()
-    leaseRights(call)
+    requireLeaseRights(call)
     const leases = Array.from(replica.leaseTtls(), ({ lease }) => ({
       id: call.endpoint.leaseIds.idOf(lease),
     }))
@@ -73,8 +73,8 @@ export const leaseService: readonly Handler[] = [
   }),
 ]
 
-/** Throws `permission-denied` for a caller who may not use leases. */
-function leaseRights({ node, principal }: EtcdCall): RightSet {
+/** Returns the caller's permissions. Throws `permission-denied` if it may not use leases. */
+function requireLeaseRights({ node, principal }: EtcdCall): RightSet {
   const rights = node.access.principal(principal).rightsIn(undefined)
   needAny(rights, 'lease')
   return rights
@@ -119,7 +119,7 @@ async function keepAlive(
   await inFlight.at(-1)
 }
 
-/** A lease that has ended is answered with a TTL of 0. */
+/** Renews one lease. One that has ended is answered with a TTL of 0. */
 async function renew(id: bigint, call: EtcdCall): Promise<Renewal> {
   try {
     const lease = await call.endpoint.leaseIds.leaseOf(id, call.options)

@@ -1,3 +1,4 @@
+// etcd's Maintenance service: status, alarms, hashes, snapshots and moving the leader.
 import { pollUntil } from '../../core/contracts/waiting.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { requireCapability } from '../../cluster/node/cluster-protocol.ts'
@@ -16,10 +17,9 @@ import { type Handler, serverStream, unary } from './service.ts'
 /** The etcd release whose API we serve. Clients choose features by it: from this one on, they trust watch progress. */
 export const etcdVersion = '3.5.13'
 
-const hashedPerStep = 2_000
-const handOver = { everyMs: 10, timeoutMs: 7_000 }
+const keysHashedPerTurn = 2_000
+const leaderPolling = { everyMs: 10, timeoutMs: 7_000 }
 
-/** etcd's Maintenance service: status, alarms, hashes, snapshots and moving the leader. */
 export const maintenanceService: readonly Handler[] = [
   unary(methods.status, (_, call) => {
     const { node } = call
@@ -78,7 +78,7 @@ async function hashAt(call: EtcdCall, requestedRevision: number) {
   const revision = requestedRevision > 0 ? capped(requestedRevision) : node.host.model.revision
   const digest = new StateDigest()
   for (let key = clientKeysStart; ; ) {
-    const { kvs, more } = node.host.model.range({ key, end: null, revision, limit: hashedPerStep })
+    const { kvs, more } = node.host.model.range({ key, end: null, revision, limit: keysHashedPerTurn })
     for (const kv of kvs) digest.addVersion(kv)
     if (!more) break
     key = `${kvs.at(-1)?.key}\0`
@@ -100,6 +100,6 @@ async function moveLeader(call: EtcdCall, to: number): Promise<void> {
     requireCapability(node.protocol, 'transfer', 'choose the leader')
     group.transferLeadership(to)
   })
-  if (!(await pollUntil(world, () => group.leader === to, { ...handOver, signal: call.signal })))
+  if (!(await pollUntil(world, () => group.leader === to, { ...leaderPolling, signal: call.signal })))
     throw etcdError('timeout')
 }

@@ -1,3 +1,4 @@
+// An etcd caller with the permission `admin`. Its changes go into this node's audit log, under its name.
 import { needAny } from '../../cluster/access/requirements.ts'
 import { hostOf } from '../../core/contracts/address.ts'
 import { asAlthingError, type ErrorCode } from '../../core/contracts/errors.ts'
@@ -6,7 +7,6 @@ import type { Caller, Plain } from '../../cluster/operating/operator-calls.ts'
 import type { EtcdCall } from './etcd-call.ts'
 import { etcdError, type Refusal } from './etcd-status.ts'
 
-/** An etcd caller with the permission `admin`. Its changes go into this node's audit log, under its name. */
 export class Operator {
   readonly #call: EtcdCall
   readonly #caller: Caller

@@ -23,7 +23,7 @@ const orders: Readonly<Record<number, (a: KeyValue, b: KeyValue) => number>> = {
   [sortTarget.value]: (a, b) => compareBytes(a.value, b.value),
 }
 
-/** In etcd an empty end means one key, and an end of one zero byte means no end. */
+/** Converts etcd's form of a range, where an empty end means one key, and an end of one zero byte means no end. */
 export function keyRangeOf({ key, rangeEnd }: Pick<EtcdRange, 'key' | 'rangeEnd'>): KeyRange {
   return rangeEnd === '' ? { key } : { key, end: rangeEnd === '\u0000' ? null : rangeEnd }
 }
@@ -45,7 +45,7 @@ export function storeRangeOf(etcdRange: EtcdRange): RangeRequest {
   if (etcdRange.revision > 0) request.revision = capped(etcdRange.revision)
   if (etcdRange.countOnly) request.countOnly = true
   if (etcdRange.keysOnly && etcdRange.sortTarget !== sortTarget.value) request.keysOnly = true
-  if (!isPlain(etcdRange)) return request
+  if (!isUnfilteredByKey(etcdRange)) return request
   if (etcdRange.limit > 0) request.limit = capped(etcdRange.limit)
   if (etcdRange.sortOrder === sortOrder.descending) request.order = 'descending'
   return request
@@ -69,8 +69,7 @@ export async function readRange(
 }
 
 // Runs a serializable read. An etcd member applies a write before it answers, so its serializable reads see it. This
-// node's replica may lag behind the leader's answer. Then the leader is asked, and the local result is used only if
-// that fails.
+// node's replica may lag behind the leader's answer. Then the leader is asked, with the local result as a fallback.
 export async function readSerializable<Reply extends { readonly revision: number }>(
   call: EtcdCall,
   read: (options: ReadOptions) => Promise<Reply>,
@@ -113,17 +112,17 @@ export function rangeResponseOf(
   result: RangeResult,
   header: ResponseHeader,
 ): Sent<typeof rangeResponse> {
-  const { kvs, more } = isPlain(etcdRange) ? result : select(etcdRange, result.kvs)
+  const { kvs, more } = isUnfilteredByKey(etcdRange) ? result : filterAndSort(etcdRange, result.kvs)
   return { header, kvs: kvs.map((kv) => call.endpoint.leaseIds.show(kv)), more, count: result.count }
 }
 
-function isPlain(etcdRange: EtcdRange): boolean {
+function isUnfilteredByKey(etcdRange: EtcdRange): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = etcdRange
   const hasFilter = minModRevision || maxModRevision || minCreateRevision || maxCreateRevision
   return etcdRange.sortTarget === sortTarget.key && !hasFilter
 }
 
-function select(etcdRange: EtcdRange, all: readonly KeyValue[]): Pick<RangeResult, 'kvs' | 'more'> {
+function filterAndSort(etcdRange: EtcdRange, all: readonly KeyValue[]): Pick<RangeResult, 'kvs' | 'more'> {
   const passed = all.filter(
     (kv) =>
       isWithin(kv.modRevision, etcdRange.minModRevision, etcdRange.maxModRevision) &&
@@ -137,7 +136,7 @@ function select(etcdRange: EtcdRange, all: readonly KeyValue[]): Pick<RangeResul
   return { kvs: etcdRange.keysOnly ? kvs.map((kv) => ({ ...kv, value })) : kvs, more }
 }
 
-/** A `max` of 0 means no limit. */
+/** Checks a revision against a filter. A `max` of 0 means no limit. */
 function isWithin(revision: number, min: number, max: number): boolean {
   return revision >= min && (max === 0 || revision <= max)
 }

@@ -49,7 +49,7 @@ export function unary<Request, Response>(
   }
 }
 
-/** A unary handler behind admission control. Keep-alives, unlocks, revokes and operators' calls bypass that. */
+/** Like {@link unary}, behind admission control. `isFinishing` marks calls that end work, and so are let in first. */
 export function admitted<Request, Response>(
   method: ServedMethod<Request, Response>,
   handle: (request: Request, call: EtcdCall) => Promise<NoInfer<Response>>,
@@ -68,6 +68,7 @@ export function admitted<Request, Response>(
           grpc.onEnd = cancel
         },
       }))
+    // An admitted request gets a number to leave with, and any other an error.
     if (typeof pass !== 'number') throw pass.code === 'overloaded' ? tooManyRequests : tooLate
     try {
       return method.encodeResponse(await handle(decode(method, bytes, call), call))
@@ -140,9 +141,10 @@ function leaderComes(endpoint: EtcdEndpoint, { signal }: GrpcCall): Promise<bool
 }
 
 async function endWithoutLeader(endpoint: EtcdEndpoint, grpc: GrpcCall): Promise<void> {
-  for (let checks = 0; checks < maxLeaderlessChecks; checks = hasLeader(endpoint) ? 0 : checks + 1) {
+  for (let leaderlessChecks = 0; leaderlessChecks < maxLeaderlessChecks; ) {
     await pause(endpoint.endpointHost.world, leaderCheckMs, grpc.signal)
     if (grpc.isEnded) return
+    leaderlessChecks = hasLeader(endpoint) ? 0 : leaderlessChecks + 1
   }
   grpc.fail(etcdError('noLeader'))
 }

@@ -1,3 +1,9 @@
+// Issues and verifies the tokens that etcd's clients get for a password. A token names the user and the epoch of the
+// password, and the node signs it. So a sign-in writes nothing, and the token ends with the password or the user.
+//
+// The private key never leaves the node's memory, and the store has the public one. So every node accepts the token,
+// also after a restart, and a backup is of no help in forging one.
+import { isAsRead, putJson } from '../../core/block/key-operations.ts'
 import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
 import { type PrincipalRef, principalRefFrom } from '../../cluster/access/principal.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
@@ -26,21 +32,16 @@ export const tokenLifeMs = 12 * 3_600_000
 /** A node makes a key at its first sign-in after each start. The tokens of older keys end early. */
 const keysPerNode = 16
 /** How many verified tokens are cached. Beyond this, the oldest is forgotten. */
-const maxChecked = 10_000
+const maxVerified = 10_000
 /** `etcd.NODE.PUBLIC-KEY.CLAIM.SIGNATURE` */
 const tokenPattern = /^(etcd\.(\d{1,10})\.([\w-]{43})\.([\w-]{1,400}))\.([\w-]{86})$/
 /** The bytes that precede the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410). */
 const privateKeyHead = Buffer.from('302e020100300506032b657004220420', 'hex')
 
-// Issues and verifies the tokens that etcd's clients get for a password. A token names the user and the epoch of the
-// password, and the node signs it. So a sign-in writes nothing, and the token ends with the password or the user.
-//
-// The private key never leaves the node's memory, and the store has the public one. So every node accepts the token,
-// also after a restart, and a backup is of no help in forging one.
 export class SignInTokens {
   readonly #endpointHost: EndpointHost
   readonly #system: SystemStore
-  readonly #checked = new Map<string, Claim>()
+  readonly #verified = new Map<string, Claim>()
   #signer: Promise<Signer> | undefined
 
   constructor(endpointHost: EndpointHost) {
@@ -62,23 +63,23 @@ export class SignInTokens {
 
   /** Returns the token's user if this node's replica knows its key. It does not check that the user is still valid. */
   read(token: string): PrincipalRef | undefined {
-    const claim = this.#checked.get(token) ?? this.#check(token)
+    const claim = this.#verified.get(token) ?? this.#verify(token)
     const isLive = claim !== undefined && claim.endsAtMs > this.#endpointHost.world.clock.wallMs()
     return isLive ? claim.principal : undefined
   }
 
-  #check(token: string): Claim | undefined {
-    const [, text, node, x = '', payload = '', signature = ''] = tokenPattern.exec(token) ?? []
+  #verify(token: string): Claim | undefined {
+    const [, text, node, publicKey = '', payload = '', signature = ''] = tokenPattern.exec(token) ?? []
     if (text === undefined) return undefined
-    if (this.#system.get<SignerRecord>(signerKey(Number(node)))?.value.keys.includes(x) !== true)
-      return undefined
-    const key = createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x } })
+    const signer = this.#system.get<SignerRecord>(signerKey(Number(node)))
+    if (!signer?.value.keys.includes(publicKey)) return undefined
+    const key = createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x: publicKey } })
     if (!verify(null, Buffer.from(text), key, Buffer.from(signature, 'base64url'))) return undefined
     const { principal, endsAtMs } = JSON.parse(Buffer.from(payload, 'base64url').toString()) as Claim
     const claim = { principal: principalRefFrom(principal), endsAtMs }
     if (claim.principal[0] !== 'user') return undefined
-    if (this.#checked.size >= maxChecked) this.#checked.delete(this.#checked.keys().next().value ?? '')
-    this.#checked.set(token, claim)
+    if (this.#verified.size >= maxVerified) this.#verified.delete(this.#verified.keys().next().value ?? '')
+    this.#verified.set(token, claim)
     return claim
   }
 
@@ -91,10 +92,8 @@ export class SignInTokens {
     await this.#endpointHost.caughtUp()
     const before = this.#system.get<SignerRecord>(key)
     const keys = [publicKey, ...(before?.value.keys ?? [])].slice(0, keysPerNode)
-    const { succeeded } = await own.txn({
-      compare: [{ target: 'modRevision', key, op: '=', value: before?.modRevision ?? 0 }],
-      then: [{ op: 'put', key, value: jsonBytes({ version: 1, keys } satisfies SignerRecord) }],
-    })
+    const record: SignerRecord = { version: 1, keys }
+    const { succeeded } = await own.txn({ compare: [isAsRead(key, before)], then: [putJson(key, record)] })
     // Only an earlier attempt of this node, whose answer was lost, can have written the key meanwhile.
     if (!succeeded) throw refusal('unavailable', 'the key that signs tokens could not be stored: try again')
     return { privateKey, publicKey }

@@ -1,3 +1,4 @@
+// Translates etcd's ranges, puts and deletes to one branch of a store transaction, and its replies back.
 import type {
   KeyRange,
   KeyValue,
@@ -12,7 +13,7 @@ import { ownKeyPrefix } from '../../core/contracts/own-names.ts'
 import { deletableParts } from '../../core/store/own-keys.ts'
 import type { EtcdCall } from './etcd-call.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
-import { type RangeResult, isCut, keyRangeOf, rangeResponseOf, readRest, storeRangeOf } from './ranges.ts'
+import { isCut, keyRangeOf, rangeResponseOf, readRest, storeRangeOf } from './ranges.ts'
 
 type ReplyTo<Op> = Extract<OperationReply, { op: Op }>
 
@@ -23,7 +24,9 @@ interface Step {
   readonly to: number
 }
 
-/** Translates etcd's ranges, puts and deletes to one branch of a store transaction, and its replies back. */
+const unreadableRange =
+  'althing: the transaction was applied, but a range between its writes is too large to return; read that range in a separate request'
+
 export class Branch {
   readonly operations: Operation[] = []
   readonly #call: EtcdCall
@@ -33,7 +36,7 @@ export class Branch {
     this.#call = call
   }
 
-  /** A put with `ignoreValue` must have been given its value; the key of one with `ignoreLease` must be known to exist. */
+  // The caller has filled in the values for `ignoreValue`, and checked that the keys for `ignoreLease` exist.
   static async of(call: EtcdCall, etcdOperations: readonly ReceivedOperation[]): Promise<Branch> {
     const branch = new Branch(call)
     const { operations } = branch
@@ -65,7 +68,7 @@ export class Branch {
     for (const { operation, from, to } of this.#steps) {
       const header = { revision: firstChange >= to ? revision - 1 : revision }
       if (operation.range !== undefined) {
-        const result = await this.#whole(from, replies, revision)
+        const result = await this.#fullRange(from, replies, revision)
         await leaseIds.reach(result.kvs)
         responses.push({ range: rangeResponseOf(call, operation.range, result, header) })
         continue
@@ -81,7 +84,7 @@ export class Branch {
     return responses
   }
 
-  /** The store refuses deletes that overlap, so each covers only what the earlier ones have left. */
+  /** Adds a delete, less what earlier ones cover, because the store refuses deletes that overlap. */
   #addDelete(range: KeyRange, previous: boolean): void {
     let parts = isOfOneBlock(range) && this.#call.mayBeAlthing ? [range] : deletableParts(range)
     for (const earlier of this.operations)
@@ -91,18 +94,15 @@ export class Branch {
   }
 
   /** Returns the whole range. What did not fit into the reply is read at a revision that shows the same keys. */
-  async #whole(index: number, replies: readonly OperationReply[], revision: number): Promise<RangeResult> {
+  async #fullRange(index: number, replies: readonly OperationReply[], revision: number) {
     const request = this.operations[index] as RangeRequest
     const result = replies[index] as ReplyTo<'range'>
     if (!isCut(request, result)) return result
     if (request.revision !== undefined) return await readRest(this.#call, request, result, request.revision)
+    // A range that the transaction changes both before and after this read matches no revision.
     const changes = this.operations.map((other, at) => isChange(replies[at]) && overlap(other, request))
     const isChangedLater = changes.includes(true, index)
-    if (isChangedLater && changes.indexOf(true) < index)
-      throw new GrpcError(
-        'unknown',
-        'althing: the transaction was applied, but a range between its writes is too large to return; read that range in a separate request',
-      )
+    if (isChangedLater && changes.indexOf(true) < index) throw new GrpcError('unknown', unreadableRange)
     return await readRest(this.#call, request, result, isChangedLater ? revision - 1 : revision)
   }
 }

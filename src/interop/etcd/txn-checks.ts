@@ -1,3 +1,4 @@
+// The checks that etcd makes on a transaction before it reads the store: sizes, empty keys and keys written twice.
 import type { Received } from '../../core/contracts/protobuf.ts'
 import { type KeyRange, storeLimits } from '../../core/contracts/store.ts'
 import type { putRequest, ReceivedOperation, ReceivedTxn } from '../../engines/etcd/messages.ts'
@@ -13,11 +14,11 @@ interface Writes {
 /** The most writes that etcd accepts on two levels. A bound is needed, as each put is checked against each delete. */
 const maxWrites = 64 * 64
 
-/** Validates a transaction as etcd does before it reads the store, and in the same order. */
+/** Validates a transaction in the same order as etcd, so that clients get the same error. */
 export function checkTxn(txn: ReceivedTxn): void {
   checkOperations(txn, storeLimits.txnOperationsMax)
-  writesOf(txn.success)
-  writesOf(txn.failure)
+  checkedWritesOf(txn.success)
+  checkedWritesOf(txn.failure)
 }
 
 export function checkPut(put: Received<typeof putRequest>): void {
@@ -26,7 +27,7 @@ export function checkPut(put: Received<typeof putRequest>): void {
   if (put.ignoreLease && put.lease !== 0n) throw etcdError('leaseProvided')
 }
 
-/** An inner transaction may have as many operations as the outer ones have left, which also bounds the depth. */
+/** Checks each operation. An inner transaction may have as many as the outer ones have left, which bounds the depth. */
 function checkOperations({ compare, success, failure }: ReceivedTxn, maxOperations: number): void {
   const count = Math.max(compare.length, success.length, failure.length)
   if (count > maxOperations) throw etcdError('tooManyOperations')
@@ -43,7 +44,7 @@ function checkOperations({ compare, success, failure }: ReceivedTxn, maxOperatio
 }
 
 /** Collects the writes, and throws if a key that may be put is also put again or deleted. Deletes may overlap. */
-function writesOf(operations: readonly ReceivedOperation[]): Writes {
+function checkedWritesOf(operations: readonly ReceivedOperation[]): Writes {
   const puts = new Set<string>()
   let deletes: KeyRange[] = []
   for (const operation of operations) {
@@ -67,8 +68,8 @@ function writesOfOne({ put, delete: deletion, txn }: ReceivedOperation): Writes 
       deletes: deletion === undefined ? [] : [keyRangeOf(deletion)],
     }
   // Only one branch of an inner transaction will run, so the two may write the same keys.
-  const success = writesOf(txn.success)
-  const failure = writesOf(txn.failure)
+  const success = checkedWritesOf(txn.success)
+  const failure = checkedWritesOf(txn.failure)
   return {
     puts: new Set([...success.puts, ...failure.puts]),
     deletes: [...success.deletes, ...failure.deletes],

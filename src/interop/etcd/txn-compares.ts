@@ -1,6 +1,7 @@
 // Evaluates the comparisons of etcd's transactions that the store cannot, such as those of ranges and leases. Each
 // result comes with guards: store conditions under which it still holds at the commit.
 import { compareBytes } from '../../core/base/bytes.ts'
+import { isAsRead, isPresent } from '../../core/block/key-operations.ts'
 import type { Compare, CompareOp, KeyValue } from '../../core/contracts/store.ts'
 import { compareResult, compareTarget, type ReceivedTxn } from '../../engines/etcd/messages.ts'
 import type { LeaseIds } from './lease-ids.ts'
@@ -48,21 +49,18 @@ export function evaluateCompare(
 ): Verdict {
   const counterexample = kvs.find((kv) => !holdsFor(compare, kv, leaseIds))
   if (counterexample !== undefined)
-    return { holds: false, guards: [isUnchanged(counterexample.key, counterexample)] }
+    return { holds: false, guards: [isAsRead(counterexample.key, counterexample)] }
   const [first] = kvs
   const holds =
     first !== undefined || (compare.target !== compareTarget.value && holdsFor(compare, missingKey, leaseIds))
   if (compare.rangeEnd === '') {
     const sameCondition = holds ? storeCompareOf(compare) : undefined
-    return { holds, guards: [sameCondition ?? isUnchanged(compare.key, first)] }
+    return { holds, guards: [sameCondition ?? isAsRead(compare.key, first)] }
   }
+  // For a range, the result stands if later puts cannot break it and deletes cannot empty the range.
   if (!holds || !holdsForLaterPuts(compare, revision)) return { holds, guards: undefined }
   if (first === undefined) return { holds, guards: [] }
-  return { holds, guards: [{ target: 'version', key: first.key, op: '>', value: 0 }] }
-}
-
-export function isUnchanged(key: string, kv: KeyValue | undefined): Compare {
-  return { target: 'modRevision', key, op: '=', value: kv?.modRevision ?? 0 }
+  return { holds, guards: [isPresent(first.key)] }
 }
 
 /** Whether a comparison that holds for all keys at `revision` also holds for any key that is put later. */
@@ -74,7 +72,7 @@ function holdsForLaterPuts(compare: EtcdCompare, revision: number): boolean {
   return (target === 'createRevision' || target === 'modRevision') && compare[target] <= revision
 }
 
-/** As in etcd, an unknown operator holds, and an unknown target counts as equal. */
+/** Evaluates a comparison on one key. As in etcd, an unknown operator holds, and an unknown target counts as equal. */
 function holdsFor(compare: EtcdCompare, kv: KeyValue, leaseIds: LeaseIds): boolean {
   const difference = differenceOf(compare, kv, leaseIds)
   const outcomes: Record<CompareOp, boolean> = {

@@ -1,4 +1,8 @@
-import { isAlthingError } from '../../core/contracts/errors.ts'
+// Runs a validated etcd transaction. Most are "plain": they become one store transaction. The others have inner
+// transactions, compare ranges or leases, or keep a value or lease in a put. An `Attempt` decides those on a read of
+// one revision, and then commits if the facts that decided them still hold.
+import { isAsRead, isPresent } from '../../core/block/key-operations.ts'
+import { ifError } from '../../core/contracts/errors.ts'
 import type { Compare, KeyRange, KeyValue, ReadOptions, TxnReply } from '../../core/contracts/store.ts'
 import {
   compareTarget,
@@ -12,13 +16,7 @@ import { etcdError } from './etcd-status.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
 import { keyRangeOf, readRange, readSerializable } from './ranges.ts'
 import { Branch } from './txn-branch.ts'
-import {
-  type EtcdCompare,
-  isUnchanged,
-  evaluateCompare,
-  storeCompareOf,
-  type Verdict,
-} from './txn-compares.ts'
+import { type EtcdCompare, evaluateCompare, storeCompareOf, type Verdict } from './txn-compares.ts'
 
 /** The branch that a transaction takes, and those of its inner transactions. `undefined` marks a plain operation. */
 interface Path {
@@ -28,10 +26,9 @@ interface Path {
 
 /** Each failed attempt means that another client's write has gone through. */
 const maxAttempts = 200
+const unguardedRange =
+  'althing: a writing transaction cannot use a range comparison whose result a newly created key could change; compare single keys instead'
 
-// Runs a validated etcd transaction. Most become one store transaction. The others have inner transactions, compare
-// ranges or leases, or keep a value or lease in a put. They are decided on a read of one revision, and then committed
-// if the facts that decided them still hold.
 export async function runTxn(call: EtcdCall, txn: ReceivedTxn): Promise<SentTxnResponse> {
   const compare = txn.compare.map(storeCompareOf)
   if (compare.every((each) => each !== undefined) && txn.success.every(isPlain) && txn.failure.every(isPlain))
@@ -73,6 +70,7 @@ class Attempt {
   readonly #operations: ReceivedOperation[] = []
   /** The conditions under which this attempt's decisions still hold at the commit. */
   readonly #guards: Compare[] = []
+  /** False once a decision rests on a fact that the store cannot check at the commit. */
   #hasAllGuards = true
   /** The revision of the first read, which all later reads use. */
   #revision: Promise<number> | undefined
@@ -81,12 +79,10 @@ class Attempt {
     this.#call = call
   }
 
-  /** Returns `undefined`, and applies nothing, if the store has changed meanwhile. */
+  /** Decides and commits. Returns `undefined`, and applies nothing, if the store has changed meanwhile. */
   async run(txn: ReceivedTxn): Promise<SentTxnResponse | undefined> {
     const call = this.#call
-    const path = await this.#decide(txn).catch((error: unknown) => {
-      if (!isAlthingError(error, 'compacted')) throw error
-    })
+    const path = await this.#decide(txn).catch(ifError('compacted'))
     if (path === undefined) return undefined
     const branch = await Branch.of(call, this.#operations)
     const reply = await this.#commit(branch)
@@ -97,6 +93,7 @@ class Attempt {
 
   async #commit({ operations }: Branch): Promise<TxnReply> {
     const revision = await this.#revision
+    // A transaction that only reads needs no guards: it reads at the revision that decided it.
     if (revision !== undefined && operations.every((operation) => operation.op === 'range')) {
       const then = operations.map((range) => ({ revision, ...range }))
       const newest = Math.max(revision, ...then.map((range) => range.revision))
@@ -104,11 +101,7 @@ class Attempt {
       // If a range names a later revision than the comparisons saw, the attempt is repeated so that they see it too.
       return { ...reply, revision, succeeded: newest === revision }
     }
-    if (!this.#hasAllGuards) {
-      const text =
-        'althing: a writing transaction cannot use a range comparison whose result a newly created key could change; compare single keys instead'
-      throw new GrpcError('unimplemented', text)
-    }
+    if (!this.#hasAllGuards) throw new GrpcError('unimplemented', unguardedRange)
     return await this.#call.txn({ compare: this.#guards, then: operations })
   }
 
@@ -132,7 +125,7 @@ class Attempt {
   }
 
   async #evaluate(compare: EtcdCompare): Promise<Verdict> {
-    const kvs = await this.#read(keyRangeOf(compare), compare.target !== compareTarget.value)
+    const kvs = await this.#read(keyRangeOf(compare), { keysOnly: compare.target !== compareTarget.value })
     await this.#call.endpoint.leaseIds.reach(kvs)
     return evaluateCompare(compare, kvs, (await this.#revision) ?? 0, this.#call.endpoint.leaseIds)
   }
@@ -142,13 +135,13 @@ class Attempt {
     const { put } = operation
     if (put === undefined || isPlain(operation)) return operation
     const { key, ignoreValue } = put
-    const [kv] = await this.#read({ key }, !ignoreValue)
+    const [kv] = await this.#read({ key }, { keysOnly: !ignoreValue })
     if (kv === undefined) throw etcdError('keyNotFound')
-    this.#guards.push(ignoreValue ? isUnchanged(key, kv) : { target: 'version', key, op: '>', value: 0 })
+    this.#guards.push(ignoreValue ? isAsRead(key, kv) : isPresent(key))
     return ignoreValue ? { ...operation, put: { ...put, value: kv.value } } : operation
   }
 
-  async #read(range: KeyRange, keysOnly: boolean): Promise<readonly KeyValue[]> {
+  async #read(range: KeyRange, { keysOnly }: { keysOnly: boolean }): Promise<readonly KeyValue[]> {
     const call = this.#call
     if (this.#revision !== undefined)
       return (await readRange(call, { ...range, keysOnly, revision: await this.#revision }, call.options)).kvs

@@ -1,5 +1,8 @@
+// The wait queue of an etcd lock or election, as etcd's recipes keep it: keys under `NAME/`, of which the one with the
+// lowest create revision holds. All state is in the store, so clients that run the recipe themselves share it.
 import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
+import { writtenAt } from '../../core/block/key-operations.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { Compare, KeyValue, LeaseId, Store, Watch } from '../../core/contracts/store.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
@@ -14,9 +17,6 @@ export interface Place {
   readonly modRevision: number
 }
 
-// The wait queue of an etcd lock or election, as etcd's recipes keep it: keys under `NAME/`, of which the one with
-// the lowest create revision holds. All state is in the store, so clients that run the recipe themselves share the
-// queue.
 export class WaitingLine {
   readonly prefix: ByteString
   readonly #store: Store
@@ -26,7 +26,7 @@ export class WaitingLine {
     this.prefix = `${name}/`
   }
 
-  /** An existing key keeps its place. It is still written, so an earlier call cannot remove it: see {@link leave}. */
+  // Joins the line. An existing key keeps its place, but is written again, so that an earlier call cannot remove it.
   async enter(key: ByteString, value: Uint8Array, lease: LeaseId): Promise<Place> {
     const { revision, replies } = await this.#store.txn({
       then: [{ op: 'put', key, value, lease, previous: true }],
@@ -49,11 +49,12 @@ export class WaitingLine {
     }
   }
 
-  // Removes a caller that has given up, without taking the lock from another call with the same lease. A later call
-  // has written the key again. An earlier one may have been told that it holds the lock, unless a waiter is ahead.
+  // Removes a caller that has given up. Other calls with the same lease share its key, and must not lose the lock. So
+  // the
+  // key stays if a later call has written it, or if an earlier call made it and nobody is ahead of it.
   async leave(place: Place): Promise<void> {
     const { key, createRevision, modRevision } = place
-    const isUntouched: Compare = { target: 'modRevision', key, op: '=', value: modRevision }
+    const isUntouched = writtenAt(key, modRevision)
     const remove = async (...compare: Compare[]): Promise<boolean> =>
       (await this.#store.txn({ compare, then: [{ op: 'delete', key }] })).succeeded
     if (createRevision === modRevision) return void (await remove(isUntouched))
@@ -117,7 +118,7 @@ function justAhead(kvs: readonly KeyValue[], place: Place): KeyValue | undefined
   return ahead
 }
 
-/** Also ends when events were missed, one of which may have been the delete. */
+/** Waits for a delete. Also ends when events were missed, one of which may have been the delete. */
 async function untilDelete(watch: Watch): Promise<void> {
   for await (const batch of watch) {
     if (batch.kind === 'resync') return

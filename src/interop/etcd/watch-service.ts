@@ -1,3 +1,4 @@
+// etcd's Watch service. One stream carries many watches, each served by an {@link EtcdWatcher}.
 import type { Received } from '../../core/contracts/protobuf.ts'
 import { untilFired } from '../../core/contracts/waiting.ts'
 import { methods, type watchRequest } from '../../engines/etcd/messages.ts'
@@ -15,7 +16,6 @@ const lastCancelHeldMs = 10
 const noWatch = -1n
 const maxWatchers = 100_000
 
-/** etcd's Watch service. */
 export const watchService: readonly Handler[] = [
   twoWayStream(methods.watch, (requests, send, call) => new WatchCall(call, send).serve(requests)),
 ]
@@ -54,11 +54,12 @@ class WatchCall {
   async #create(request: EtcdWatch): Promise<void> {
     const { key, end } = keyRangeOf({ key: request.key || '\u0000', rangeEnd: request.rangeEnd })
     if (typeof end === 'string' && end <= key) return await this.#refuse('mvcc: watcher range is empty')
-    if (request.watchId !== 0n && this.#watchers.has(request.watchId))
+    const needsId = request.watchId === 0n
+    if (!needsId && this.#watchers.has(request.watchId))
       return await this.#refuse('mvcc: duplicate watch ID provided on the WatchStream')
     if (this.#watchers.size >= maxWatchers) return await this.#refuse(reasonOf(etcdError('tooManyRequests')))
-    while (request.watchId === 0n && this.#watchers.has(this.#nextId)) this.#nextId++
-    const id = request.watchId === 0n ? this.#nextId : request.watchId
+    while (needsId && this.#watchers.has(this.#nextId)) this.#nextId++
+    const id = needsId ? this.#nextId : request.watchId
     const watcher = new EtcdWatcher(this.#call, this.#send, id, request)
     try {
       await watcher.open()
@@ -68,7 +69,7 @@ class WatchCall {
       if (status.code === 'unavailable') throw status
       return await this.#refuse(reasonOf(status))
     }
-    if (request.watchId === 0n) this.#nextId++
+    if (needsId) this.#nextId++
     this.#watchers.set(id, watcher)
     watcher.deliver().catch((error: unknown) => this.#fail(error))
   }
@@ -78,7 +79,7 @@ class WatchCall {
     await this.#send({ header, watchId: noWatch, created: true, canceled: true, cancelReason })
   }
 
-  /** As in etcd, an id that is not in use gets no answer. A compacted watch keeps its id until it is cancelled. */
+  /** Cancels a watch, also a compacted one. As in etcd, an id that is not in use gets no answer. */
   async #cancel(watchId: bigint): Promise<void> {
     const watcher = this.#watchers.get(watchId)
     if (watcher === undefined) return
@@ -95,7 +96,7 @@ class WatchCall {
     this.#sendHeld = sendHeld
   }
 
-  /** Clients resume all watches from the reported revision, so it is sent only after each watch's events up to it. */
+  /** Reports a revision up to which every watch has sent its events. Clients resume all watches from there. */
   async #reportProgress(): Promise<void> {
     this.#isProgressRequested = true
     if (this.#isReportingProgress) return

@@ -1,3 +1,4 @@
+// Opens and closes connections to RabbitMQ with `amqplib`, and translates that library's errors.
 import type { ChannelModel, ConfirmChannel } from 'amqplib'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
@@ -79,6 +80,7 @@ export function rabbitError(name: string, cause: unknown): AlthingError {
   const { code } = cause as { readonly code?: unknown }
   const text = errorText(cause)
   const options = { cause, outcome: 'unknown' } as const
+  // AMQP's reply codes, which resemble HTTP's.
   if (code === 404) return new AlthingError('not-found', `${name} does not exist: ${text}`, options)
   if (code === 403)
     return new AlthingError('permission-denied', `${name} refuses this user: ${text}`, options)

@@ -40,7 +40,7 @@ const propertyHeaders = Object.entries(headerOfProperty) as readonly [keyof type
 const brokerHeaders = /^(?:CC|BCC|x-death|x-(?:first|last)-death-.*)$/
 const maxPriority = 255
 
-/** `newId` supplies an id for a message that has none. */
+/** Converts a received message. `newId` supplies an id if it has none. */
 export function fromRabbit(
   { content, properties, fields }: RabbitMessage,
   nowMs: number,
@@ -67,7 +67,7 @@ export function fromRabbit(
       ttlMs: Number(expiration ?? 0) || undefined,
       traceparent: typeof traceparent === 'string' ? traceparent : undefined,
       contentType,
-      headers: Object.keys(headers).length === 0 ? undefined : plain(headers),
+      headers: Object.keys(headers).length === 0 ? undefined : flatHeaders(headers),
     },
     data,
   }
@@ -103,9 +103,9 @@ export function toRabbit(
   }
 }
 
-type Kind = 'json' | 'text' | 'bytes'
+type ContentKind = 'json' | 'text' | 'bytes'
 
-function kindOf({ contentType, contentEncoding }: RabbitProperties): Kind {
+function kindOf({ contentType, contentEncoding }: RabbitProperties): ContentKind {
   if (contentEncoding !== undefined && !/^utf-?8$/i.test(contentEncoding)) return 'bytes'
   if (contentType === undefined || /^[^;]*[/+]json\s*(?:;|$)/i.test(contentType)) return 'json'
   return /^text\//i.test(contentType) ? 'text' : 'bytes'
@@ -142,7 +142,7 @@ function contentOf(data: unknown, properties: RabbitProperties): Buffer {
 }
 
 /** AMQP headers may also be tables, lists, times and bytes. Those become JSON strings. */
-function plain(headers: Readonly<Record<string, unknown>>): Headers {
+function flatHeaders(headers: Readonly<Record<string, unknown>>): Headers {
   const isPlain = (value: unknown): value is string | number | boolean =>
     ['string', 'number', 'boolean'].includes(typeof value)
   return Object.fromEntries(

@@ -1,3 +1,5 @@
+// RabbitMQ as one end of a queue bridge. A consumed message is acknowledged only once the other end has stored it,
+// and a published one counts only once RabbitMQ has confirmed it.
 import type { ConsumeMessage, Options } from 'amqplib'
 import { anySignal, withAnySignal } from '../../core/base/any-signal.ts'
 import { Backoff } from '../../core/base/backoff.ts'
@@ -33,7 +35,11 @@ export interface RabbitOptions {
 const backoff = { minMs: 100, maxMs: 5_000 }
 /** An operator may raise the broker's size limit, so the known one is forgotten after this time. */
 const sizeLimitKeptMs = 60_000
+/** AMQP's limit for properties, routing keys and header names. */
 const maxShortTextBytes = 255
+const urlForm = "'amqp://USER:PASSWORD@HOST:PORT/VHOST' or 'amqps://...'"
+const notAnExchange =
+  'a queue, because an exchange cannot be consumed: bind a queue to the exchange and use that'
 
 /**
  * Describes a RabbitMQ queue or exchange as one end of a bridge. It needs the `amqplib` package.
@@ -43,11 +49,7 @@ const maxShortTextBytes = 255
 export function rabbit(url: string, options: RabbitOptions): BridgePlace {
   const { queue, exchange } = options
   if (typeof url !== 'string' || !/^amqps?:\/\//.test(url))
-    throw invalidArgument(
-      'url',
-      typeof url === 'string' ? withoutCredentials(url) : url,
-      "'amqp://USER:PASSWORD@HOST:PORT/VHOST' or 'amqps://...'",
-    )
+    throw invalidArgument('url', typeof url === 'string' ? withoutCredentials(url) : url, urlForm)
   if ((queue === undefined) === (exchange === undefined))
     throw invalidArgument('queue', queue, 'set if and only if exchange is omitted')
   if (queue !== undefined && options.routingKey !== undefined)
@@ -55,11 +57,7 @@ export function rabbit(url: string, options: RabbitOptions): BridgePlace {
   return {
     connect: async (world, role) => {
       if (role === 'from' && queue === undefined)
-        throw invalidArgument(
-          'from',
-          `exchange ${exchange}`,
-          'a queue, because an exchange cannot be consumed: bind a queue to the exchange and use that',
-        )
+        throw invalidArgument('from', `exchange ${exchange}`, notAnExchange)
       const end = new RabbitEnd(world, url, options)
       await end.check()
       return end
@@ -94,7 +92,7 @@ class RabbitEnd implements BridgeEnd {
   /** Throws `not-found` if the queue or exchange does not exist. */
   async check(): Promise<void> {
     const { queue, exchange } = this.#options
-    const { channel } = await this.#linked()
+    const { channel } = await this.#currentLink()
     try {
       if (queue !== undefined) await channel.checkQueue(queue)
       if (exchange !== undefined) await channel.checkExchange(exchange)
@@ -109,26 +107,23 @@ class RabbitEnd implements BridgeEnd {
     const { content, properties } = toRabbit(message, this.#world.clock.wallMs())
     this.#assertFits(content, { ...properties, routingKey: queue ?? routingKey })
     this.#returned.delete(message.id)
-    await this.#publish(await this.#linked(), exchange, queue ?? routingKey, content, properties)
-    if (this.#returned.delete(message.id))
-      throw refusal(
-        'unavailable',
-        `${this.#name} could not route the message to any queue; check its bindings`,
-      )
+    await this.#publish(await this.#currentLink(), exchange, queue ?? routingKey, content, properties)
+    const unrouted = 'could not route the message to any queue; check its bindings'
+    if (this.#returned.delete(message.id)) throw refusal('unavailable', `${this.#name} ${unrouted}`)
   }
 
   async receive(take: Take, { concurrency, signal }: BridgeReceiveOptions): Promise<void> {
     const queue = this.#options.queue as string
     const inFlight = new Set<Promise<void>>()
     const pauses = new Backoff(this.#world.random, backoff)
-    const untilEnded = async (): Promise<void> => {
+    const untilMovesEnd = async (): Promise<void> => {
       while (inFlight.size > 0) await Promise.all(inFlight)
     }
     while (!signal.aborted) {
       // The messages of a lost connection are redelivered. Wait for them first, or `concurrency` would be exceeded.
-      await untilEnded()
+      await untilMovesEnd()
       try {
-        const link = await this.#linked()
+        const link = await this.#currentLink()
         await link.channel.prefetch(concurrency)
         const { consumerTag } = await link.channel.consume(queue, (message) => {
           // The queue was deleted, or has moved to another node.
@@ -140,13 +135,12 @@ class RabbitEnd implements BridgeEnd {
         await untilFired(anySignal([link.closed, signal]))
         if (signal.aborted) await link.channel.cancel(consumerTag)
       } catch (error) {
-        this.#world.logger.log('warn', 'a queue bridge cannot consume from RabbitMQ; retrying', {
-          error: errorText(error),
-        })
+        const message = 'a queue bridge cannot consume from RabbitMQ; retrying'
+        this.#world.logger.log('warn', message, { error: errorText(error) })
       }
       await pause(this.#world, pauses.nextMs(), signal)
     }
-    await untilEnded()
+    await untilMovesEnd()
   }
 
   async close(): Promise<void> {
@@ -158,7 +152,7 @@ class RabbitEnd implements BridgeEnd {
   async #move(link: RabbitLink, message: ConsumeMessage, take: Take, signal: AbortSignal): Promise<void> {
     try {
       try {
-        await take(this.#bridged(message), link.closed)
+        await take(this.#toBridged(message), link.closed)
       } catch (error) {
         if (!isRefused(error)) throw error
         const reason = errorText(error).slice(0, 1_000)
@@ -167,13 +161,12 @@ class RabbitEnd implements BridgeEnd {
       link.channel.ack(message)
     } catch (error) {
       // The message is not acknowledged, so RabbitMQ delivers it again after this connection ends.
-      this.#world.logger.log('info', 'a queue bridge could not store a message, so it stays in RabbitMQ', {
-        error: errorText(error),
-      })
+      const text = 'a queue bridge could not store a message, so it stays in RabbitMQ'
+      this.#world.logger.log('info', text, { error: errorText(error) })
     }
   }
 
-  #bridged(message: ConsumeMessage): BridgedMessage {
+  #toBridged(message: ConsumeMessage): BridgedMessage {
     try {
       return fromRabbit(message, this.#world.clock.wallMs(), () => randomId(this.#world))
     } catch (cause) {
@@ -191,6 +184,7 @@ class RabbitEnd implements BridgeEnd {
     const { logger } = this.#world
     const queue = `${this.#options.queue}.refused`
     const refusedEnd = (this.#refusedEnd ??= new RabbitEnd(this.#world, this.#url, { queue }))
+    // Without `CC` and `BCC`, which would route the message to further queues.
     const { CC: _, BCC: __, ...headers } = properties.headers ?? {}
     // Drop the expiration so that the message stays, and the user id, which RabbitMQ checks against the sender.
     const { expiration: _ttl, userId: _user, ...others } = properties
@@ -218,7 +212,7 @@ class RabbitEnd implements BridgeEnd {
 
   /** Publishes to a queue, and declares it only if it is missing: an operator may have given it other arguments. */
   async #publishDeclaring(queue: string, content: Buffer, options: Options.Publish): Promise<void> {
-    const link = await this.#linked()
+    const link = await this.#currentLink()
     for (;;) {
       this.#returned.clear()
       await this.#publish(link, '', queue, content, options)
@@ -260,7 +254,7 @@ class RabbitEnd implements BridgeEnd {
     await confirmed.promise
   }
 
-  async #linked(): Promise<RabbitLink> {
+  async #currentLink(): Promise<RabbitLink> {
     if (this.#isClosed) throw refusal('closed', 'the RabbitMQ bridge was closed')
     const opening = (this.#link ??= this.#open())
     try {

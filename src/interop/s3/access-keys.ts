@@ -1,3 +1,4 @@
+// Parses the S3 endpoint's key file: a line `ID SECRET [TOKEN]` for each key. Its errors never show the line.
 import { parseToken } from '../../cluster/access/token.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 
@@ -7,7 +8,6 @@ export interface AccessKey {
   readonly token: string | undefined
 }
 
-/** Parses the S3 endpoint's key file: a line `ID SECRET [TOKEN]` for each key. Its errors never show the line. */
 export function parseAccessKeys(
   text: string,
   file: string,

@@ -7,18 +7,19 @@ import { sha256Hex, type Signed } from './signature.ts'
 
 const maxLineBytes = 256
 const maxTrailerLines = 8
+const chunkHead = /^([0-9a-f]{1,12})(?:;chunk-signature=(\w+))?$/i
 
-// Yields bytes before their chunk's signature is checked, so the reader must keep nothing unless this ends without an
-// error. Returns the trailers. Without `checkNext`, no signature is checked.
+// Yields the content, and returns the trailers. Bytes come before their chunk's signature is checked, so the reader
+// must
+// keep nothing unless this ends without an error. Without `checkNext`, no signature is checked.
 export async function* awsChunks(
   body: AsyncIterable<Uint8Array>,
   checkNext: Signed<unknown>['checkNext'] | undefined,
 ): AsyncGenerator<Uint8Array, ReadonlyMap<string, string>> {
-  const input = new Input(body[Symbol.asyncIterator]())
+  const input = new BodyReader(body[Symbol.asyncIterator]())
   try {
     for (let size = 1; size > 0; ) {
-      const [, hex, signature = ''] =
-        /^([0-9a-f]{1,12})(?:;chunk-signature=(\w+))?$/i.exec(await input.line()) ?? []
+      const [, hex, signature = ''] = chunkHead.exec(await input.line()) ?? []
       if (hex === undefined) throw malformed('a chunk must begin with its size')
       size = Number.parseInt(hex, 16)
       const hash = checkNext && createHash('sha256')
@@ -39,7 +40,7 @@ export async function* awsChunks(
 
 /** Reads the trailers. It skips empty lines, because clients differ in where they put them. */
 async function trailersOf(
-  input: Input,
+  input: BodyReader,
   checkNext: Signed<unknown>['checkNext'] | undefined,
 ): Promise<ReadonlyMap<string, string>> {
   const trailers = new Map<string, string>()
@@ -59,7 +60,7 @@ function malformed(problem: string): S3Error {
   return new S3Error('IncompleteBody', `the body is not aws-chunked: ${problem}`)
 }
 
-class Input {
+class BodyReader {
   readonly #chunks: AsyncIterator<Uint8Array>
   #rest: Uint8Array = new Uint8Array()
 
@@ -76,7 +77,7 @@ class Input {
     return true
   }
 
-  /** Returns at least one byte. */
+  /** Returns the next bytes: at least one, and at most `maxBytes`. */
   async take(maxBytes: number): Promise<Uint8Array> {
     if (!(await this.hasMore())) throw malformed('it ends too early')
     const bytes = this.#rest.subarray(0, maxBytes)

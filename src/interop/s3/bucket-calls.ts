@@ -6,6 +6,8 @@ import { wholeIn } from './s3-request.ts'
 import { readXml, type Xml } from './xml.ts'
 
 const maxListed = 10_000
+const bucketName = /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/
+const badDotsOrAddress = /\.\.|\.-|-\.|^\d+(\.\d+){3}$/
 
 export async function listBuckets({ buckets, query }: S3Call): Promise<S3Reply> {
   const limit = wholeIn('max-buckets', query.get('max-buckets') ?? String(maxListed), 1, maxListed)
@@ -29,14 +31,12 @@ export async function listBuckets({ buckets, query }: S3Call): Promise<S3Reply> 
   })
 }
 
-/** The region is only a label. As in `us-east-1`, creating a bucket again without a region is no error. */
+/** Creates a bucket. Its region is only a label. As in `us-east-1`, doing it again without a region is no error. */
 export async function createBucket(call: S3Call): Promise<S3Reply> {
   const { bucket } = call
-  if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket) || /\.\.|\.-|-\.|^\d+(\.\d+){3}$/.test(bucket))
-    throw new S3Error(
-      'InvalidBucketName',
-      "the name of a bucket is a host name of 3 to 63 characters: a-z, 0-9, '-' and '.'",
-    )
+  const nameRule = "the name of a bucket is a host name of 3 to 63 characters: a-z, 0-9, '-' and '.'"
+  if (!bucketName.test(bucket) || badDotsOrAddress.test(bucket))
+    throw new S3Error('InvalidBucketName', nameRule)
   const configuration = await readXml(call.payload().data, 'CreateBucketConfiguration')
   const other = configuration?.names.find((name) => name !== 'LocationConstraint')
   if (other !== undefined) throw notOffered(`${other} for a bucket`)

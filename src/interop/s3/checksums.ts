@@ -1,4 +1,6 @@
-// The checksum algorithms of S3, and how the CRCs of an upload's parts combine to that of the whole object.
+// The checksum algorithms of S3, and how the CRCs of an upload's parts combine to that of the whole object. A CRC is
+// the
+// remainder of a polynomial division, with one bit for each coefficient. So adding is XOR, and `timesX` is a shift.
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { notOffered } from './s3-error.ts'
@@ -43,29 +45,30 @@ export function isCrc(name: ChecksumName): boolean {
 export function digesterOf(name: ChecksumName): Digester {
   const crc = crcs[name]
   if (crc === undefined) return createHash(name)
-  const words = Int32Array.of(-1, crc.bytes === 8 ? -1 : 0)
+  const lowAndHigh = Int32Array.of(-1, crc.bytes === 8 ? -1 : 0)
   return {
     update(bytes) {
-      if (name === 'crc32') words[0] = ~crc32(bytes, ~(words[0] as number) >>> 0)
-      else advance(crc.table, words, bytes)
+      // Node.js has only this one built in.
+      if (name === 'crc32') lowAndHigh[0] = ~crc32(bytes, ~(lowAndHigh[0] as number) >>> 0)
+      else updateCrc(crc.table, lowAndHigh, bytes)
     },
     digest() {
       const digest = Buffer.alloc(8)
-      digest.writeInt32BE(~(words[1] as number), 0)
-      digest.writeInt32BE(~(words[0] as number), 4)
+      digest.writeInt32BE(~(lowAndHigh[1] as number), 0)
+      digest.writeInt32BE(~(lowAndHigh[0] as number), 4)
       return digest.subarray(-crc.bytes)
     },
   }
 }
 
-/** Computes the CRC of all parts from the CRC of each. The sum so far is shifted by the length of the next part. */
+/** Computes the CRC of all parts. Appending a part multiplies the CRC so far by its `shiftFactor`, and adds its CRC. */
 export function joinedCrc(
   name: ChecksumName,
   parts: readonly { readonly digest: Buffer; readonly size: number }[],
 ): Buffer {
   const crc = crcs[name] as Crc
   const shifts = new Map(
-    [...new Set(parts.map(({ size }) => size))].map((size) => [size, shiftBy(crc, size)]),
+    [...new Set(parts.map(({ size }) => size))].map((size) => [size, shiftFactor(crc, size)]),
   )
   let sum = 0n
   for (const { digest, size } of parts)
@@ -83,15 +86,15 @@ function crcOf(bytes: number, polynomial: bigint): Crc {
   return { bytes, polynomial, table }
 }
 
-function advance(table: Int32Array, words: Int32Array, bytes: Uint8Array): void {
-  let low = words[0] as number
-  let high = words[1] as number
+function updateCrc(table: Int32Array, lowAndHigh: Int32Array, bytes: Uint8Array): void {
+  let low = lowAndHigh[0] as number
+  let high = lowAndHigh[1] as number
   for (let i = 0; i < bytes.length; i++) {
     const at = ((low ^ (bytes[i] as number)) & 0xff) << 1
     low = ((low >>> 8) | (high << 24)) ^ (table[at] as number)
     high = (high >>> 8) ^ (table[at + 1] as number)
   }
-  words.set([low, high])
+  lowAndHigh.set([low, high])
 }
 
 function timesX(polynomial: bigint, value: bigint): bigint {
@@ -109,10 +112,11 @@ function product({ bytes, polynomial }: Crc, a: bigint, b: bigint): bigint {
   return sum
 }
 
-/** Returns x^(8 × length), modulo the CRC's polynomial. */
-function shiftBy(crc: Crc, length: number): bigint {
-  let power = 1n << BigInt(8 * crc.bytes - 1)
-  for (let [square, left] = [power >> 8n, length]; left > 0; left = Math.floor(left / 2)) {
+/** Returns x^(8 × length), modulo the CRC's polynomial, by repeated squaring. */
+function shiftFactor(crc: Crc, length: number): bigint {
+  let power = 1n << BigInt(8 * crc.bytes - 1) // x^0
+  let square = power >> 8n // x^8
+  for (let left = length; left > 0; left = Math.floor(left / 2)) {
     if (left % 2 === 1) power = product(crc, power, square)
     square = product(crc, square, square)
   }

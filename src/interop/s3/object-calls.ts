@@ -9,7 +9,7 @@ import {
   checksumElements,
   checksumHeaders,
   contentHeaders,
-  describing,
+  descriptiveHeaders,
   etagOf,
   isUnmodified,
   preconditionFailed,
@@ -17,7 +17,7 @@ import {
   quotedEtag,
   versionHeaders,
 } from './object-headers.ts'
-import { measured } from './payload.ts'
+import { digested } from './payload.ts'
 import { isoTime, type S3Call, type S3Reply, xmlReply } from './s3-call.ts'
 import { asS3Error, notOffered, S3Error, wrongArgument } from './s3-error.ts'
 import { decoded, headerValue, splitAt, wholeIn } from './s3-request.ts'
@@ -28,7 +28,7 @@ const maxDeleted = 1_000
 export async function putObject(call: S3Call): Promise<S3Reply> {
   checkNewKey(call.key)
   checkHasLength(call)
-  const given = describing(call.headers)
+  const given = descriptiveHeaders(call.headers)
   const payload = call.payload()
   const attributes = () => ({ ...given, ...payload.attributes() })
   const check = preconditionOf(call.key, call.headers)
@@ -38,16 +38,18 @@ export async function putObject(call: S3Call): Promise<S3Reply> {
 
 /** Serves `GET` and `HEAD`. */
 export async function getObject(call: S3Call): Promise<S3Reply> {
-  const object = await existing(call, call)
+  const object = await requireObject(call, call)
   const headers: Record<string, string> = { ...versionHeaders(object), 'accept-ranges': 'bytes' }
   if (isUnmodified(object, call.headers)) return { status: 304, headers }
-  const stored = describing(Object.entries(object.attributes))
+  const stored = descriptiveHeaders(Object.entries(object.attributes))
   Object.assign(headers, { 'content-type': 'binary/octet-stream' }, stored)
   for (const name of contentHeaders) {
     const override = call.query.get(`response-${name}`)
     if (override !== undefined) headers[name] = headerValue(`response-${name}`, override)
   }
-  const range = call.query.has('partNumber') ? partOf(call, object, headers) : rangeOf(call, object)
+  const part = call.query.has('partNumber') ? partOf(call, object) : undefined
+  if (part?.partsCount !== undefined) headers['x-amz-mp-parts-count'] = String(part.partsCount)
+  const range = part === undefined ? rangeOf(call, object) : part.span
   const { start, end } = range ?? { start: 0, end: object.size }
   if (range !== undefined) headers['content-range'] = `bytes ${start}-${end - 1}/${object.size}`
   else if (call.headers.get('x-amz-checksum-mode') === 'ENABLED')
@@ -58,7 +60,7 @@ export async function getObject(call: S3Call): Promise<S3Reply> {
 }
 
 export async function getObjectTagging(call: S3Call): Promise<S3Reply> {
-  await existing(call, call)
+  await requireObject(call, call)
   return xmlReply('Tagging', { TagSet: {} })
 }
 
@@ -72,12 +74,12 @@ export async function copyObject(call: S3Call): Promise<S3Reply> {
   const wanted = headers.get('x-amz-checksum-algorithm')
   if (bucket === call.bucket && source.key === call.key && directive === 'COPY' && wanted === undefined)
     throw new S3Error('InvalidRequest', 'a copy of an object onto itself must replace its metadata')
-  const given = describing(directive === 'COPY' ? Object.entries(source.attributes) : headers)
+  const given = descriptiveHeaders(directive === 'COPY' ? Object.entries(source.attributes) : headers)
   const checksum =
     wanted === undefined
       ? checksumNames.find((name) => checksumHeader(name) in source.attributes)
       : checksumNamed(wanted)
-  const payload = measured(buckets.bytes(bucket, source, { start: 0, end: source.size }), { checksum })
+  const payload = digested(buckets.bytes(bucket, source, { start: 0, end: source.size }), { checksum })
   const attributes = () => ({ ...given, ...payload.attributes() })
   const check = preconditionOf(call.key, headers)
   const object = await buckets.put(call, { data: payload.data, attributes, check })
@@ -130,7 +132,7 @@ export async function sourceOf(
   const [bucket, key] = splitAt(decoded(path).replace(/^\//, ''), '/')
   if (key === '') throw wrongArgument('x-amz-copy-source', header, 'BUCKET/KEY')
   checkVersion(version || undefined)
-  const source = await existing(call, { bucket, key })
+  const source = await requireObject(call, { bucket, key })
   if (isUnmodified(source, call.headers, 'x-amz-copy-source-')) throw preconditionFailed()
   return { bucket, source }
 }
@@ -150,12 +152,12 @@ export function checkHasLength({ headers }: S3Call): void {
     throw new S3Error('MissingContentLength', 'the header Content-Length is missing')
 }
 
-/** A bucket without versions calls its one version `null`. */
+/** Refuses any version but `null`, which is what a bucket without versions calls its only one. */
 function checkVersion(version = 'null'): void {
   if (version !== 'null') throw wrongArgument('versionId', version, 'null: objects have no other versions')
 }
 
-async function existing({ buckets, query }: S3Call, name: ObjectName): Promise<StoredObject> {
+async function requireObject({ buckets, query }: S3Call, name: ObjectName): Promise<StoredObject> {
   checkVersion(query.get('versionId'))
   const object = await buckets.find(name)
   if (object === undefined) throw missing('key', name.key)
@@ -173,17 +175,19 @@ function rangeOf({ headers }: S3Call, object: StoredObject): Span | undefined {
   return span
 }
 
-/** Returns the range of `partNumber`. Each part of an upload is one extent, and any other object has one part. */
-function partOf(call: S3Call, object: StoredObject, headers: Record<string, string>): Span | undefined {
+/** Finds the bytes of `partNumber`. Each part of an upload is one extent, and any other object is one part. */
+function partOf(call: S3Call, object: StoredObject): { span?: Span; partsCount?: number } {
   if (call.headers.has('range')) throw new S3Error('InvalidRequest', 'give Range or partNumber, not both')
   const number = wholeIn('partNumber', call.query.get('partNumber') ?? '', 1, blobLimits.maxParts)
   const { entry, attributes, size } = object
-  const isOfParts = entry.kind === 'file' && 'etag' in attributes && etagOf(object).includes('-') && size > 0
-  const sizes = isOfParts ? entry.extents.map(({ length }) => length) : [size]
-  if (isOfParts) headers['x-amz-mp-parts-count'] = String(sizes.length)
+  // Only the ETag of a multipart upload has a dash.
+  const isMultipart =
+    entry.kind === 'file' && 'etag' in attributes && etagOf(object).includes('-') && size > 0
+  const sizes = isMultipart ? entry.extents.map(({ length }) => length) : [size]
   const length = sizes[number - 1]
   if (length === undefined)
     throw new S3Error('InvalidPartNumber', `partNumber is out of range: the object has ${sizes.length} parts`)
   const start = sizes.slice(0, number - 1).reduce((sum, each) => sum + each, 0)
-  return length === 0 ? undefined : { start, end: start + length }
+  const span = length === 0 ? undefined : { start, end: start + length }
+  return { span, partsCount: isMultipart ? sizes.length : undefined }
 }

@@ -22,9 +22,10 @@ export const contentHeaders = [
 const metadataPrefix = 'x-amz-meta-'
 const maxMetadataBytes = 2_048
 const maxContentBytes = 2_048
+const sizeRule = `an object has at most ${maxMetadataBytes} bytes of metadata, and ${maxContentBytes} of other headers`
 
 /** Picks the headers that describe an object, from a request's headers or from another object's attributes. */
-export function describing(headers: Iterable<readonly [string, string]>): Attributes {
+export function descriptiveHeaders(headers: Iterable<readonly [string, string]>): Attributes {
   const kept = new Map(
     [...headers].filter(([name]) => contentHeaders.includes(name) || name.startsWith(metadataPrefix)),
   )
@@ -40,10 +41,7 @@ export function describing(headers: Iterable<readonly [string, string]>): Attrib
     else contentBytes += value.length
   }
   if (metadataBytes > maxMetadataBytes || contentBytes > maxContentBytes)
-    throw new S3Error(
-      'MetadataTooLarge',
-      `an object has at most ${maxMetadataBytes} bytes of metadata, and ${maxContentBytes} of other headers`,
-    )
+    throw new S3Error('MetadataTooLarge', sizeRule)
   return Object.fromEntries(kept)
 }
 
@@ -79,7 +77,9 @@ export function checksumElements({ attributes }: StoredObject): Xml {
   )
 }
 
-/** Evaluates a read's conditions (RFC 9110, 13.2.2), whose headers begin with `prefix`. Throws `PreconditionFailed`. */
+// Evaluates a read's conditions (RFC 9110, 13.2.2), whose headers begin with `prefix`. Returns whether the client's
+// copy
+// is current. Throws `PreconditionFailed` if `If-Match` or `If-Unmodified-Since` does not hold.
 export function isUnmodified(object: StoredObject, headers: Headers, prefix = ''): boolean {
   const isModifiedSince = (name: string): boolean | undefined => {
     const sinceMs = parseHttpDate(headers.get(prefix + name) ?? '')
@@ -87,11 +87,10 @@ export function isUnmodified(object: StoredObject, headers: Headers, prefix = ''
   }
   const match = headers.get(`${prefix}if-match`)
   const noneMatch = headers.get(`${prefix}if-none-match`)
-  if (match === undefined ? isModifiedSince('if-unmodified-since') === true : !isAmong(object, match))
-    throw preconditionFailed()
-  return noneMatch === undefined
-    ? isModifiedSince('if-modified-since') === false
-    : isAmong(object, noneMatch.replaceAll('W/', ''))
+  const holds = match === undefined ? !isModifiedSince('if-unmodified-since') : matchesEtags(object, match)
+  if (!holds) throw preconditionFailed()
+  if (noneMatch === undefined) return isModifiedSince('if-modified-since') === false
+  return matchesEtags(object, noneMatch.replaceAll('W/', ''))
 }
 
 /** Returns the check for the conditions of a write or delete. */
@@ -102,18 +101,19 @@ export function preconditionOf(key: string, headers: Headers): Precondition {
   return (current) => {
     if (current === undefined) {
       if (match !== undefined) throw missing('key', key)
-    } else if (!isAmong(current, match ?? '*') || (noneMatch !== undefined && isAmong(current, noneMatch)))
+    } else if (
+      !matchesEtags(current, match ?? '*') ||
+      (noneMatch !== undefined && matchesEtags(current, noneMatch))
+    )
       throw preconditionFailed()
   }
 }
 
 export function preconditionFailed(): S3Error {
-  return new S3Error(
-    'PreconditionFailed',
-    'a condition of the request does not hold: see its If-Match, If-None-Match and similar headers',
-  )
+  const text = 'a condition of the request does not hold: see its If-Match, If-None-Match and similar headers'
+  return new S3Error('PreconditionFailed', text)
 }
 
-function isAmong(object: StoredObject, etags: string): boolean {
+function matchesEtags(object: StoredObject, etags: string): boolean {
   return etags.split(',').some((each) => ['*', etagOf(object)].includes(unquoted(each)))
 }

@@ -18,9 +18,8 @@ export async function abortOldUploads(
   const warn = (error: unknown): void => {
     // Its client, or another endpoint, may have ended the upload first.
     if (signal.aborted || isAlthingError(error, 'not-found')) return
-    world.logger.log('warn', 'could not abort expired multipart uploads; trying again at the next interval', {
-      error: errorText(error),
-    })
+    const message = 'could not abort expired multipart uploads; trying again at the next interval'
+    world.logger.log('warn', message, { error: errorText(error) })
   }
   const sweep = async (bucket: string): Promise<void> => {
     for await (const { key, id, startedMs } of uploads.all(bucket))

@@ -25,7 +25,8 @@ interface Claims {
 
 type Headers = S3Request['headers']
 
-export function measured(bytes: AsyncIterable<Uint8Array>, claims: Claims): Payload {
+/** Passes bytes through while it computes their digests, which it checks against `claims` at the end. */
+export function digested(bytes: AsyncIterable<Uint8Array>, claims: Claims): Payload {
   const { checksum } = claims
   const attributes: Record<string, string> = {}
   async function* data(): AsyncGenerator<Uint8Array> {
@@ -60,15 +61,12 @@ export function checksumIn(headers: Headers): ChecksumName | undefined {
     ...checksumNames.filter((name) => headers.has(checksumHeader(name))),
     ...named.flatMap((text) => (text === undefined ? [] : [checksumNamed(text)])),
   ])
-  if (all.size > 1)
-    throw new S3Error(
-      'InvalidRequest',
-      `a request may have only one checksum, but this one has ${[...all].join(' and ')}`,
-    )
-  return [...all][0]
+  if (all.size <= 1) return [...all][0]
+  const text = `a request may have only one checksum, but this one has ${[...all].join(' and ')}`
+  throw new S3Error('InvalidRequest', text)
 }
 
-/** The checksum `wanted` is computed even if the request has none. */
+/** Returns a request's body, decoded and verified. The checksum `wanted` is computed even if the request has none. */
 export function payloadOf(
   headers: Headers,
   signed: Omit<Signed<unknown>, 'key'>,
@@ -91,11 +89,11 @@ export function payloadOf(
   }
   const bytes = signed.payload.startsWith('STREAMING-')
     ? unchunked(headers, signed, body, (found) => (trailers = found))
-    : hashed(signed.payload, body)
-  return measured(bytes, { md5, checksum, checksumValue })
+    : checkedBySha256(signed.payload, body)
+  return digested(bytes, { md5, checksum, checksumValue })
 }
 
-function hashed(payload: string, body: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+function checkedBySha256(payload: string, body: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   if (payload === 'UNSIGNED-PAYLOAD') return body
   if (!/^[0-9a-f]{64}$/.test(payload))
     throw wrongArgument('x-amz-content-sha256', payload, 'a SHA-256 in hex, or UNSIGNED-PAYLOAD')
@@ -130,10 +128,8 @@ function unchunked(
       if (length !== undefined && count > length) break
       yield chunk
     }
-    if (length !== undefined && count !== length)
-      throw new S3Error(
-        'IncompleteBody',
-        `the body does not have the ${length} bytes of x-amz-decoded-content-length`,
-      )
+    if (length === undefined || count === length) return
+    const text = `the body does not have the ${length} bytes of x-amz-decoded-content-length`
+    throw new S3Error('IncompleteBody', text)
   })()
 }

@@ -1,3 +1,4 @@
+// An HTTP server that serves a store's files by the S3 protocol. It keeps no state, so any number may run.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
 import { type GateRequest, RequestGate } from '../../core/admission/request-gate.ts'
@@ -35,7 +36,7 @@ const maxConnections = 10_000
 const maxInFlight = 1_024
 /** A body may take any time, but a connection on which nothing moves is closed. */
 const idleMs = 300_000
-const server = { requestTimeout: 0, headersTimeout: 60_000, keepAliveTimeout: 75_000 }
+const timeouts = { requestTimeout: 0, headersTimeout: 60_000, keepAliveTimeout: 75_000 }
 /** How long a client may go on sending a body that was refused. Cutting it off at once would lose the answer. */
 const lingerMs = 10_000
 /** An object is untrusted content, so a browser must not run it with this host's cookies. */
@@ -49,7 +50,6 @@ const slowDown: S3Reply = {
   status: 503,
 }
 
-/** An HTTP server that serves a store's files by the S3 protocol. It keeps no state, so any number may run. */
 export class S3Endpoint {
   readonly #options: S3EndpointOptions
   readonly #althing: Althing
@@ -61,13 +61,13 @@ export class S3Endpoint {
   #listener: HttpListener | undefined
   #sweeping: Promise<void> | undefined
 
-  /** The caller closes `althing` after the endpoint. */
+  /** Starts listening. The caller closes `althing` after the endpoint. */
   static async start(althing: Althing, options: S3EndpointOptions): Promise<S3Endpoint> {
     const endpoint = new S3Endpoint(options, althing)
     if (options.blobs === undefined && althing.raw.openBlobs === undefined)
       throw refusal('missing-guarantee', 'this engine has no blob storage: pass one with --blobs')
     const settings = {
-      server,
+      server: timeouts,
       connectionsMax: maxConnections,
       tls: options.tls,
       logger: althing.world.logger,
@@ -92,7 +92,7 @@ export class S3Endpoint {
     })
     const parse = ([text = '']: readonly string[]): ReadonlyMap<string, AccessKey> => {
       const keys = parseAccessKeys(text, keysFile, url.startsWith('althing:'))
-      void this.#endLogins([...keys.values()])
+      void this.#closeLoginsExcept([...keys.values()])
       return keys
     }
     this.#keys = new FreshFiles([keysFile], parse, althing.world.logger)
@@ -109,14 +109,15 @@ export class S3Endpoint {
     this.#closing.abort()
     await this.#listener?.close()
     await this.#sweeping
-    await this.#endLogins([])
+    await this.#closeLoginsExcept([])
   }
 
-  /** Never rejects. */
+  /** Serves one request, from admission control to the reply or error. Never rejects. */
   async #exchange(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const { world } = this.#althing
     const pass =
       this.#gate.tryEnter(incoming.socket) ?? (await this.#gate.wait(gateRequest(incoming, response)))
+    // An admitted request gets a number to leave with, and any other an error.
     if (typeof pass !== 'number') {
       await send(response, securityHeaders, slowDown)
       return discardBody(incoming, world.timers)
@@ -177,7 +178,7 @@ export class S3Endpoint {
     return await login
   }
 
-  async #endLogins(kept: readonly AccessKey[]): Promise<void> {
+  async #closeLoginsExcept(kept: readonly AccessKey[]): Promise<void> {
     const ended = [...this.#logins].filter(([token]) => !kept.some((key) => key.token === token))
     for (const [token] of ended) this.#logins.delete(token)
     await Promise.allSettled(ended.map(async ([, login]) => (await login).close()))
@@ -215,7 +216,7 @@ function discardBody(incoming: IncomingMessage, timers: Timers): void {
   incoming.once('end', end)
 }
 
-/** Fetches the first bytes before it sends the headers, so that missing data can still be reported as an error. */
+/** Sends a reply. It fetches the first bytes before the headers go, so that missing data can still be an error. */
 async function send(
   response: ServerResponse,
   common: Readonly<Record<string, string>>,

@@ -1,3 +1,4 @@
+// S3's error codes with their HTTP statuses, and how Althing's errors map to them.
 import { type AlthingError, asAlthingError, type ErrorCode } from '../../core/contracts/errors.ts'
 
 const statuses = {
@@ -71,6 +72,7 @@ const byCode: Partial<Record<ErrorCode, S3Code>> = {
   conflict: 'OperationAborted',
 }
 
+/** By an error's code and its `details.reason`. This takes precedence over `byCode`. */
 const byReason: Readonly<Record<string, S3Code>> = {
   'not-found bucket': 'NoSuchBucket',
   'not-found key': 'NoSuchKey',

@@ -14,7 +14,7 @@ export interface S3Request {
   readonly headers: ReadonlyMap<string, string>
 }
 
-/** `rawHeaders` has names and values in turn, as in Node.js. */
+/** Parses a request. `rawHeaders` has names and values in turn, as in Node.js. */
 export function parseRequest(method: string, url: string, rawHeaders: readonly string[]): S3Request {
   const [path, search] = splitAt(url, '?')
   if (!path.startsWith('/')) throw new S3Error('InvalidURI', "the path must begin with '/'")
@@ -33,7 +33,7 @@ export function parseRequest(method: string, url: string, rawHeaders: readonly s
   return { method, path: decoded(path), query, headers }
 }
 
-/** A presigned URL carries its `x-amz-` headers as parameters. This makes them headers, and drops the signature. */
+/** Turns the `x-amz-` parameters of a presigned URL into the headers that they stand for, and drops its signature. */
 export function withHoistedHeaders(request: S3Request): S3Request {
   const query = new Map<string, string>()
   const headers = new Map(request.headers)
@@ -55,6 +55,7 @@ export function headerValue(field: string, text: string): string {
   return byteStringFromText(text)
 }
 
+/** Parses a parameter as a whole number within bounds. */
 export function wholeIn(field: string, text: string, min: number, max = Number.MAX_SAFE_INTEGER): number {
   if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text)
   throw wrongArgument(field, text, `a whole number from ${min} to ${max}`)

@@ -30,8 +30,8 @@ import {
   uploadPartCopy,
 } from './upload-calls.ts'
 
-/** The parameter that selects a route, if any; its operation; and its other parameters. The first match wins. */
-type Route = readonly [string, (call: S3Call) => Promise<S3Reply>, ...string[]]
+/** A route applies if the query has its selector, or that is `''`. The first one that applies wins. */
+type Route = readonly [selector: string, run: (call: S3Call) => Promise<S3Reply>, ...parameters: string[]]
 
 const listing = ['prefix', 'delimiter', 'encoding-type']
 const reading = ['versionId', 'partNumber', ...contentHeaders.map((name) => `response-${name}`)]

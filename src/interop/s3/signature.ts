@@ -28,6 +28,7 @@ interface Claim {
 const algorithm = 'AWS4-HMAC-SHA256'
 const maxSkewMs = 15 * 60_000
 const maxValidSeconds = 7 * 86_400
+const wrongSignature = 'the signature is wrong: check the secret, and that no proxy changes the request'
 
 export function sha256Hex(bytes: string): string {
   return createHash('sha256').update(bytes, 'latin1').digest('hex')
@@ -39,16 +40,13 @@ export function authenticate<Key extends { readonly secret: string }>(
   keys: ReadonlyMap<string, Key>,
   nowMs: number,
 ): Signed<Key> {
-  const claim = request.query.has('X-Amz-Algorithm')
-    ? claimInUrl(request, nowMs)
-    : claimInHeader(request, nowMs)
+  const isPresigned = request.query.has('X-Amz-Algorithm')
+  const claim = isPresigned ? claimInUrl(request, nowMs) : claimInHeader(request, nowMs)
   const time = compactTime(claim.atMs)
   const [, id = '', scope = ''] = /^([^/]+)\/(\d{8}\/[\w.-]*\/s3\/aws4_request)$/.exec(claim.credential) ?? []
-  if (!scope.startsWith(time.slice(0, 8)))
-    throw new S3Error(
-      claim.malformed,
-      `the credential must be KEY/${time.slice(0, 8)}/REGION/s3/aws4_request`,
-    )
+  const day = time.slice(0, 8)
+  if (!scope.startsWith(day))
+    throw new S3Error(claim.malformed, `the credential must be KEY/${day}/REGION/s3/aws4_request`)
   const key = keys.get(id)
   if (key === undefined)
     throw new S3Error('InvalidAccessKeyId', 'the endpoint has no access key with this id')
@@ -56,11 +54,7 @@ export function authenticate<Key extends { readonly secret: string }>(
   const signingKey = scope.split('/').reduce(hmac, Buffer.from(`AWS4${key.secret}`))
   const check = (kind: string, lines: readonly string[], signature: string): void => {
     const expected = hmac(signingKey, [kind, time, scope, ...lines].join('\n')).toString('hex')
-    if (!equalSecrets(expected, signature))
-      throw new S3Error(
-        'SignatureDoesNotMatch',
-        'the signature is wrong: check the secret, and that no proxy changes the request',
-      )
+    if (!equalSecrets(expected, signature)) throw new S3Error('SignatureDoesNotMatch', wrongSignature)
   }
   check(algorithm, [sha256Hex(canonicalRequest(request, claim))], claim.signature)
   let last = claim.signature
@@ -91,11 +85,10 @@ function claimInHeader({ headers, query }: S3Request, nowMs: number): Claim {
   const atMs = parseCompactTime(time) ?? parseHttpDate(time.replace(/ [+-]0000$/, ' GMT'))
   if (atMs === undefined)
     throw new S3Error('AccessDenied', 'x-amz-date or Date must have the time of the request')
-  if (Math.abs(atMs - nowMs) > maxSkewMs)
-    throw new S3Error(
-      'RequestTimeTooSkewed',
-      `the time of the request is more than 15 minutes from ${compactTime(nowMs)}`,
-    )
+  if (Math.abs(atMs - nowMs) > maxSkewMs) {
+    const text = `the time of the request is more than 15 minutes from ${compactTime(nowMs)}`
+    throw new S3Error('RequestTimeTooSkewed', text)
+  }
   const payload = headers.get('x-amz-content-sha256')
   if (payload === undefined) throw new S3Error('InvalidRequest', 'the header x-amz-content-sha256 is missing')
   return { ...signatureParts(field), atMs, payload, malformed }
@@ -131,7 +124,7 @@ function signatureParts(field: (name: string) => string) {
   }
 }
 
-/** Without this check, the holder of a URL for a put could add `x-amz-copy-source`, and copy any object. */
+/** Refuses unsigned `x-amz-` headers. With `x-amz-copy-source`, a URL for a put could copy any object. */
 function assertAllSigned(headers: S3Request['headers'], signed: readonly string[]): void {
   const needed = [...headers.keys()].filter(
     (name) => name.startsWith('x-amz-') && name !== 'x-amz-content-sha256',

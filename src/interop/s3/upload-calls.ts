@@ -25,13 +25,13 @@ import { checkHasLength, checkNewKey, copyResult, sourceOf } from './object-call
 import {
   checksumElements,
   checksumHeaders,
-  describing,
+  descriptiveHeaders,
   etagOf,
   preconditionOf,
   quotedEtag,
   unquoted,
 } from './object-headers.ts'
-import { assertDigest, checksumIn, measured } from './payload.ts'
+import { assertDigest, checksumIn, digested } from './payload.ts'
 import { owner, type S3Call, type S3Reply, xmlReply } from './s3-call.ts'
 import { S3Error, wrongArgument } from './s3-error.ts'
 import { encodedPath, wholeIn } from './s3-request.ts'
@@ -45,14 +45,12 @@ export async function createMultipartUpload(call: S3Call): Promise<S3Reply> {
   const { bucket, key, headers } = call
   checkNewKey(key)
   const algorithm = headers.get(algorithmHeader)
-  const checksum: Attributes =
-    algorithm === undefined
-      ? {}
-      : {
-          [algorithmHeader]: algorithm.toUpperCase(),
-          [typeHeader]: typeOf(checksumNamed(algorithm), headers.get(typeHeader)),
-        }
-  const id = await new Uploads(call.buckets).begin(call, { ...describing(headers), ...checksum })
+  const checksum: Record<string, string> = {}
+  if (algorithm !== undefined) {
+    checksum[algorithmHeader] = algorithm.toUpperCase()
+    checksum[typeHeader] = checksumTypeOf(checksumNamed(algorithm), headers.get(typeHeader))
+  }
+  const id = await new Uploads(call.buckets).begin(call, { ...descriptiveHeaders(headers), ...checksum })
   const reply = xmlReply('InitiateMultipartUploadResult', { Bucket: bucket, Key: key, UploadId: id })
   return { ...reply, headers: { ...reply.headers, ...checksum } }
 }
@@ -73,7 +71,7 @@ export async function uploadPartCopy(call: S3Call): Promise<S3Reply> {
   const checksum = algorithmOf(await uploads.find(name))
   const { bucket, source } = await sourceOf(call)
   const bytes = call.buckets.bytes(bucket, source, copiedSpan(call, source))
-  const part = await uploads.putPart(name, number, measured(bytes, { checksum }))
+  const part = await uploads.putPart(name, number, digested(bytes, { checksum }))
   return xmlReply('CopyPartResult', copyResult(part))
 }
 
@@ -109,9 +107,8 @@ export async function completeMultipartUpload(call: S3Call): Promise<S3Reply> {
     (await readXml(call.payload({ headers }).data, 'CompleteMultipartUpload'))?.all('Part') ?? []
   if (partElements.length === 0) throw malformedXml('must name a part')
   const etags = partElements.map((element) => unquoted(element.text('ETag') ?? ''))
-  const etag = `${createHash('md5')
-    .update(Buffer.from(etags.join(''), 'hex'))
-    .digest('hex')}-${etags.length}`
+  const etagBytes = Buffer.from(etags.join(''), 'hex')
+  const etag = `${createHash('md5').update(etagBytes).digest('hex')}-${etags.length}`
   const choose: Choice = (upload, parts) => {
     const chosen = chosenParts(partElements, parts)
     const size = chosen.reduce((sum, part) => sum + part.size, 0)
@@ -119,7 +116,10 @@ export async function completeMultipartUpload(call: S3Call): Promise<S3Reply> {
     if (stated !== undefined && stated !== String(size))
       throw new S3Error('InvalidRequest', `the parts have ${size} bytes, not ${stated}`)
     const ownAttributes = { etag, upload: name.id, ...checksumOf(call, upload, chosen) }
-    return { chosen, attributes: { ...describing(Object.entries(upload.attributes)), ...ownAttributes } }
+    return {
+      chosen,
+      attributes: { ...descriptiveHeaders(Object.entries(upload.attributes)), ...ownAttributes },
+    }
   }
   const object = await uploads
     .complete(name, choose, preconditionOf(name.key, call.headers))
@@ -173,10 +173,10 @@ function chosenParts(partElements: readonly Element[], parts: Parts): StoredObje
     throw new S3Error('InvalidPartOrder', 'part numbers must be in ascending order')
   const chosen = partElements.map((element, i) => {
     const part = parts.get(numbers[i] as number)
-    const hasItsChecksum = (name: ChecksumName): boolean =>
-      [undefined, part?.attributes[checksumHeader(name)]].includes(
-        element.text(`Checksum${name.toUpperCase()}`),
-      )
+    const hasItsChecksum = (name: ChecksumName): boolean => {
+      const stated = element.text(`Checksum${name.toUpperCase()}`)
+      return stated === undefined || stated === part?.attributes[checksumHeader(name)]
+    }
     const hasItsEtag = part !== undefined && unquoted(element.text('ETag') ?? '') === etagOf(part)
     if (!hasItsEtag || !checksumNames.every(hasItsChecksum))
       throw new S3Error('InvalidPart', `the upload has no part ${numbers[i]} with this etag and checksum`)
@@ -192,12 +192,13 @@ function algorithmOf({ attributes }: StoredUpload): ChecksumName | undefined {
   return algorithm === undefined ? undefined : checksumNamed(algorithm)
 }
 
-function typeOf(name: ChecksumName, type = name === 'crc64nvme' ? 'FULL_OBJECT' : 'COMPOSITE'): string {
+function checksumTypeOf(name: ChecksumName, given: string | undefined): string {
+  const type = given ?? (name === 'crc64nvme' ? 'FULL_OBJECT' : 'COMPOSITE')
   if (type === 'COMPOSITE' || (type === 'FULL_OBJECT' && isCrc(name))) return type
   throw wrongArgument(typeHeader, type, 'COMPOSITE, or FULL_OBJECT for a CRC')
 }
 
-/** Computes the object's checksum from those of its parts. */
+/** Computes an object's checksum from its parts': a `FULL_OBJECT` CRC of all bytes, or a `COMPOSITE` of the digests. */
 function checksumOf({ headers }: S3Call, upload: StoredUpload, parts: readonly StoredObject[]): Attributes {
   const name = checksumIn(headers) ?? algorithmOf(upload)
   if (name === undefined) return {}
@@ -208,7 +209,8 @@ function checksumOf({ headers }: S3Call, upload: StoredUpload, parts: readonly S
   }))
   if (digests.some(({ digest }) => digest.length === 0))
     throw new S3Error('InvalidRequest', `not every part was sent with ${header}`)
-  const isFull = typeOf(name, upload.attributes[typeHeader] ?? headers.get(typeHeader)) === 'FULL_OBJECT'
+  const isFull =
+    checksumTypeOf(name, upload.attributes[typeHeader] ?? headers.get(typeHeader)) === 'FULL_OBJECT'
   const ofDigests = digesterOf(name)
   for (const { digest } of digests) ofDigests.update(digest)
   const value = (isFull ? joinedCrc(name, digests) : ofDigests.digest()).toString('base64')

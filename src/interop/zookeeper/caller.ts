@@ -1,6 +1,5 @@
-// Who is calling on one ZooKeeper connection. Two checks apply to each request. The principal is a user of the
-// Althing cluster, whose permissions (`rights`) cover store keys. The identities are ZooKeeper's, which its ACLs
-// name.
+// Who is calling on one ZooKeeper connection. Two checks apply to each request. The principal is a user of the Althing
+// cluster, whose permissions (`rights`) cover store keys. The identities are what ACLs name.
 import type { CallerOrigin, Credentials } from '../../cluster/access/access-control.ts'
 import type { RightSet } from '../../cluster/access/grants.ts'
 import type { PrincipalRef } from '../../cluster/access/principal.ts'

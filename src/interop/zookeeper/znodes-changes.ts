@@ -1,6 +1,5 @@
-// Derives ZooKeeper's watch events from the store's events. The tree block keeps each znode in a key, and its
-// metadata in keys beside it (notes): `facts` has the ACL, and `steps` lists the changes of a transaction in their
-// order.
+// Derives ZooKeeper's watch events from the store's events. The tree block keeps each znode in a key, and its metadata
+// in keys beside it (notes): `facts` has the ACL, and `steps` lists a transaction's changes in order.
 import { type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'

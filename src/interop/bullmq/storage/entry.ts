@@ -164,9 +164,7 @@ export class Entry implements JobPlace {
     return this.note.delay ?? Math.max(0, (this.header.notBeforeMs ?? 0) - this.header.atMs)
   }
 
-  /**
-   * Stages a change of the job. Without fields, it only makes the transaction fail if another writer changes the job.
-   */
+  /** Stages a change of the job. Without fields, it only fails the transaction if another writer changes the job. */
   set(fields?: Omit<JobChange, 'id'>): this {
     this.change = Object.assign(this.change ?? {}, fields)
     return this

@@ -35,8 +35,7 @@ export class JobTrims {
   // Returns false if `keep` must still run: more jobs remain, or some job of the queue has keys, such as logs.
   keepWithEnd({ count: keep, age, limit = maxPage }: KeepJobs): Promise<boolean> {
     const { link, keys, world } = this.#data
-    // A custom `limit` applies to each finished job, so such a trim cannot be shared. The job store needs whole
-    // numbers.
+    // A custom `limit` applies to each finished job, so its trim is not shared. The job store needs whole numbers.
     const hasWholeBounds = [keep ?? 0, age ?? 0].every((bound) => Number.isSafeInteger(bound) && bound >= 0)
     if (limit !== maxPage || !hasWholeBounds) return Promise.resolve(false)
     const name = `${keep} ${age}`

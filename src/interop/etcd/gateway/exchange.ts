@@ -1,10 +1,10 @@
+// Gives the JSON gateway one interface to a request and its answer, over HTTP/1.1 or HTTP/2.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { CallInput } from '../grpc/grpc-call.ts'
 import { encodeHeaders } from '../grpc/http2/hpack.ts'
 import type { Http2Stream, StreamListener } from '../grpc/http2/http2-stream.ts'
 
-// One HTTP/1.1 or HTTP/2 request to the JSON gateway, and its answer. Set its listener at once. After it closes,
-// calls do nothing.
+// One request and its answer. Set its listener at once. After it closes, calls do nothing.
 export interface Exchange extends CallInput {
   readonly method: string
   readonly url: string
@@ -18,7 +18,7 @@ export interface Exchange extends CallInput {
 
 const jsonType = 'application/json'
 
-/** A gateway's clients may put `Grpc-Metadata-` before a name. */
+/** Looks up headers by name, and also with the prefix `Grpc-Metadata-`, which a gateway's clients may add. */
 function headersBy(get: (name: string) => string | undefined): CallInput['headers'] {
   return { get: (name) => get(name) ?? get(`grpc-metadata-${name}`) }
 }

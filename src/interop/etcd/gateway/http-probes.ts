@@ -1,5 +1,4 @@
-// etcd's `GET /health` and `GET /version`. Load balancers and Kubernetes call them on the client port, without
-// signing in.
+// etcd's `GET /health` and `GET /version`, which load balancers and Kubernetes call without signing in.
 import { settledWithin } from '../../../core/contracts/waiting.ts'
 import type { EndpointHost } from '../../endpoints/endpoint-host.ts'
 import { etcdVersion, isFull } from '../maintenance-service.ts'

@@ -1,3 +1,4 @@
+// Encodes one call for etcd's JSON gateway. Each streamed response is one line and one chunk, as some clients need.
 import { STATUS_CODES } from 'node:http'
 import type { CallForm } from '../grpc/call-form.ts'
 import { type GrpcCode, type GrpcError, grpcCodes } from '../grpc/grpc-error.ts'
@@ -33,7 +34,6 @@ const httpStatuses: Readonly<Record<GrpcCode, number>> = {
   unauthenticated: 401,
 }
 
-/** Encodes one call for etcd's JSON gateway. Each streamed response is one line and one chunk, as some clients need. */
 export class JsonForm implements CallForm {
   readonly reader: JsonReader
   readonly #exchange: Exchange

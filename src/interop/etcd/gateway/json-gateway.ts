@@ -1,3 +1,5 @@
+// Serves what is not gRPC on etcd's client port: the health probes, and the v3 API as JSON, which it passes to the
+// gRPC handlers. It tells HTTP/1.1 from HTTP/2 by a connection's first bytes.
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { CallerOrigin } from '../../../cluster/access/access-control.ts'
@@ -18,6 +20,7 @@ const prefaceStart = 'PRI'
 const maxOpeningMs = 10_000
 const maxPipelined = 100
 const closeWithinMs = 3_000
+/** The protobuf packages of the services that are not in `etcdserverpb`. */
 const packages: Readonly<Record<string, string>> = { Lock: 'v3lockpb', Election: 'v3electionpb' }
 
 export const jsonMethods: ReadonlyMap<string, JsonMethod> = new Map(
@@ -40,7 +43,6 @@ interface Http1Connection {
   readonly exchanges: Set<Exchange>
 }
 
-/** Serves the rest of etcd's client port: the v3 API as JSON, through the gRPC handlers, and the health probes. */
 export class JsonGateway {
   readonly #endpointHost: EndpointHost
   readonly #grpc: GrpcServer
@@ -83,25 +85,27 @@ export class JsonGateway {
     socket.on('readable', sniffProtocol)
   }
 
-  /** Never rejects. */
+  /** Answers one request, with a probe or a method of the API. Never rejects. */
   async serve(exchange: Exchange, origin: CallerOrigin): Promise<void> {
     const [path = '', query] = exchange.url.split('?', 2)
     const probe = probes.get(path)
     const method = jsonMethods.get(/^\/v3(?:beta)?\/(.*)/.exec(path)?.[1] ?? '')
     const verbs = probe === undefined ? ['POST'] : ['GET', 'HEAD']
     const unknownPath = "althing: only etcd's v3 API, /health and /version are served here"
-    if (probe === undefined && method === undefined) refuse(exchange, new GrpcError('notFound', unknownPath))
-    else if (!verbs.includes(exchange.method))
-      refuse(exchange, new GrpcError('unimplemented', `althing: ${path} takes ${verbs[0]}`), 405)
-    else if (probe !== undefined)
-      exchange.answer(...(await probe(this.#endpointHost, new URLSearchParams(query))))
+    if ((probe ?? method) === undefined) return refuse(exchange, new GrpcError('notFound', unknownPath))
+    if (!verbs.includes(exchange.method))
+      return refuse(exchange, new GrpcError('unimplemented', `althing: ${path} takes ${verbs[0]}`), 405)
+    if (probe !== undefined)
+      return exchange.answer(...(await probe(this.#endpointHost, new URLSearchParams(query))))
     // Any web site could post to this machine. Browsers send the page's origin, and other clients send none.
-    else if (exchange.headers.get('origin') !== undefined)
-      refuse(exchange, new GrpcError('permissionDenied', 'althing: web pages may not call the etcd API'))
-    else if (method !== undefined) {
-      const form = new JsonForm(exchange, method, this.#grpc.messageBytesMax)
-      await this.#grpc.run(method.path, exchange, origin, form)
-    }
+    if (exchange.headers.get('origin') !== undefined)
+      return refuse(
+        exchange,
+        new GrpcError('permissionDenied', 'althing: web pages may not call the etcd API'),
+      )
+    if (method === undefined) return
+    const form = new JsonForm(exchange, method, this.#grpc.messageBytesMax)
+    await this.#grpc.run(method.path, exchange, origin, form)
   }
 
   /** Ends each connection of HTTP/1.1 once its requests are answered. */

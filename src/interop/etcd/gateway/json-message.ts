@@ -1,3 +1,4 @@
+// Translates the JSON gateway's messages between JSON and the wire format of protocol buffers.
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import { asBuffer } from '../../../core/base/bytes.ts'
 import { GrpcError } from '../grpc/grpc-error.ts'
@@ -16,9 +17,8 @@ const integers: Readonly<Record<string, { readonly min: bigint; readonly max: bi
   int64: { min: -(2n ** 63n), max: 2n ** 63n - 1n },
   uint64: { min: 0n, max: 2n ** 64n - 1n },
 }
-const enumNumbers = { min: -(2n ** 31n), max: 2n ** 31n - 1n }
+const enumRange = { min: -(2n ** 31n), max: 2n ** 31n - 1n }
 
-/** Translates one message between JSON and the wire format of protocol buffers. */
 export class JsonMessage {
   readonly fields: readonly Field[]
 
@@ -26,15 +26,15 @@ export class JsonMessage {
   constructor(text: string) {
     let number = 0
     this.fields = [...text.matchAll(/(\w+):(\w+)(\[\])?(?:=(\d+))?/g)].map(
-      ([, name = '', type = '', list, given]) => {
-        number = given === undefined ? number + 1 : Number(given)
+      ([, name = '', type = '', listMark, givenNumber]) => {
+        number = givenNumber === undefined ? number + 1 : Number(givenNumber)
         const camelName = name.replace(/_(\w)/g, (_, letter: string) => letter.toUpperCase())
-        return { name, camelName, number, type, isList: list !== undefined }
+        return { name, camelName, number, type, isList: listMark !== undefined }
       },
     )
   }
 
-  /** As in etcd, unknown fields and nulls are ignored. Throws a `GrpcError` that names the field. */
+  /** Converts a client's JSON. As in etcd, unknown fields and nulls are ignored. An error names the bad field. */
   encode(json: unknown): Buffer {
     const writer = new BinaryWriter()
     this.#write(writer, json, 'the request')
@@ -70,8 +70,8 @@ export class JsonMessage {
     if (typeof json !== 'object' || json === null || Array.isArray(json))
       throw invalidField(place, json, 'an object')
     for (const field of this.fields) {
-      const { [field.name]: spelled, [field.camelName]: camel } = json as Readonly<Record<string, unknown>>
-      const value = camel ?? spelled ?? undefined
+      const { [field.name]: snake, [field.camelName]: camel } = json as Readonly<Record<string, unknown>>
+      const value = camel ?? snake ?? undefined
       if (value === undefined) continue
       if (field.isList && !Array.isArray(value)) throw invalidField(field.name, value, 'a list')
       for (const each of field.isList ? (value as unknown[]) : [value])
@@ -103,7 +103,7 @@ function varintOf(name: string, type: string, value: unknown): bigint {
   const names = enums[type]
   const index = typeof value === 'string' ? (names?.indexOf(value) ?? -1) : -1
   if (index >= 0) return BigInt(index)
-  const { min, max } = integers[type] ?? enumNumbers
+  const { min, max } = integers[type] ?? enumRange
   const isDigits = typeof value === 'string' && names === undefined && /^-?\d{1,20}$/.test(value)
   const integer =
     isDigits || typeof value === 'bigint' || Number.isInteger(value) ? BigInt(value as string) : undefined

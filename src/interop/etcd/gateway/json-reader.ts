@@ -1,3 +1,5 @@
+// Splits the body of a request to the JSON gateway into JSON objects, and translates each to a protocol buffer. It
+// finds an object's end by counting the brackets outside of strings.
 import { errorText } from '../../../core/base/error-text.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { GrpcError } from '../grpc/grpc-error.ts'
@@ -10,22 +12,22 @@ const backslash = 0x5c
 const openingBrackets = [...Buffer.from('{[')]
 const closingBrackets = [...Buffer.from('}]')]
 
-/** Splits a request body into JSON objects, and translates each to a protocol buffer. */
 export class JsonReader {
+  /** How many bytes at the start of `#held` have arrived and are not consumed yet. */
   heldBytes = 0
   readonly #message: JsonMessage
   readonly #maxMessageBytes: number
-  #owesMessage: boolean
+  #takesEmptyBody: boolean
   #held = Buffer.alloc(0)
-  #scanned = 0
+  #scannedBytes = 0
   #depth = 0
-  #isInText = false
+  #isInString = false
 
-  /** With `isSingle`, an empty body is an empty request. */
+  /** With `isSingle`, the call has exactly one request, so an empty body counts as an empty request. */
   constructor(message: JsonMessage, maxMessageBytes: number, isSingle: boolean) {
     this.#message = message
     this.#maxMessageBytes = maxMessageBytes
-    this.#owesMessage = isSingle
+    this.#takesEmptyBody = isSingle
   }
 
   add(chunk: Buffer): void {
@@ -36,19 +38,19 @@ export class JsonReader {
     this.heldBytes = bytes
   }
 
-  /** Returns `undefined` until a message is complete. Throws a `GrpcError`. */
+  /** Returns the next message, or `undefined` until it is complete. Throws a `GrpcError`. */
   next(isInputOver: boolean): Buffer | undefined {
     const isWhole = this.#scan()
     // Base64 and white space make the text longer than the message.
-    if (this.#scanned > 2 * this.#maxMessageBytes) throw this.#tooLarge(this.#scanned)
+    if (this.#scannedBytes > 2 * this.#maxMessageBytes) throw this.#tooLarge(this.#scannedBytes)
     if (!isWhole && !isInputOver) return undefined
-    const end = Math.min(this.#scanned, this.heldBytes)
+    const end = Math.min(this.#scannedBytes, this.heldBytes)
     const text = this.#held.toString('utf8', 0, end).trim()
     this.#held = this.#held.subarray(end)
     this.heldBytes -= end
-    this.#scanned = 0
-    if (text === '' && !this.#owesMessage) return undefined
-    this.#owesMessage = false
+    this.#scannedBytes = 0
+    if (text === '' && !this.#takesEmptyBody) return undefined
+    this.#takesEmptyBody = false
     const message = this.#message.encode(text === '' ? {} : (parse(text) ?? {}))
     if (message.length > this.#maxMessageBytes) throw this.#tooLarge(message.length)
     return message
@@ -57,11 +59,11 @@ export class JsonReader {
   /** Scans on to the end of the first object or list. Returns whether it has reached that. */
   #scan(): boolean {
     const held = this.#held
-    while (this.#scanned < this.heldBytes) {
-      const byte = held[this.#scanned++] ?? 0
-      if (byte === quote) this.#isInText = !this.#isInText
-      else if (this.#isInText) {
-        if (byte === backslash) this.#scanned += 1
+    while (this.#scannedBytes < this.heldBytes) {
+      const byte = held[this.#scannedBytes++] ?? 0
+      if (byte === quote) this.#isInString = !this.#isInString
+      else if (this.#isInString) {
+        if (byte === backslash) this.#scannedBytes += 1
       } else if (openingBrackets.includes(byte)) {
         this.#depth += 1
         if (this.#depth > maxDepth) throw malformed(`it is nested over ${maxDepth} deep`)

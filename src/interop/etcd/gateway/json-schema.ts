@@ -57,7 +57,7 @@ const timeToLive: JsonRoute = [
   `${header} ID:int64 TTL:int64 grantedTTL:int64 keys:bytes[]`,
 ]
 
-/** By the path below `/v3/`. */
+/** The gateway's routes, by their path below `/v3/`. */
 export const jsonRoutes: Readonly<Record<string, JsonRoute>> = {
   'kv/range': ['KV/Range', named('Range'), named('Ranged')],
   'kv/put': ['KV/Put', named('Put'), named('PutDone')],

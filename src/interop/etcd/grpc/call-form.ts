@@ -1,9 +1,10 @@
+// How a call's messages and status are written: the interface, and its form for gRPC itself.
 import { frame, MessageReader, statusText } from './framing.ts'
 import { type GrpcError, grpcCodes } from './grpc-error.ts'
 import { encodeHeaders } from './http2/hpack.ts'
 import type { Http2Stream } from './http2/http2-stream.ts'
 
-/** The wire format of one call's messages and status: gRPC's own, or that of the JSON gateway. */
+/** Implemented by {@link GrpcForm}, and by the JSON gateway's `JsonForm`. */
 export interface CallForm {
   readonly reader: {
     readonly heldBytes: number

@@ -2,7 +2,7 @@
 import { gunzipSync } from 'node:zlib'
 import { GrpcError } from './grpc-error.ts'
 
-/** A message's prefix is a flag for compression, and the length. */
+/** A message's prefix is one byte that says whether it is compressed, and four for its length. */
 const prefixBytes = 5
 const maxStatusTextLength = 1_000
 const timeoutUnitsMs: Readonly<Record<string, number>> = {
@@ -51,7 +51,7 @@ export class MessageReader {
     this.#heldBytes = bytes
   }
 
-  /** Returns `undefined` until a message is complete. Throws a `GrpcError`, for a long one once its length is known. */
+  /** Returns the next message, or `undefined` until it is complete. Throws as soon as a length is over the limit. */
   next(): Buffer | undefined {
     const held = this.#held
     if (held === undefined || this.#heldBytes < prefixBytes) return undefined
@@ -93,7 +93,7 @@ export function timeoutMsOf(text: string): number {
   return Number.parseInt(text, 10) * unitMs
 }
 
-/** Percent-encodes a text for the trailer `grpc-message`. */
+/** Encodes a text for the trailer `grpc-message`: escapes `%`, a final space, and all but printable ASCII. */
 export function statusText(text: string): string {
   return Buffer.from(text.slice(0, maxStatusTextLength))
     .toString('latin1')

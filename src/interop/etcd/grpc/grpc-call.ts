@@ -1,3 +1,4 @@
+// One gRPC call on the server, as bytes: messages in, messages out, and a status at the end.
 import type { CallerOrigin } from '../../../cluster/access/access-control.ts'
 import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
@@ -24,7 +25,6 @@ export interface CallHost {
 /** A timer holds no more than 2^31 ms. A client that waits longer cancels by itself. */
 const maxTimedMs = 2 ** 31 - 1
 
-/** One gRPC call on the server, as bytes: messages in, messages out, and a status at the end. */
 export class GrpcCall implements StreamListener {
   readonly origin: CallerOrigin
   /** Called when the call is over. Cheaper than {@link signal}. */
@@ -35,7 +35,7 @@ export class GrpcCall implements StreamListener {
   #deadlineMs: number | undefined
   #timer: Timer | undefined
   #abort: AbortController | undefined
-  #wake: (() => void) | undefined
+  #wakeReceiver: (() => void) | undefined
   #drained: Deferred<void> | undefined
   /** This call's share of the server's `roomBytes`. */
   #chargedBytes = 0
@@ -78,7 +78,7 @@ export class GrpcCall implements StreamListener {
   }
 
   /** Starts the timer for the client's deadline. Throws a `GrpcError`. */
-  keepDeadline(): void {
+  startDeadline(): void {
     const text = this.metadata('grpc-timeout')
     const timeoutMs = text === undefined ? Number.POSITIVE_INFINITY : timeoutMsOf(text)
     if (timeoutMs > maxTimedMs) return
@@ -104,14 +104,14 @@ export class GrpcCall implements StreamListener {
       }
       this.#stream.resume()
       await new Promise<void>((resolve) => {
-        this.#wake = resolve
+        this.#wakeReceiver = resolve
       })
-      this.#wake = undefined
+      this.#wakeReceiver = undefined
     }
     return undefined
   }
 
-  /** Resolves when the client has room for more, or the call is over. So a sender buffers at most one message. */
+  // Sends a message. If the client has no room for more, returns a promise that resolves when it has, or the call ends.
   send(message: Uint8Array): Promise<void> | undefined {
     if (this.#isEnded) return undefined
     if (this.#form.write(message)) return undefined
@@ -132,7 +132,7 @@ export class GrpcCall implements StreamListener {
     this.#release()
   }
 
-  /** Does nothing once the call is over. */
+  /** Ends the call with an error. Does nothing once the call is over. */
   fail(error: GrpcError): void {
     if (this.#isEnded) return
     this.#outcome = error.code
@@ -146,14 +146,14 @@ export class GrpcCall implements StreamListener {
     this.#charge(this.#form.reader.heldBytes)
     if (this.#host.roomBytes < 0)
       this.fail(new GrpcError('resourceExhausted', 'grpc: too many unread requests'))
-    else if (this.#wake !== undefined) this.#wake()
+    else if (this.#wakeReceiver !== undefined) this.#wakeReceiver()
     // No handler is reading, so let HTTP/2's flow control hold the client back.
     else this.#stream.pause()
   }
 
   inputEnded(): void {
     this.#isInputOver = true
-    this.#wake?.()
+    this.#wakeReceiver?.()
   }
 
   drained(): void {
@@ -177,7 +177,7 @@ export class GrpcCall implements StreamListener {
     this.#timer?.cancel()
     this.#abort?.abort()
     this.onEnd?.()
-    this.#wake?.()
+    this.#wakeReceiver?.()
     this.#drained?.resolve()
   }
 }

@@ -1,3 +1,4 @@
+// A gRPC server over HTTP/2. Its connections are accepted and secured elsewhere.
 import type { Duplex } from 'node:stream'
 import type { CallerOrigin } from '../../../cluster/access/access-control.ts'
 import { settledWithin } from '../../../core/contracts/waiting.ts'
@@ -38,14 +39,13 @@ const maxUnreadBytes = 256 * mebibyte
 const maxUnsentBytes = 256 * mebibyte
 const closeWithinMs = 3_000
 
-/** A gRPC server over HTTP/2. Its connections are accepted and secured elsewhere. */
 export class GrpcServer {
   readonly messageBytesMax: number
   readonly #options: GrpcServerOptions
   readonly #host: CallHost
   readonly #routes: ReadonlyMap<string, GrpcRoute>
   readonly #connections = new Map<Duplex, Http2Connection>()
-  readonly #endless = new Set<GrpcCall>()
+  readonly #endlessCalls = new Set<GrpcCall>()
   #closed: Promise<void> | undefined
 
   constructor(options: GrpcServerOptions) {
@@ -56,10 +56,7 @@ export class GrpcServer {
   }
 
   accept(socket: Duplex, origin: CallerOrigin): void {
-    if (this.#closed !== undefined || socket.destroyed) {
-      socket.destroy()
-      return
-    }
+    if (this.#closed !== undefined || socket.destroyed) return void socket.destroy()
     const connection = new Http2Connection(socket, {
       world: this.#options.world,
       maxStreams: maxCallsPerConnection,
@@ -87,7 +84,7 @@ export class GrpcServer {
     const sockets = [...this.#connections.keys()]
     const closed = sockets.map((socket) => new Promise((resolve) => socket.once('close', resolve)))
     for (const connection of this.#connections.values()) connection.close()
-    for (const call of this.#endless) call.fail(this.#options.closing)
+    for (const call of this.#endlessCalls) call.fail(this.#options.closing)
     await settledWithin(this.#options.world, Promise.all(closed), closeWithinMs)
     for (const connection of this.#connections.values()) connection.destroy()
   }
@@ -106,14 +103,14 @@ export class GrpcServer {
     try {
       if (route === undefined) throw new GrpcError('unimplemented', `unknown method ${path}`)
       if (route.isEndless && this.#closed !== undefined) throw this.#options.closing
-      call.keepDeadline()
-      if (route.isEndless) this.#endless.add(call)
+      call.startDeadline()
+      if (route.isEndless) this.#endlessCalls.add(call)
       call.finish(await route.serve(call))
     } catch (error) {
       if (!call.isEnded) call.fail(this.#options.statusOf(error))
     } finally {
       done?.()
-      if (route?.isEndless) this.#endless.delete(call)
+      if (route?.isEndless) this.#endlessCalls.delete(call)
       if (route !== undefined) this.#options.answered(route.path, call.outcome, startedMs)
     }
   }

@@ -1,3 +1,4 @@
+// The command `althing s3`, which serves files to S3 clients until SIGTERM or SIGINT.
 import type { Command } from 'commander'
 import { isLoopback } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
@@ -26,13 +27,15 @@ const takes = {
     'abort unfinished multipart uploads after this time, such as 7d (default: never)',
 } as const
 
+const safeAddress =
+  'an address of this machine (127.0.0.1, localhost or [::1]) without --cert and --key; ' +
+  'behind a proxy that adds TLS, or in a trusted network, use --insecure'
 const more = `
 Example:
   $ echo "app $(openssl rand -hex 20)" > s3.keys
   $ althing s3 --keys s3.keys
 `
 
-/** Adds the command `althing s3`, which serves files to S3 clients until SIGTERM or SIGINT. */
 export function registerS3Command(program: Command): void {
   const about = 'serve files to S3 clients, such as the AWS SDKs and rclone'
   withAcceptOption(addCommand(program, 's3', { about, isLocal: true, takes, more, run: runS3 }))
@@ -41,13 +44,8 @@ export function registerS3Command(program: Command): void {
 async function runS3(options: Typed<typeof takes>): Promise<void> {
   const { listen, keys: keysFile, cert: certFile, key: keyFile } = options
   const tls = certificateFiles('--', certFile, keyFile)
-  if (!isLoopback(listen) && tls === undefined && options.insecure !== true)
-    throw invalidArgument(
-      '--listen',
-      listen,
-      'an address of this machine (127.0.0.1, localhost or [::1]) without --cert and --key; ' +
-        'behind a proxy that adds TLS, or in a trusted network, use --insecure',
-    )
+  const isExposed = !isLoopback(listen) && tls === undefined
+  if (isExposed && options.insecure !== true) throw invalidArgument('--listen', listen, safeAddress)
   const abortUploadsAfterMs = durationMs('--abort-uploads-after', options.abortUploadsAfter)
   const { S3Endpoint } = await import('../s3-endpoint.ts')
   const url = await targetUrl(commandWorld(), options)

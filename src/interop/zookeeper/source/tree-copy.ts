@@ -59,8 +59,7 @@ export class TreeCopy {
         return await this.#transact(wanted)
       else plan.apply({ op: 'delete', path })
     }
-    // Drop the plan's conditions. The writer checks that this run owns the migration, and a later pass finds other
-    // writes.
+    // Drop the plan's conditions. The writer checks who owns the migration, and a later pass finds other writes.
     const changes = transactionOf(plan, { commutes: false }).then as Change[]
     if (wanted.length > 1 && [...split(changes)].length > 1) return undefined
     if (changes.length > 0) await this.#writer.write(changes, this.#writer.marker)

@@ -21,7 +21,7 @@ export class FloodGuard {
     this.#writer = writer
   }
 
-  /** Throws an `Http2Error`. */
+  /** Charges for a frame. Throws an `Http2Error` when the client has no points left. */
   spend(points = 1): void {
     // The bucket's clock is the total of all points earned, so that replies refill it as time does.
     const earned = this.#clock.monotonicMs() * pointsPerMs + this.#writer.replyFrames * pointsPerReplyFrame

@@ -1,3 +1,5 @@
+// Splits a client's bytes into valid HTTP/2 frames. A HEADERS frame comes out joined with its CONTINUATION frames,
+// and without padding and priority.
 import {
   type Frame,
   frameFlags,
@@ -7,7 +9,7 @@ import {
   payloadBytesMax,
   preface,
   unpadded,
-  maxWindowBytes,
+  readUInt31,
 } from './frames.ts'
 
 const maxHeaderBlockBytes = 64 * 1024
@@ -21,6 +23,7 @@ interface FrameRule {
   readonly fits?: (bytes: number, flags: number) => boolean
 }
 
+/** What RFC 9113, section 6, demands of each type of frame. `fits` checks the payload's length. */
 const rules: Readonly<Record<number, FrameRule>> = {
   [frameTypes.data]: { hasStream: true },
   [frameTypes.headers]: { hasStream: true },
@@ -35,20 +38,18 @@ const rules: Readonly<Record<number, FrameRule>> = {
   [frameTypes.windowUpdate]: { fits: (bytes) => bytes === 4 },
 }
 
-// Splits a client's bytes into valid frames. A HEADERS frame comes out joined with its CONTINUATION frames, and
-// without padding and priority.
 export class FrameReader {
   #bytes = nothing
   #at = 0
   #hasPreface = false
-  #unfinished: { readonly first: Frame; readonly parts: Buffer[]; bytes: number } | undefined
+  #openHeaderBlock: { readonly first: Frame; readonly parts: Buffer[]; bytes: number } | undefined
 
-  /** Call `next` until it returns nothing before you add again. Then less than one frame is buffered. */
+  // Appends bytes. Call `next` until it returns nothing before you add again, so that less than a frame is buffered.
   add(chunk: Buffer): void {
     this.#bytes = this.#bytes.length === 0 ? chunk : Buffer.concat([this.#bytes, chunk])
   }
 
-  /** Throws an `Http2Error`. */
+  /** Returns the next complete frame, if there is one. Throws an `Http2Error`. */
   next(): Frame | undefined {
     for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
       const whole = this.#joinHeaders(frame)
@@ -64,8 +65,8 @@ export class FrameReader {
     const bytes = this.#bytes
     const at = this.#at
     if (bytes.length - at < frameHeadBytes) return undefined
-    const first = bytes.readUInt32BE(at)
-    const length = first >>> 8
+    // The head has three bytes of length, the type, the flags, and four bytes of stream id.
+    const length = bytes.readUIntBE(at, 3)
     if (length > payloadBytesMax) {
       const text = `an HTTP/2 frame has ${length} bytes, but the limit is ${payloadBytesMax}`
       throw new Http2Error('frameSize', text)
@@ -74,9 +75,9 @@ export class FrameReader {
     if (end > bytes.length) return undefined
     this.#at = end
     return checked({
-      type: first & 0xff,
+      type: bytes.readUInt8(at + 3),
       flags: bytes.readUInt8(at + 4),
-      streamId: bytes.readUInt32BE(at + 5) & maxWindowBytes,
+      streamId: readUInt31(bytes, at + 5),
       payload: bytes.subarray(at + frameHeadBytes, end),
     })
   }
@@ -94,14 +95,14 @@ export class FrameReader {
   #joinHeaders(frame: Frame): Frame | undefined {
     const { type, flags, streamId, payload } = frame
     const isLast = (flags & frameFlags.endHeaders) !== 0
-    const block = this.#unfinished
+    const block = this.#openHeaderBlock
     if (block === undefined) {
       if (type === frameTypes.continuation)
         throw new Http2Error('protocol', 'received a CONTINUATION frame without preceding HEADERS')
       if (type !== frameTypes.headers) return frame
-      const first = { type, flags, streamId, payload: fragmentOf(frame) }
+      const first = { type, flags, streamId, payload: headerFragmentOf(frame) }
       if (isLast) return first
-      this.#unfinished = { first, parts: [first.payload], bytes: first.payload.length }
+      this.#openHeaderBlock = { first, parts: [first.payload], bytes: first.payload.length }
       return undefined
     }
     if (type !== frameTypes.continuation || streamId !== block.first.streamId)
@@ -112,7 +113,7 @@ export class FrameReader {
       throw new Http2Error('enhanceYourCalm', text)
     }
     if (!isLast) return undefined
-    this.#unfinished = undefined
+    this.#openHeaderBlock = undefined
     return { ...block.first, payload: Buffer.concat(block.parts) }
   }
 }
@@ -120,7 +121,8 @@ export class FrameReader {
 function checked(frame: Frame): Frame {
   const { type, flags, streamId, payload } = frame
   const rule = rules[type]
-  if (rule?.hasStream === (streamId === 0))
+  const hasStream = streamId !== 0
+  if (rule?.hasStream !== undefined && rule.hasStream !== hasStream)
     throw new Http2Error('protocol', `an HTTP/2 frame of type ${type} may not be on stream ${streamId}`)
   if (rule?.fits?.(payload.length, flags) === false)
     throw new Http2Error('frameSize', `an HTTP/2 frame of type ${type} may not have ${payload.length} bytes`)
@@ -130,7 +132,7 @@ function checked(frame: Frame): Frame {
   return frame
 }
 
-function fragmentOf(frame: Frame): Buffer {
+function headerFragmentOf(frame: Frame): Buffer {
   const payload = unpadded(frame)
   if ((frame.flags & frameFlags.priority) === 0) return payload
   if (payload.length < priorityBytes)
@@ -140,6 +142,6 @@ function fragmentOf(frame: Frame): Buffer {
 }
 
 function checkPriority(streamId: number, priority: Buffer): void {
-  if ((priority.readUInt32BE(0) & maxWindowBytes) === streamId)
+  if (readUInt31(priority, 0) === streamId)
     throw new Http2Error('protocol', `HTTP/2 stream ${streamId} depends on itself`)
 }

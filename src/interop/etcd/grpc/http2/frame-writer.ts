@@ -1,3 +1,4 @@
+// Gathers one HTTP/2 connection's frames, and writes them once per event loop turn. Streams take turns by frame.
 import type { Duplex } from 'node:stream'
 import { assert } from '../../../../core/base/assert.ts'
 import type { Timers } from '../../../../core/contracts/world.ts'
@@ -19,9 +20,9 @@ export interface DataSource {
 const maxBacklogBytes = 1024 * 1024
 /** Beyond this, we stop reading until the client reads. Otherwise it could ask for acknowledgements without end. */
 const pauseAtBytes = 2 * maxBacklogBytes
-const emptyTable = Buffer.of(0x20)
+/** The HPACK instruction that sets the header table's size to 0. Our replies use no table. */
+const tableSizeZero = Buffer.of(0x20)
 
-/** Gathers one HTTP/2 connection's frames, and writes them once per event loop turn. Streams take turns by frame. */
 export class FrameWriter {
   /** How many more bytes of DATA the client accepts on the connection. */
   windowBytes = windowBytesDefault
@@ -58,7 +59,7 @@ export class FrameWriter {
 
   headers(streamId: number, block: Buffer, isLast: boolean): void {
     assert(block.length < payloadBytesMax, 'the headers of a reply fit into one frame')
-    const payload = this.owesTableSize ? Buffer.concat([emptyTable, block]) : block
+    const payload = this.owesTableSize ? Buffer.concat([tableSizeZero, block]) : block
     this.owesTableSize = false
     this.replyFrames++
     const flags = frameFlags.endHeaders | (isLast ? frameFlags.endStream : 0)

@@ -65,18 +65,22 @@ export interface Frame {
 
 export function frameHead(type: number, flags: number, streamId: number, payloadBytes: number): Buffer {
   const head = Buffer.allocUnsafe(frameHeadBytes)
-  head.writeUInt32BE(payloadBytes * 256 + type, 0)
+  head.writeUIntBE(payloadBytes, 0, 3)
+  head[3] = type
   head[4] = flags
   head.writeUInt32BE(streamId, 5)
   return head
 }
 
-/** Numbers of 32 bits, one after the other. */
+/** Encodes 32-bit numbers, one after the other. */
 export function words(...values: readonly number[]): Buffer {
   const bytes = Buffer.allocUnsafe(4 * values.length)
   for (const [index, value] of values.entries()) bytes.writeUInt32BE(value, 4 * index)
   return bytes
 }
+
+/** Reads a stream id or a window increment, whose top bit is reserved. */
+export const readUInt31 = (bytes: Buffer, at: number): number => bytes.readUInt32BE(at) & 0x7fff_ffff
 
 export function settingsPayload(settings: Partial<Record<keyof typeof settingIds, number>>): Buffer {
   const entries = Object.entries(settings) as [keyof typeof settingIds, number][]

@@ -11,7 +11,7 @@ export interface Field {
   readonly isValid: boolean
 }
 
-/** The default, which this server never changes. */
+/** The size limit of the dynamic table. This is the default, which this server never changes. */
 const maxTableBytes = 4_096
 const fieldOverheadBytes = 32
 /** No index or length needs more bits, and so sums stay exact. */
@@ -19,7 +19,7 @@ const maxIntegerShift = 21
 const validName = /^:?[a-z0-9!#$%&'*+.^_`|~-]+$/
 const invalidInValue = /[\0\r\n]/
 
-/** Appendix A, from index 1. */
+/** The fields that every client knows by their index, from 1 (appendix A). `_` stands for a space. */
 const staticTable: readonly Field[] = `
   :authority :method=GET :method=POST :path=/ :path=/index.html :scheme=http :scheme=https :status=200 :status=204 :status=206 :status=304
   :status=400 :status=404 :status=500 accept-charset accept-encoding=gzip,_deflate accept-language accept-ranges accept
@@ -48,8 +48,9 @@ export class HeaderDecoder {
     this.#maxListBytes = maxListBytes
   }
 
-  // Returns `undefined` if the list is too large. It is still read to its end, to keep the table in step with the
-  // client's. Throws an `Http2Error`.
+  // Decodes a block's fields, or returns `undefined` if the list is too large. Even then it reads to the end, to keep
+  // the
+  // table in step with the client's. Throws an `Http2Error`.
   decode(block: Buffer): Field[] | undefined {
     this.#block = block
     this.#at = 0
@@ -65,7 +66,7 @@ export class HeaderDecoder {
     return bytes <= this.#maxListBytes ? fields : undefined
   }
 
-  /** The first bits say how a field is coded: 1 by its index, 01 as a literal to add to the table, 000 as a literal. */
+  // Reads a field. Its first bits are 1 for an index, 01 for a literal to add to the table, 000 for another literal.
   #field(first: number): Field {
     if (first >= 0x80) return this.#lookUp(this.#integer(0x7f))
     const isAddedToTable = first >= 0x40
@@ -136,6 +137,7 @@ export function encodeHeaders(fields: Readonly<Record<string, string>>): Buffer 
   return Buffer.from(encoded.join(''), 'latin1')
 }
 
+/** Prefixes a text with its length, in the integer form that `#integer` reads. */
 function literal(text: string): string {
   if (text.length < 0x7f) return String.fromCharCode(text.length) + text
   const length = [0x7f]

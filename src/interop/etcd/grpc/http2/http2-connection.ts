@@ -1,3 +1,5 @@
+// The server's side of an HTTP/2 connection (RFC 9113), as far as gRPC needs it: no push, no priorities, no CONNECT. It
+// handles frames and keeps the streams. Stream 0 stands for the connection, and clients open odd ones.
 import type { Duplex } from 'node:stream'
 import { errorText } from '../../../../core/base/error-text.ts'
 import type { Timer, World } from '../../../../core/contracts/world.ts'
@@ -12,6 +14,7 @@ import {
   type Http2Code,
   Http2Error,
   payloadBytesMax,
+  readUInt31,
   settingIds,
   settingsPayload,
   unpadded,
@@ -46,7 +49,6 @@ const maxResetsRemembered = 1_024
 const settingsPoints = 100
 const nothing = Buffer.alloc(0)
 
-/** The server's side of HTTP/2 (RFC 9113), as far as gRPC needs it: no push, no priorities, no CONNECT. */
 export class Http2Connection implements StreamHost {
   readonly writer: FrameWriter
   readonly #socket: Duplex
@@ -55,13 +57,13 @@ export class Http2Connection implements StreamHost {
   readonly #decoder = new HeaderDecoder(maxHeaderListBytes)
   readonly #guard: FloodGuard
   readonly #streams = new Map<number, Http2Stream>()
-  readonly #resets = new Set<number>()
+  readonly #recentlyReset = new Set<number>()
   #timer: Timer
   #state: 'new' | 'open' | 'draining' | 'ended' = 'new'
   #lastSeenId = 0
   #lastServedId = 0
   /** Requests for which `done` has not been called. */
-  #serving = 0
+  #servingCount = 0
   /** The bytes that were received, and not yet given back to the client's window. */
   #owedBytes = 0
   #isPingAnswered = true
@@ -128,30 +130,30 @@ export class Http2Connection implements StreamHost {
 
   #handle(frame: Frame): void {
     const { type, flags, streamId, payload } = frame
-    if (this.#state === 'new') this.#greeted(frame)
+    if (this.#state === 'new') this.#takeGreeting(frame)
     if (type === frameTypes.headers) return this.#takeHeaders(frame)
     if (type === frameTypes.data) return this.#takeData(frame)
     this.#guard.spend()
     const isAck = (flags & frameFlags.ack) !== 0
     if (type === frameTypes.reset) this.#streamOf(streamId)?.close()
-    else if (type === frameTypes.windowUpdate) this.#widen(streamId, payload.readUInt32BE(0) & maxWindowBytes)
+    else if (type === frameTypes.windowUpdate) this.#widen(streamId, readUInt31(payload, 0))
     else if (type === frameTypes.settings && !isAck) this.#takeSettings(payload)
     else if (type === frameTypes.ping && !isAck) this.writer.frame(type, frameFlags.ack, 0, payload)
     else if (type === frameTypes.ping) this.#isPingAnswered = true
   }
 
-  #greeted({ type, flags }: Frame): void {
+  #takeGreeting({ type, flags }: Frame): void {
     if (type !== frameTypes.settings || (flags & frameFlags.ack) !== 0)
       throw new Http2Error('protocol', 'the first HTTP/2 frame must be SETTINGS')
     this.#state = 'open'
-    this.#after(pingEveryMs, () => this.#ping())
+    this.#setTimer(pingEveryMs, () => this.#ping())
   }
 
   #ping(): void {
     if (!this.#isPingAnswered) return this.destroy()
     this.#isPingAnswered = false
     this.writer.frame(frameTypes.ping, 0, 0, words(0, 0))
-    this.#after(pingEveryMs, () => this.#ping())
+    this.#setTimer(pingEveryMs, () => this.#ping())
   }
 
   #takeHeaders({ flags, streamId, payload }: Frame): void {
@@ -169,19 +171,19 @@ export class Http2Connection implements StreamHost {
     const stream = new Http2Stream(this, streamId, headers)
     this.#streams.set(streamId, stream)
     this.#lastServedId = streamId
-    this.#serving++
+    this.#servingCount++
     this.#options.serve(stream, this.#done)
     if (isLast) stream.take(nothing, 0, true)
   }
 
   readonly #done = (): void => {
-    this.#serving--
+    this.#servingCount--
   }
 
-  /** Work for streams that were reset counts too, or a client could start any amount of it (CVE-2023-44487). */
+  // Whether to accept a stream. Work for reset streams counts too, or a client could start any amount (CVE-2023-44487).
   #hasRoom(): boolean {
     const { maxStreams, maxUnsentBytes } = this.#options
-    const isFull = this.#streams.size >= maxStreams || this.#serving >= 2 * maxStreams
+    const isFull = this.#streams.size >= maxStreams || this.#servingCount >= 2 * maxStreams
     return this.#state === 'open' && !isFull && this.writer.unsentBytes <= maxUnsentBytes
   }
 
@@ -189,7 +191,7 @@ export class Http2Connection implements StreamHost {
     this.#guard.spend()
     const stream = this.#streams.get(streamId)
     if (stream === undefined) {
-      if (this.#resets.has(streamId)) return
+      if (this.#recentlyReset.has(streamId)) return
       const code = streamId === this.#lastSeenId ? 'streamClosed' : 'protocol'
       const text = `HTTP/2 stream ${streamId} cannot be opened after stream ${this.#lastSeenId}`
       throw new Http2Error(code, text)
@@ -209,7 +211,7 @@ export class Http2Connection implements StreamHost {
       this.#owedBytes = 0
     }
     if (stream !== undefined) stream.take(chunk, payload.length, isLast)
-    else if (!this.#resets.has(streamId)) this.#refuse(streamId, 'streamClosed')
+    else if (!this.#recentlyReset.has(streamId)) this.#refuse(streamId, 'streamClosed')
   }
 
   #widen(streamId: number, bytes: number): void {
@@ -222,6 +224,7 @@ export class Http2Connection implements StreamHost {
 
   #takeSettings(payload: Buffer): void {
     this.#guard.spend(settingsPoints)
+    // Each setting has two bytes of id and four of value.
     for (let at = 0; at < payload.length; at += 6) {
       const id = payload.readUInt16BE(at)
       const value = payload.readUInt32BE(at + 2)
@@ -238,7 +241,7 @@ export class Http2Connection implements StreamHost {
     this.writer.frame(frameTypes.settings, frameFlags.ack, 0, nothing)
   }
 
-  /** Returns `undefined` if the stream is closed. */
+  /** Returns an open stream, or `undefined` for a closed one. */
   #streamOf(streamId: number): Http2Stream | undefined {
     if (streamId > this.#lastSeenId || streamId % 2 === 0)
       throw new Http2Error('protocol', `HTTP/2 stream ${streamId} was never opened`)
@@ -252,7 +255,7 @@ export class Http2Connection implements StreamHost {
 
   #reset(streamId: number, code: Http2Code): void {
     this.writer.frame(frameTypes.reset, 0, streamId, words(errorCodes[code]))
-    const resets = this.#resets.add(streamId)
+    const resets = this.#recentlyReset.add(streamId)
     if (resets.size > maxResetsRemembered) resets.delete(resets.values().next().value as number)
   }
 
@@ -264,7 +267,7 @@ export class Http2Connection implements StreamHost {
   #end(): void {
     this.#closeStreams()
     this.writer.end()
-    this.#after(lingerMs, () => this.destroy())
+    this.#setTimer(lingerMs, () => this.destroy())
   }
 
   #closeStreams(): void {
@@ -272,7 +275,7 @@ export class Http2Connection implements StreamHost {
     for (const stream of this.#streams.values()) stream.close()
   }
 
-  #after(delayMs: number, callback: () => void): void {
+  #setTimer(delayMs: number, callback: () => void): void {
     this.#timer.cancel()
     this.#timer = this.#options.world.timers.after(delayMs, callback)
   }

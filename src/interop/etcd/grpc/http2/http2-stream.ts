@@ -1,3 +1,4 @@
+// One HTTP/2 request and its reply, with flow control in both directions. Once it is closed, calls do nothing.
 import type { DataSource, FrameWriter } from './frame-writer.ts'
 import { frameTypes, type Http2Code, maxWindowBytes, words } from './frames.ts'
 import type { RequestHeaders } from './request-headers.ts'
@@ -24,7 +25,6 @@ export const receiveWindowBytes = 256 * 1024
 /** With this many bytes queued, `write` asks its caller to wait. */
 const queuedBytesHigh = 64 * 1024
 
-/** One HTTP/2 request and its reply, with flow control in both directions. Once it is closed, calls do nothing. */
 export class Http2Stream implements DataSource {
   readonly headers: RequestHeaders
   /** Must be set before the call that hands the stream over returns. */
@@ -73,7 +73,7 @@ export class Http2Stream implements DataSource {
     if (isLast) this.#finish()
   }
 
-  /** `chunk` is not empty. Returns `false` when the caller should wait for `drained`. */
+  /** Queues a chunk, which must not be empty. Returns `false` when the caller should wait for `drained`. */
   write(chunk: Buffer): boolean {
     if (this.#isClosed) return true
     this.#queue.push(chunk)
@@ -100,10 +100,10 @@ export class Http2Stream implements DataSource {
 
   resume(): void {
     this.#isPaused = false
-    this.#giveBack()
+    this.#refillWindow()
   }
 
-  /** With a code, it resets the stream. Idempotent. */
+  /** Closes the stream, and with a code also resets it. Idempotent. */
   close(code?: Http2Code): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -128,7 +128,7 @@ export class Http2Stream implements DataSource {
     // Pass on a copy, or one byte could keep the socket's whole read buffer alive.
     if (chunk.length > 0) this.listener?.received(Buffer.from(chunk))
     if (isLast && !this.#isClosed) this.listener?.inputEnded()
-    this.#giveBack()
+    this.#refillWindow()
   }
 
   /** Receives a second block of headers from the connection, which can only end the request. */
@@ -187,9 +187,9 @@ export class Http2Stream implements DataSource {
     this.close(this.#isInputOver ? undefined : 'none')
   }
 
-  #giveBack(): void {
-    if (this.#owedBytes < receiveWindowBytes / 4 || this.#isPaused || this.#isInputOver || this.#isClosed)
-      return
+  #refillWindow(): void {
+    const wantsInput = !this.#isPaused && !this.#isInputOver && !this.#isClosed
+    if (!wantsInput || this.#owedBytes < receiveWindowBytes / 4) return
     this.#host.writer.frame(frameTypes.windowUpdate, 0, this.#id, words(this.#owedBytes))
     this.#owedBytes = 0
   }

@@ -1,3 +1,4 @@
+// Decodes the Huffman code with which HTTP/2 clients compress header texts.
 import { Http2Error } from './frames.ts'
 
 const ascii = (text: string): Buffer => Buffer.from(text, 'latin1')
@@ -30,9 +31,9 @@ const bytesByBits: Readonly<Record<number, Buffer>> = {
 }
 const minBits = 5
 const maxBits = 30
-const counts = Uint8Array.from({ length: maxBits + 1 }, (_, bits) => bytesByBits[bits]?.length ?? 0)
+const codeCounts = Uint8Array.from({ length: maxBits + 1 }, (_, bits) => bytesByBits[bits]?.length ?? 0)
 
-/** Decodes a Huffman-coded header. Each byte becomes one character. Throws an `Http2Error`. */
+/** Decodes bit by bit. Each decoded byte becomes one character. Throws an `Http2Error`. */
 export function fromHuffman(bytes: Buffer, start: number, end: number): string {
   const text = Buffer.allocUnsafe(Math.ceil((8 * (end - start)) / minBits))
   let length = 0
@@ -41,7 +42,7 @@ export function fromHuffman(bytes: Buffer, start: number, end: number): string {
   let offset = 0
   for (let at = 8 * start; at < 8 * end; at++) {
     offset = 2 * offset + (((bytes[at >> 3] as number) >> (7 - (at & 7))) & 1)
-    const count = counts[++bits] as number
+    const count = codeCounts[++bits] as number
     if (offset < count) {
       text[length++] = bytesByBits[bits]?.[offset] as number
       bits = 0
