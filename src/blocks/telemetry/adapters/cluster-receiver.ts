@@ -16,6 +16,7 @@ export interface ClusterReceiverOptions {
   readonly tls?: TlsOptions | undefined
 }
 
+/** A node that listens on one of these is reached at the host of its client address. */
 const wildcardHosts: readonly string[] = ['0.0.0.0', '::']
 
 /** Sends telemetry to the HTTP port of any node of the cluster. After a failure, it looks for a node again. */
@@ -71,6 +72,7 @@ export class ClusterReceiver implements Receiver {
     throw new AlthingError('unavailable', `no node accepts traces: ${problems.join('; ')}`)
   }
 
+  /** Asks the node at a client address where it serves HTTP. */
   async #httpAddressOf(address: string): Promise<string | undefined> {
     const { world, credentials } = this.#options
     const client = await NodeClient.open(world, address, credentials === undefined ? {} : { credentials })
@@ -86,12 +88,12 @@ export class ClusterReceiver implements Receiver {
 
   async #receiverAt(address: string): Promise<HttpReceiver> {
     const { credentials = {}, tls } = this.#options
-    const isPlain = tls === undefined || isSecretTls(tls)
+    const isHttp = tls === undefined || isSecretTls(tls)
     return new HttpReceiver({
-      url: `${isPlain ? 'http' : 'https'}://${address}`,
+      url: `${isHttp ? 'http' : 'https'}://${address}`,
       headers: authorizationOf(credentials),
-      isPacked: true,
-      ca: isPlain ? undefined : await readFile(tls.caFile, 'utf8'),
+      usesGzip: true,
+      ca: isHttp ? undefined : await readFile(tls.caFile, 'utf8'),
     })
   }
 }

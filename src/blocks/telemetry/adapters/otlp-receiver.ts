@@ -18,23 +18,24 @@ export interface Receiver {
 export interface HttpReceiverOptions {
   /** The base URL, to which each request's path is appended. */
   readonly url: string
-  /** True if `url` is the full URL of one signal, so that no OTLP path is appended. */
-  readonly isWhole?: boolean
+  /** True if `url` already ends in one signal's OTLP path, such as `/v1/traces`. */
+  readonly hasSignalPath?: boolean
   readonly headers?: Readonly<Record<string, string>>
   /** Compresses large OTLP bodies with gzip. The nodes' other routes do not accept gzip. */
-  readonly isPacked: boolean
+  readonly usesGzip: boolean
   /** The certificate authorities to trust, as PEM. Default: those of Node.js. */
   readonly ca?: string | undefined
 }
 
 /** The statuses after which OTLP allows a retry. */
-const retryable: readonly number[] = [429, 502, 503, 504]
+const retryableStatuses: readonly number[] = [429, 502, 503, 504]
 /** Shorter bodies gain nothing from compression. */
 const minGzipBytes = 1_024
 /** The receiver may be upgraded, so every hundredth call of `isAlthing` probes it again. */
 const probeEvery = 100
-const pack = promisify(gzip)
+const gzipped = promisify(gzip)
 
+/** A {@link Receiver} at one HTTP URL. It connects on first use. */
 export class HttpReceiver implements Receiver {
   readonly #options: HttpReceiverOptions
   #client: Promise<PostClient> | undefined
@@ -46,23 +47,25 @@ export class HttpReceiver implements Receiver {
   }
 
   async post(path: string, body: Uint8Array, type: string): Promise<Buffer> {
-    const { url, isWhole = false, headers, isPacked, ca } = this.#options
-    const base = url.replace(isWhole ? /\/v1\/\w+\/*$/ : /\/+$/, '')
-    const target = isWhole && path.startsWith('/v1/') ? url : `${base}${path}`
-    const isPlain = !isPacked || type !== 'application/x-protobuf' || body.byteLength < minGzipBytes
+    const { url, headers, usesGzip, ca } = this.#options
+    const target = this.#urlOf(path)
+    const isGzipped = usesGzip && type === 'application/x-protobuf' && body.byteLength >= minGzipBytes
     this.#client ??= import('./post-client.ts').then((module) => new module.PostClient(url, ca))
     const client = await this.#client
-    const fields = { ...headers, 'content-type': type, ...(isPlain ? {} : { 'content-encoding': 'gzip' }) }
-    const bytes = isPlain ? body : await pack(body, { level: 1 })
-    const { status, text, ...answer } = await client.post(target, fields, bytes).catch((cause: unknown) => {
+    const fields = { ...headers, 'content-type': type, ...(isGzipped && { 'content-encoding': 'gzip' }) }
+    const bytes = isGzipped ? await gzipped(body, { level: 1 }) : body
+    const answer = await client.post(target, fields, bytes).catch((cause: unknown) => {
       const problem = `${withoutCredentials(target)} does not answer: ${errorText(cause)}`
       throw new AlthingError('unavailable', problem, { cause })
     })
+    const { status } = answer
     this.#isAlthing ||= receiverHeader in answer.headers
-    if (status < 300) return answer.bytes
-    const message = `${withoutCredentials(target)} answered ${status}: ${text.slice(0, 200)}`
+    if (status < 300) return answer.body
+    const message = `${withoutCredentials(target)} answered ${status}: ${String(answer.body).slice(0, 200)}`
     if (status === 413) throw refusal('too-large', message)
-    throw retryable.includes(status) ? new AlthingError('unavailable', message) : refusal('failed', message)
+    throw retryableStatuses.includes(status)
+      ? new AlthingError('unavailable', message)
+      : refusal('failed', message)
   }
 
   async isAlthing(signal: Signal): Promise<boolean> {
@@ -79,8 +82,15 @@ export class HttpReceiver implements Receiver {
     const client = await this.#client
     client?.close()
   }
+
+  #urlOf(path: string): string {
+    const { url, hasSignalPath = false } = this.#options
+    if (!hasSignalPath) return url.replace(/\/+$/, '') + path
+    return path.startsWith('/v1/') ? url : url.replace(/\/v1\/\w+\/*$/, '') + path
+  }
 }
 
+/** OTLP's word for a kind of telemetry. */
 export type Signal = 'traces' | 'logs' | 'metrics'
 
 type Environment = Readonly<Record<string, string | undefined>>
@@ -91,9 +101,9 @@ export function backEndOf(
   signal: Signal,
   env: Environment = process.env,
 ): HttpReceiverOptions | undefined {
-  const isGiven = (name: string): boolean => (env[name] ?? '') !== ''
+  const isSet = (name: string): boolean => (env[name] ?? '') !== ''
   const prefix = `OTEL_EXPORTER_OTLP_${signal.toUpperCase()}`
-  const name = ['ALTHING_OTLP', `${prefix}_ENDPOINT`, 'OTEL_EXPORTER_OTLP_ENDPOINT'].find(isGiven)
+  const name = ['ALTHING_OTLP', `${prefix}_ENDPOINT`, 'OTEL_EXPORTER_OTLP_ENDPOINT'].find(isSet)
   const url = to ?? (name === undefined ? undefined : env[name])
   if (url === undefined) return undefined
   const field = to === undefined ? (name ?? '') : 'traces.to'
@@ -105,9 +115,9 @@ export function backEndOf(
     )
   return {
     url,
-    isWhole: field === `${prefix}_ENDPOINT`,
+    hasSignalPath: field === `${prefix}_ENDPOINT`,
     headers: headersIn(env[`${prefix}_HEADERS`] ?? env['OTEL_EXPORTER_OTLP_HEADERS'] ?? ''),
-    isPacked: (env[`${prefix}_COMPRESSION`] ?? env['OTEL_EXPORTER_OTLP_COMPRESSION']) === 'gzip',
+    usesGzip: (env[`${prefix}_COMPRESSION`] ?? env['OTEL_EXPORTER_OTLP_COMPRESSION']) === 'gzip',
   }
 }
 

@@ -30,6 +30,7 @@ export interface OutboxStats {
 const maxWaiting = 10_000
 /** A batch is small enough to be encoded without holding up the program. */
 const maxBatch = 250
+/** How long items are gathered before they are sent. */
 const gatherMs = 500
 const retryBackoff = { minMs: 500, maxMs: 30_000 }
 /** How long `close` waits for the remaining items to be sent. */
@@ -42,7 +43,8 @@ export class Outbox<T> {
   #waiting: T[] = []
   #sent = 0
   #dropped = 0
-  #reported = 0
+  /** The value of `#dropped` when it was last logged. */
+  #droppedAtLastLog = 0
   #timer: Timer | undefined
   #sending: Promise<void> | undefined
   #isClosed = false
@@ -59,12 +61,10 @@ export class Outbox<T> {
 
   add(items: readonly T[]): void {
     const room = this.#isClosed ? 0 : Math.max(0, maxWaiting - this.#waiting.length)
-    this.#drop({
-      count: Math.max(0, items.length - room),
-      reason: `over ${maxWaiting} were waiting to be sent`,
-    })
+    const count = Math.max(0, items.length - room)
+    this.#drop({ count, reason: `over ${maxWaiting} were waiting to be sent` })
     for (const item of items.slice(0, room)) this.#waiting.push(item)
-    if (this.#waiting.length > 0 && this.#sending === undefined) this.#arm(gatherMs)
+    if (this.#waiting.length > 0 && this.#sending === undefined) this.#sendAfter(gatherMs)
   }
 
   /** Sends the waiting items, for a few seconds at most. Idempotent. */
@@ -76,7 +76,7 @@ export class Outbox<T> {
     this.#waiting = []
   }
 
-  #arm(delayMs: number): void {
+  #sendAfter(delayMs: number): void {
     this.#timer ??= this.#options.world.timers.after(delayMs, () => {
       this.#timer = undefined
       void this.#sendAll()
@@ -87,7 +87,7 @@ export class Outbox<T> {
     this.#sending ??= this.#sendBatches().finally(() => {
       this.#sending = undefined
       if (this.#waiting.length > 0 && !this.#isClosed)
-        this.#arm(this.#isFailing ? this.#backoff.nextMs() : gatherMs)
+        this.#sendAfter(this.#isFailing ? this.#backoff.nextMs() : gatherMs)
     })
     return this.#sending
   }
@@ -112,6 +112,7 @@ export class Outbox<T> {
         this.#dropped += batch.length
       }
       this.#waiting.splice(0, batch.length)
+      // After `too-large`, the batches grow back gradually.
       size = Math.min(maxBatch, Math.ceil(size * 1.25))
     }
   }
@@ -119,8 +120,8 @@ export class Outbox<T> {
   /** Counts dropped items, and logs whenever the total has doubled. An outage is logged separately. */
   #drop({ count, reason }: Rejection): void {
     this.#dropped += count
-    if (count === 0 || this.#isClosed || this.#isFailing || this.#dropped < 2 * this.#reported) return
-    this.#reported = this.#dropped
+    if (count === 0 || this.#isClosed || this.#isFailing || this.#dropped < 2 * this.#droppedAtLastLog) return
+    this.#droppedAtLastLog = this.#dropped
     const { world, what } = this.#options
     world.logger.log('warn', `some exported ${what} were dropped`, { total: this.#dropped, reason })
   }

@@ -29,7 +29,10 @@ export class Outgoing<T> {
   /** For the consoles of this process, which start after the store has opened. */
   readonly #toConsoles: Outbox<T>
 
-  /** Throws `invalid-argument` if the backend's URL is invalid. */
+  /**
+   * `'counts'` is Althing's own signal for the counts of requests and jobs. `isForNodes` tells `encode` that the
+   * receiver is Althing. Throws `invalid-argument` if the backend's URL is invalid.
+   */
   constructor(
     options: OutgoingOptions,
     signal: Signal | 'counts',
@@ -39,9 +42,8 @@ export class Outgoing<T> {
     const backEnd = backEndOf(to, signal === 'counts' ? 'traces' : signal)
     if (hasNodes(store))
       this.nodes = new ClusterReceiver({ world, addresses: () => store.addresses, credentials, tls })
-    this.#receivers = [this.nodes, backEnd === undefined ? undefined : new HttpReceiver(backEnd)].filter(
-      (receiver) => receiver !== undefined,
-    )
+    const backEndReceiver = backEnd && new HttpReceiver(backEnd)
+    this.#receivers = [this.nodes, backEndReceiver].filter((receiver) => receiver !== undefined)
     const sendTo = async (receiver: Receiver, items: readonly T[]): Promise<Rejection | undefined> => {
       if (signal === 'counts') {
         if (await receiver.isAlthing('traces'))
@@ -50,9 +52,8 @@ export class Outgoing<T> {
       }
       const isForNodes =
         receiver === this.nodes || (signal === 'metrics' && (await receiver.isAlthing(signal)))
-      return rejectionIn(
-        await receiver.post(`/v1/${signal}`, encode(items, isForNodes), 'application/x-protobuf'),
-      )
+      const body = encode(items, isForNodes)
+      return rejectionIn(await receiver.post(`/v1/${signal}`, body, 'application/x-protobuf'))
     }
     // Counts fail quietly: the trace export reports the same outages, and an SDK's endpoint may not speak HTTP.
     const isQuiet = signal === 'counts'
@@ -61,7 +62,8 @@ export class Outgoing<T> {
     )
     this.#store = store
     const send = async (items: readonly T[]): Promise<void> => {
-      for (const take of openedStores.get(store)?.collectors ?? []) await take(signal, encode(items, true))
+      for (const collect of openedStores.get(store)?.collectors ?? [])
+        await collect(signal, encode(items, true))
     }
     this.#toConsoles = new Outbox<T>({ world, what: signal, send })
   }

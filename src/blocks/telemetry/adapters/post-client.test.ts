@@ -10,7 +10,7 @@ async function receiverOf(listener: RequestListener) {
   const server = createServer(listener).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const receiver = new HttpReceiver({ url, isPacked: false })
+  const receiver = new HttpReceiver({ url, usesGzip: false })
   onTestFinished(() => receiver.close().then(() => void server.close()))
   return {
     server,
@@ -51,7 +51,7 @@ test.skipIf(!hasOpenssl)('over HTTPS, only a certificate from the given authorit
   onTestFinished(() => void server.close())
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
   const post = (trusted?: string) =>
-    new HttpReceiver({ url, isPacked: false, ca: trusted })
+    new HttpReceiver({ url, usesGzip: false, ca: trusted })
       .post('/', Buffer.from('{}'), 'application/json')
       .then(String)
   expect(await post(ca)).toBe('ok')

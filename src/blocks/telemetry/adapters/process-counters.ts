@@ -19,6 +19,7 @@ export class ProcessCounters {
   readonly #origin: Origin
   readonly #totals: CounterTotals
   readonly #outgoing: Outgoing<CountedGrowth>
+  /** Each series' total when it was last sent. */
   readonly #sent = new Map<string, number>()
   readonly #stop: () => void
   #sentMs: number
@@ -30,7 +31,7 @@ export class ProcessCounters {
     this.#options = options
     this.#origin = { service, instance }
     this.#totals = new CounterTotals(clock, maxSeries)
-    this.#outgoing = new Outgoing(options, 'metrics', encode(clock.wallMs()))
+    this.#outgoing = new Outgoing(options, 'metrics', encoderSince(clock.wallMs()))
     this.#sentMs = clock.wallMs()
     this.#stop = takeCounts(({ name, by, labels }) => {
       this.#totals.add({ name, service, labels }, by)
@@ -51,22 +52,22 @@ export class ProcessCounters {
     const fromMs = this.#sentMs
     const toMs = this.#options.world.clock.wallMs()
     this.#sentMs = toMs
-    const grown: CountedGrowth[] = []
+    const growths: CountedGrowth[] = []
     for (const { name, labels, total } of this.#totals.all) {
       const counter = { name, labels, ...this.#origin }
       const key = counterKey(counter)
       const by = total - (this.#sent.get(key) ?? 0)
       this.#sent.set(key, total)
-      if (by > 0) grown.push({ ...counter, fromMs, toMs, by, total })
+      if (by > 0) growths.push({ ...counter, fromMs, toMs, by, total })
     }
-    this.#outgoing.add(grown)
+    this.#outgoing.add(growths)
   }
 }
 
 /** Nodes get deltas, which they add up over all processes. Other backends get each process's cumulative sums. */
-function encode(startMs: number) {
-  return (grown: readonly CountedGrowth[], isForNodes: boolean): Uint8Array => {
-    const sums = isForNodes ? grown : grown.map((each) => ({ ...each, by: each.total, fromMs: startMs }))
+function encoderSince(startMs: number) {
+  return (growths: readonly CountedGrowth[], isForNodes: boolean): Uint8Array => {
+    const sums = isForNodes ? growths : growths.map((each) => ({ ...each, by: each.total, fromMs: startMs }))
     return metrics.encode(toOtlpSums(sums, isForNodes))
   }
 }

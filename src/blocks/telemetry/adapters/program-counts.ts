@@ -8,12 +8,16 @@ const periodMs = 1_000
 /** The most names that are counted separately, for each kind of work and period. */
 const maxNames = 500
 
-/** Counts all work of this process, and sends the counts to the nodes and consoles that get its traces. */
+/**
+ * Counts the requests, jobs, workflows and actor calls of this process, sampled or not. It sends the counts every
+ * second to the nodes and consoles that get its traces.
+ */
 export class ProgramCounts implements WorkMeter {
   readonly clock: Clock
   readonly #options: OutgoingOptions
   readonly #service: string
   readonly #outgoing: Outgoing<WorkCount>
+  /** The counts of the current period, by kind of work and by name, such as a route. */
   readonly #counts = new Map<WorkKind, Map<string, WorkCount>>()
   readonly #stop: () => void
   #timer: Timer | undefined
@@ -27,7 +31,7 @@ export class ProgramCounts implements WorkMeter {
   }
 
   add(kind: WorkKind, name: string, durationMs: number, hasFailed: boolean): void {
-    addDuration(this.#counts.get(kind)?.get(name) ?? this.#begin(kind, name), durationMs, hasFailed)
+    addDuration(this.#counts.get(kind)?.get(name) ?? this.#newCount(kind, name), durationMs, hasFailed)
   }
 
   /** Sends the last counts. */
@@ -38,13 +42,13 @@ export class ProgramCounts implements WorkMeter {
     await this.#outgoing.close()
   }
 
-  #begin(kind: WorkKind, given: string): WorkCount {
-    const named = this.#counts.get(kind) ?? new Map<string, WorkCount>()
-    const name = named.size < maxNames ? given : otherName
+  #newCount(kind: WorkKind, wantedName: string): WorkCount {
+    const byName = this.#counts.get(kind) ?? new Map<string, WorkCount>()
+    const name = byName.size < maxNames ? wantedName : otherName
     const atMs = this.clock.wallMs()
     const count =
-      named.get(name) ?? emptyCount({ kind, service: this.#service, name: name.slice(0, 256), atMs })
-    this.#counts.set(kind, named.set(name, count))
+      byName.get(name) ?? emptyCount({ kind, service: this.#service, name: name.slice(0, 256), atMs })
+    this.#counts.set(kind, byName.set(name, count))
     this.#timer ??= detached(() =>
       this.#options.world.timers.after(periodMs - (atMs % periodMs), () => this.#send()),
     )
@@ -53,7 +57,7 @@ export class ProgramCounts implements WorkMeter {
 
   #send(): void {
     this.#timer = undefined
-    for (const named of this.#counts.values()) this.#outgoing.add([...named.values()])
+    for (const byName of this.#counts.values()) this.#outgoing.add([...byName.values()])
     this.#counts.clear()
   }
 }

@@ -4,18 +4,19 @@ import type { LogLine } from '../logs/log-line.ts'
 import { writtenLine } from '../logs/written-line.ts'
 import { toOtlpLogs } from '../otlp/otlp-logs.ts'
 import { logs } from '../otlp/otlp-messages.ts'
+import type { Origin } from '../otlp/otlp-resource.ts'
 import { Outgoing, type OutgoingOptions } from './outgoing.ts'
 import type { ProgramLog } from './own-log.ts'
 
 /** Sends an application's log lines to its Althing cluster, and to an OpenTelemetry backend if there is one. */
 export class ProgramLogs implements ProgramLog {
   readonly #options: OutgoingOptions
-  readonly #origin: Pick<LogLine, 'service' | 'instance'>
+  readonly #origin: Origin
   readonly #outgoing: Outgoing<LogLine>
   readonly #logger: CollectedLogger
 
   /** Throws `invalid-argument` if the backend's URL is invalid. */
-  constructor(options: OutgoingOptions, { service, instance }: Pick<LogLine, 'service' | 'instance'>) {
+  constructor(options: OutgoingOptions, { service, instance }: Origin) {
     this.#options = options
     this.#origin = { service, instance }
     this.#outgoing = new Outgoing(options, 'logs', (lines) => logs.encode(toOtlpLogs(lines)))

@@ -110,12 +110,15 @@ test('a back end is found as the environment says', () => {
   expect(found({})).toBeUndefined()
   expect(found({ OTEL_EXPORTER_OTLP_ENDPOINT: 'http://a:4318' })).toMatchObject({
     url: 'http://a:4318',
-    isWhole: false,
+    hasSignalPath: false,
   })
   const both = { OTEL_EXPORTER_OTLP_ENDPOINT: 'http://a', OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: 'http://b/x' }
-  expect(found(both)).toMatchObject({ url: 'http://b/x', isWhole: true })
-  expect(found({ ...both, ALTHING_OTLP: 'http://c' })).toMatchObject({ url: 'http://c', isWhole: false })
-  expect(found(both, 'http://d')).toMatchObject({ url: 'http://d', isWhole: false })
+  expect(found(both)).toMatchObject({ url: 'http://b/x', hasSignalPath: true })
+  expect(found({ ...both, ALTHING_OTLP: 'http://c' })).toMatchObject({
+    url: 'http://c',
+    hasSignalPath: false,
+  })
+  expect(found(both, 'http://d')).toMatchObject({ url: 'http://d', hasSignalPath: false })
   expect(() => found({ ALTHING_OTLP: 'localhost:4318' })).toThrow(/ALTHING_OTLP.*localhost:4318.*http:/)
   expect(() => found({}, 'ftp://me:secret@a')).toThrow(/^(?!.*secret).*to/)
 })

@@ -23,7 +23,9 @@ const maxChosen = 1_000
 export class SpanSink {
   readonly #options: SpanSinkOptions
   readonly #outgoing: Outgoing<Span>
+  /** The traces that this process has chosen since the last exchange. */
   #chosen: string[] = []
+  /** The cursor in the nodes' list of chosen traces, from the last exchange. */
   #mark: string | undefined
   #timer: Timer | undefined
 
@@ -33,12 +35,9 @@ export class SpanSink {
     this.#outgoing = new Outgoing(options, 'traces', (spans) => traces.encode(toOtlpSpans(spans)))
     const { timers, logger } = options.world
     const { nodes } = this.#outgoing
-    const failed = (error: unknown): void =>
-      logger.log(
-        'debug',
-        'could not exchange the ids of sampled traces with the cluster; some traces may be incomplete',
-        { error },
-      )
+    const message =
+      'could not exchange the ids of sampled traces with the cluster; some traces may be incomplete'
+    const failed = (error: unknown): void => logger.log('debug', message, { error })
     this.#timer = nodes && every(timers, exchangeMs, () => this.#exchange(nodes).catch(failed))
   }
 
@@ -66,12 +65,8 @@ export class SpanSink {
     if (ids.length === 0 && this.#options.onChosen === undefined) return
     this.#chosen = []
     const body = Buffer.from(JSON.stringify({ ids, mark: this.#mark }))
-    const answer = JSON.parse(
-      String(await nodes.post('/api/v1/traces/chosen', body, 'application/json')),
-    ) as {
-      readonly ids: readonly string[]
-      readonly mark: string
-    }
+    const response = await nodes.post('/api/v1/traces/chosen', body, 'application/json')
+    const answer = JSON.parse(String(response)) as { ids: string[]; mark: string }
     this.#mark = answer.mark
     const own = new Set(ids)
     for (const id of answer.ids) if (!own.has(id)) this.#options.onChosen?.(id)

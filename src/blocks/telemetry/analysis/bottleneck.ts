@@ -1,5 +1,7 @@
 // Explains why a request was slow: it splits the trace's critical path into waits, and attributes each to a cause.
 import { formatDurationMs } from '../../../core/base/duration.ts'
+import { grouped } from '../../../core/base/grouped.ts'
+import { sum } from '../../../core/base/sum.ts'
 import { type AttributeValue, bytesAttribute } from '../../../core/contracts/tracing.ts'
 import { withoutValues } from '../tracing/query-text.ts'
 import type { Span } from '../tracing/span.ts'
@@ -65,9 +67,10 @@ const busyShare = 0.8
 /** The attribute that names the machine with the slow disk. */
 export const diskOf = 'althing.disk.of'
 
-const measured = ['leader', 'loop', 'disk', 'retry', 'limit'] as const satisfies readonly WaitKind[]
+/** The waits whose length a span's attributes give. They are taken from the span's own time in this order. */
+const measuredWaits = ['leader', 'loop', 'disk', 'retry', 'limit'] as const satisfies readonly WaitKind[]
 /** These waits come at the start of their span, before any of its code has run. */
-const leading = ['admission', 'queue', 'mailbox'] as const
+const leadingWaits = ['admission', 'queue', 'mailbox'] as const
 
 /** What the waiter waits for, by the block in the span's name. */
 const awaitedThings = {
@@ -88,7 +91,9 @@ export function explain(spans: readonly Span[]): Explanation | undefined {
 
 export function explanationOf(root: SpanNode): Explanation {
   const { traceId, durationMs } = root.span
-  const waits = sumOfWaits(waitsOn(criticalPath(root)))
+  // The longest part of each wait comes first, so that it supplies the span's id.
+  const parts = waitsOn(criticalPath(root)).sort((a, b) => b.ms - a.ms)
+  const waits = sumOfWaits(parts, ({ kind, subject, by }) => JSON.stringify([kind, subject, by]))
   return { traceId, totalMs: durationMs, waits, sentence: sentenceOf(waits[0], durationMs) }
 }
 
@@ -108,9 +113,9 @@ export function waitsOn(path: readonly Stretch[]): Wait[] {
   }
   for (const [index, stretch] of path.entries()) {
     const { node, endMs } = stretch
-    const first = leadingWait(stretch)
-    if (first !== undefined) pauses.push(first)
-    const startMs = stretch.startMs + (first?.ms ?? 0)
+    const waitToBegin = leadingWait(stretch)
+    if (waitToBegin !== undefined) pauses.push(waitToBegin)
+    const startMs = stretch.startMs + (waitToBegin?.ms ?? 0)
     const next = path[index + 1]
     const pause = pauseIn(stretch, path[index - 1], next)
     if (pause !== undefined) {
@@ -118,26 +123,24 @@ export function waitsOn(path: readonly Stretch[]): Wait[] {
       continue
     }
     // A request cannot begin while the server's event loop is blocked. Attribute that time to the server's span.
-    const isSent = next !== undefined && node.children.includes(next.node) && next.node.span.kind === 'server'
-    const unbegunMs = isSent ? blockedMs(next, startMs, endMs) : 0
-    if (isSent && unbegunMs > 0) add(next.node, unbegunMs, unbegunMs)
-    const ownMs = endMs - startMs - unbegunMs
+    const isCallToServer =
+      next !== undefined && node.children.includes(next.node) && next.node.span.kind === 'server'
+    const serverBlockedMs = isCallToServer ? blockedMs(next, startMs, endMs) : 0
+    if (isCallToServer && serverBlockedMs > 0) add(next.node, serverBlockedMs, serverBlockedMs)
+    const ownMs = endMs - startMs - serverBlockedMs
     add(node, ownMs, Math.min(ownMs, blockedMs(stretch, startMs, endMs, waitsOnOthers(node.span))))
   }
   return [...times].flatMap(([node, time]) => waitsOf(node, time)).concat(pauses)
 }
 
+/** The part of a stretch in which its span had not yet begun to run, as in a queue or a mailbox. */
 function leadingWait(stretch: Stretch): Wait | undefined {
-  const {
-    node: { span },
-    startMs,
-    endMs,
-    aheadMs,
-  } = stretch
-  const kind = leading.find((each) => waitAttributes[each] in span.attributes)
+  const { node, startMs, endMs, aheadMs } = stretch
+  const { span } = node
+  const kind = leadingWaits.find((each) => waitAttributes[each] in span.attributes)
   if (kind === undefined) return undefined
-  const ms =
-    Math.min(endMs, span.startMs + aheadMs + numberIn(span.attributes[waitAttributes[kind]])) - startMs
+  const waitedMs = positiveNumber(span.attributes[waitAttributes[kind]])
+  const ms = Math.min(endMs, span.startMs + aheadMs + waitedMs) - startMs
   if (ms <= 0) return undefined
   const wait = { ms, by: placeOf(span), spanId: span.spanId }
   if (kind === 'admission')
@@ -156,8 +159,8 @@ function waitsOnOthers(span: Span): boolean {
 
 /** Describes the size of a response that takes noticeable time to parse, or returns `undefined`. */
 export function largeResponseOf({ kind, attributes }: Span): string | undefined {
-  const rows = numberIn(attributes['db.response.returned_rows'])
-  const bytes = numberIn(attributes[bytesAttribute])
+  const rows = positiveNumber(attributes['db.response.returned_rows'])
+  const bytes = positiveNumber(attributes[bytesAttribute])
   if (kind !== 'client') return undefined
   if (rows >= 1_000) return `${rows} rows`
   return bytes >= 250_000 ? `${Math.round(bytes / 1_000)} kB` : undefined
@@ -165,6 +168,7 @@ export function largeResponseOf({ kind, attributes }: Span): string | undefined 
 
 export type Cause = Pick<Wait, 'kind' | 'subject' | 'by'>
 
+/** The kind of wait between two runs of a workflow, by the kind of step at which the workflow paused. */
 const workflowWaits = new Map<unknown, WaitKind>([
   ['sleep', 'sleep'],
   ['step', 'retry'],
@@ -172,28 +176,19 @@ const workflowWaits = new Map<unknown, WaitKind>([
   ['child', 'query'],
 ])
 
-/** Explains a gap between two attempts by how the first of them ended. */
+/** Explains a stretch that is a pause between two attempts, by how the first of them ended. */
 function pauseIn(
-  { node, endMs, aheadMs }: Stretch,
+  stretch: Stretch,
   previous: Stretch | undefined,
   next: Stretch | undefined,
 ): Cause | undefined {
-  if (node.attempts !== undefined) {
+  const { attempts } = stretch.node
+  if (attempts !== undefined) {
+    const { aheadMs } = previous ?? stretch
     const attempt =
-      node.attempts.find((each) => each === previous?.node) ??
-      node.attempts.findLast(
-        ({ span }) => span.startMs + span.durationMs + (previous?.aheadMs ?? aheadMs) < endMs,
-      )
-    if (attempt === undefined) return undefined
-    const { span } = attempt
-    const kind = workflowWaits.get(span.attributes['althing.workflow.waits_in'])
-    if (kind !== undefined)
-      return {
-        kind,
-        subject: String(span.attributes['althing.workflow.waits_for']),
-        by: String(span.attributes['althing.workflow.name']),
-      }
-    return hasFailed(span) ? { kind: 'retry', subject: subjectOf(span), by: placeOf(span) } : undefined
+      attempts.find((each) => each === previous?.node) ??
+      attempts.findLast(({ span }) => span.startMs + span.durationMs + aheadMs < stretch.endMs)
+    return attempt && pauseAfter(attempt.span)
   }
   if (previous?.node.span.kind !== 'client' || !hasFailed(previous.node.span) || next === undefined)
     return undefined
@@ -203,16 +198,27 @@ function pauseIn(
     : undefined
 }
 
+/** Why a job or a workflow did not go on right after an attempt. */
+function pauseAfter(attempt: Span): Cause | undefined {
+  const { attributes } = attempt
+  const kind = workflowWaits.get(attributes['althing.workflow.waits_in'])
+  if (kind !== undefined) {
+    const subject = String(attributes['althing.workflow.waits_for'])
+    return { kind, subject, by: String(attributes['althing.workflow.name']) }
+  }
+  return hasFailed(attempt) ? { kind: 'retry', subject: subjectOf(attempt), by: placeOf(attempt) } : undefined
+}
+
 /** A throttled or refused call counts as failed, though its server is healthy. A 404 counts as an answer. */
 export function hasFailed({ error, kind, attributes }: Span): boolean {
   const status = Number(attributes['http.response.status_code'] ?? attributes['http.status_code'])
   return error !== undefined || (kind === 'client' && status >= 400 && status !== 404)
 }
 
-/** An answer that arrives while the loop is blocked is read at most this long after the block. */
-const seenMs = 50
+/** A response that arrives while the loop is blocked is read at most this long after the block. */
+const maxReadDelayMs = 50
 /** Sending a call keeps a process busy for less than this. */
-const unreadMs = 5
+const maxSendMs = 5
 
 /** How long the loop was blocked between two times. With `atEnd`, only a block that delayed the end counts. */
 function blockedMs({ node, aheadMs }: Stretch, fromMs: number, toMs: number, atEnd = false): number {
@@ -221,19 +227,20 @@ function blockedMs({ node, aheadMs }: Stretch, fromMs: number, toMs: number, atE
   for (const [, at, length] of blocks.matchAll(/(-?\d+)\+(\d+)/g)) {
     const startMs = node.span.startMs + aheadMs + Number(at)
     const endMs = startMs + Number(length)
-    if (atEnd && endMs < toMs - seenMs) continue
+    if (atEnd && endMs < toMs - maxReadDelayMs) continue
     sumMs += Math.max(0, Math.min(endMs, toMs) - Math.max(startMs, fromMs))
   }
   return sumMs
 }
 
+/** Splits a span's own time into the waits that its attributes measure, and one wait for the rest. */
 function waitsOf(node: SpanNode, own: OwnTime): Wait[] {
   const { span } = node
   const { spanId } = span
   const waits: Wait[] = []
   let leftMs = own.ms
-  for (const kind of measured) {
-    const spentMs = kind === 'loop' ? own.loopMs : numberIn(span.attributes[waitAttributes[kind]])
+  for (const kind of measuredWaits) {
+    const spentMs = kind === 'loop' ? own.loopMs : positiveNumber(span.attributes[waitAttributes[kind]])
     const ms = Math.min(leftMs, spentMs)
     if (ms <= 0) continue
     leftMs -= ms
@@ -245,27 +252,28 @@ function waitsOf(node: SpanNode, own: OwnTime): Wait[] {
   // A short call cannot end while its own process is too busy to read the answer.
   const isUnread =
     rest.kind === 'query' &&
-    leftMs < seenMs &&
-    span.durationMs >= unreadMs &&
+    leftMs < maxReadDelayMs &&
+    span.durationMs >= maxSendMs &&
     idleMsOf(span) < (1 - busyShare) * leftMs
   if (isUnread) return [...waits, { ...rest, kind: 'loop', by: placeOf(span), ms: leftMs, spanId }]
   const isWork = rest.kind === 'unexplained' && ownBusyMs(node) - own.loopMs >= busyShare * leftMs
   return [...waits, { ...rest, kind: isWork ? 'work' : rest.kind, ms: leftMs, spanId }]
 }
 
+/** How long the process had nothing to do during a span. */
 function idleMsOf({ durationMs, attributes }: Span): number {
-  return durationMs - numberIn(attributes[busyAttribute])
+  return durationMs - positiveNumber(attributes[busyAttribute])
 }
 
 /** A lower bound on the time for which the process was busy outside the span's children. */
 function ownBusyMs({ span, children }: SpanNode): number {
-  let busyMs = numberIn(span.attributes[busyAttribute])
+  let busyMs = positiveNumber(span.attributes[busyAttribute])
   let coveredMs = span.startMs
   for (const { span: child } of children) {
     const endMs = Math.min(child.startMs + child.durationMs, span.startMs + span.durationMs)
     const newMs = Math.max(0, endMs - Math.max(coveredMs, child.startMs))
-    const measured = isSameProcess(span, child) ? child.attributes[busyAttribute] : undefined
-    busyMs -= Math.min(newMs, Number(measured ?? newMs))
+    const childBusyMs = isSameProcess(span, child) ? child.attributes[busyAttribute] : undefined
+    busyMs -= Math.min(newMs, Number(childBusyMs ?? newMs))
     coveredMs = Math.max(coveredMs, endMs)
   }
   return busyMs
@@ -287,24 +295,20 @@ export function restOf({ span, children, attempts }: SpanNode): Cause {
   return { kind: 'network', subject, by: `${placeOf(span)} and ${placeOf(answering.span)}` }
 }
 
-/** Merges the waits with the same kind, subject and culprit. The longest of them supplies the span's id. */
-function sumOfWaits(waits: readonly Wait[]): readonly Wait[] {
-  const sums = new Map<string, Wait>()
-  for (const wait of [...waits].sort((a, b) => b.ms - a.ms)) {
-    const key = JSON.stringify([wait.kind, wait.subject, wait.by])
-    const sum = sums.get(key)
-    sums.set(key, sum === undefined ? wait : { ...sum, ms: sum.ms + wait.ms })
-  }
-  return [...sums.values()].sort((a, b) => b.ms - a.ms)
+/** Adds up the waits that have the same key, and sorts the sums longest first. Each is named after its first wait. */
+export function sumOfWaits(waits: readonly Wait[], keyOf: (wait: Wait) => string): Wait[] {
+  return [...grouped(waits, keyOf).values()]
+    .map((group) => ({ ...(group[0] as Wait), ms: sum(group.map(({ ms }) => ms)) }))
+    .sort((a, b) => b.ms - a.ms)
 }
 
 function sentenceOf(wait: Wait | undefined, totalMs: number): string {
   if (wait === undefined) return 'It took no time.'
   const share = Math.round((100 * wait.ms) / Math.max(wait.ms, totalMs))
-  return `${formatDurationMs(wait.ms)} of ${formatDurationMs(totalMs)} (${share} %) ${causeOf(wait)}.`
+  return `${formatDurationMs(wait.ms)} of ${formatDurationMs(totalMs)} (${share} %) ${phraseOf(wait)}.`
 }
 
-function causeOf({ kind, subject, by }: Cause): string {
+function phraseOf({ kind, subject, by }: Cause): string {
   switch (kind) {
     case 'lock':
       return `went into waiting for ${subject}${by === '' ? '' : `, which ${by} held`}`
@@ -339,6 +343,7 @@ function causeOf({ kind, subject, by }: Cause): string {
   }
 }
 
+/** Names a span's operation for a sentence: an HTTP route, a query, a lock, or else the span's name. */
 function subjectOf({ name, attributes }: Span): string {
   const url = attributes['url.full'] ?? attributes['http.url'] ?? attributes['http.target'] ?? ''
   const route =
@@ -370,10 +375,12 @@ export function methodOf(attributes: Span['attributes']): AttributeValue | undef
   return attributes['http.request.method'] ?? attributes['http.method']
 }
 
+/** Names the process that recorded a span. */
 export function placeOf({ service, instance }: Span): string {
   return instance === '' || instance === service ? service : `${service} (${instance})`
 }
 
+/** Names the server that a call went to, or returns `''`. */
 function remoteOf({ attributes }: Span): string {
   const name = ['db.system.name', 'db.system', 'peer.service', 'server.address', 'net.peer.name'].find(
     (each) => each in attributes,
@@ -381,6 +388,7 @@ function remoteOf({ attributes }: Span): string {
   return name === undefined ? '' : String(attributes[name])
 }
 
-function numberIn(value: AttributeValue | undefined): number {
+/** An attribute's value if it is a positive number, else 0. */
+function positiveNumber(value: AttributeValue | undefined): number {
   return typeof value === 'number' && value > 0 ? value : 0
 }

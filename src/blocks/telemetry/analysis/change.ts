@@ -1,13 +1,14 @@
-// Describes a significant shift between two time windows (see shifts.ts) as a `Change`, and puts it into words.
+// Turns a `Shift`, the result of a statistical test in shifts.ts, into a `Change` for the user, with a sentence.
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { sum } from '../../../core/base/sum.ts'
 import { type Cause, largeResponseOf, type Wait } from './bottleneck.ts'
 import { type Observation, traitsOf } from './observations.ts'
 import type { Shift, Side } from './shifts.ts'
-import { chanceOf, quantile, tally } from './statistics.ts'
+import { chanceOf, median, tally } from './statistics.ts'
 
 export const changeKinds = ['slower', 'repeated', 'retried', 'frequent', 'failing'] as const
 
+/** One window's figures: the traces compared, those that show the change, and a request's median time and calls. */
 type Measure = Readonly<Record<'traces' | 'affected' | 'ms' | 'calls', number>>
 
 /** A cause that differs between two windows, with its evidence. */
@@ -15,8 +16,10 @@ export interface Change extends Wait {
   readonly change: (typeof changeKinds)[number]
   readonly service: string
   readonly routes: readonly string[]
+  /** `NAME=VALUE` of the attribute or instance that sets the affected requests apart. */
   readonly where?: string | undefined
   readonly error?: string | undefined
+  /** The size of the response, if it has become large. */
   readonly response?: string | undefined
   readonly before: Measure
   readonly after: Measure
@@ -24,17 +27,24 @@ export interface Change extends Wait {
   readonly sentence: string
 }
 
+/** A change before it has been put into words. */
+export type Finding = Omit<Change, 'sentence'>
+
 /** A statement about the affected requests must hold for at least this fraction of them. */
 const majority = 0.8
+/** A call counts as repeated, as in an N+1 loop, from this many times per request. */
 const minRepeats = 3
 /** The subject of a change that concerns a server as a whole. */
 export const mostCalls = 'most calls'
 
-export function changeOf(shift: Shift): Omit<Change, 'sentence'> {
+export function changeOf(shift: Shift): Finding {
   const { affected, before, after } = shift
-  const { kind, subject, span, callee } = affected.toSorted((a, b) => a.ms - b.ms)[
-    affected.length >> 1
-  ] as Observation
+  // The request with the median time stands for all that are affected.
+  const byTime = affected.toSorted((a, b) => a.ms - b.ms)
+  const { kind, subject, span, callee } = byTime[Math.floor(byTime.length / 2)] as Observation
+  const commonError = tally(affected.flatMap(({ errors }) => errors)).find(
+    ([, n]) => n >= affected.length / 2,
+  )
   const [by = '', count = 0] = tally(affected.map((each) => each.by))[0] ?? []
   const services = callee === undefined ? span.service : `${span.service} and ${callee}`
   const isBusy = sum(affected.map(({ busyMs }) => busyMs)) > sum(affected.map(({ ms }) => ms)) / 2
@@ -46,31 +56,28 @@ export function changeOf(shift: Shift): Omit<Change, 'sentence'> {
     ms: shift.addedMs,
     service: span.service,
     routes: tally(affected.map(({ route }) => route)).map(([route]) => route),
-    where: traitOf(shift),
-    error: tally(affected.flatMap(({ errors }) => errors)).find(
-      ([, times]) => times >= affected.length / 2,
-    )?.[0],
-    response: largeIn(before) === undefined ? largeIn(affected) : undefined,
-    before: { traces: before.length, affected: shift.affectedBefore, ...typical(before) },
-    after: { traces: after.length, affected: affected.length, ...typical(affected) },
+    where: distinguishingTrait(shift),
+    error: commonError?.[0],
+    response: largeResponseIn(before) === undefined ? largeResponseIn(affected) : undefined,
+    before: { traces: before.length, affected: shift.affectedBefore, ...mediansOf(before) },
+    after: { traces: after.length, affected: affected.length, ...mediansOf(affected) },
     traceId: span.traceId,
     spanId: span.spanId,
   }
 }
 
-function typical(side: Side): Pick<Measure, 'ms' | 'calls'> {
-  const times = side.map(({ ms }) => ms)
-  const calls = side.map((each) => each.calls)
-  return { ms: quantile(times, 0.5), calls: quantile(calls, 0.5) }
+function mediansOf(side: Side): Pick<Measure, 'ms' | 'calls'> {
+  return { ms: median(side.map(({ ms }) => ms)), calls: median(side.map(({ calls }) => calls)) }
 }
 
-function largeIn(side: Side): string | undefined {
+/** The size of a large response, if at least a fifth of the observations have one. */
+function largeResponseIn(side: Side): string | undefined {
   const sizes = side.flatMap(({ span }) => largeResponseOf(span) ?? [])
   return sizes.length >= side.length / 5 ? sizes[0] : undefined
 }
 
 function kindOf({ test, affected, before }: Shift): Change['change'] {
-  const usualCalls = Math.max(1, typical(before).calls)
+  const usualCalls = Math.max(1, mediansOf(before).calls)
   const isMostly = (holds: (each: Observation) => boolean): boolean =>
     affected.filter(holds).length > affected.length / 2
   if (isMostly(({ calls, errors }) => calls > usualCalls && errors.length > 0)) return 'retried'
@@ -79,8 +86,11 @@ function kindOf({ test, affected, before }: Shift): Change['change'] {
   return test === 'calls' ? 'frequent' : 'slower'
 }
 
-/** Finds a trait that only the affected requests have. If all are affected, a new one, such as a version. */
-function traitOf({ affected, before, after }: Shift): string | undefined {
+/**
+ * Finds a trait, as `NAME=VALUE`, that most affected requests have and the others lack. The others are those of the
+ * later window, or else of the earlier one, which reveals a new version.
+ */
+function distinguishingTrait({ affected, before, after }: Shift): string | undefined {
   const isAffected = new Set(affected.map(({ request }) => request))
   const routes = new Set(affected.map(({ route }) => route))
   const common = tally(affected.flatMap(traitsOf)).filter(([, count]) => count >= majority * affected.length)
@@ -99,17 +109,17 @@ function traitOf({ affected, before, after }: Shift): string | undefined {
   return undefined
 }
 
-export function sentenceOf(change: Omit<Change, 'sentence'>): string {
+export function sentenceOf(change: Finding): string {
   const { routes, where, before, after } = change
   const named = routes.length > 3 ? `${routes.length} routes` : routes.join(', ')
   const evidence = `${after.affected} of ${after.traces} traces, against ${before.affected} of ${before.traces} before`
   const isHandler = change.kind === 'unexplained' && change.change === 'failing'
   const name = isHandler ? `The code of ${change.subject} on ${change.by}` : nameOf(change)
   const size = change.response === undefined ? '' : `, and now returns ${change.response}`
-  return `${name} ${findingOf(change)}${size}. It affects ${named}${where === undefined ? '' : ` where ${where}`} (${evidence}).`
+  return `${name} ${predicateOf(change)}${size}. It affects ${named}${where === undefined ? '' : ` where ${where}`} (${evidence}).`
 }
 
-function findingOf({ change, before, after, error = 'various errors' }: Omit<Change, 'sentence'>): string {
+function predicateOf({ change, before, after, error = 'various errors' }: Finding): string {
   const timeOf = ({ ms }: Measure): string => (ms < 1 ? 'under 1ms' : formatDurationMs(ms))
   const times =
     before.ms === 0 || after.ms < 1 ? timeOf(after) : `${timeOf(after)}, up from ${timeOf(before)}`

@@ -1,10 +1,11 @@
-// Compares the traces of two time windows, and ranks the causes that became slower, more frequent or less reliable.
+// Compares the traces of two time windows, and ranks the causes that became slower, more frequent or less reliable. A
+// cause is something that requests wait for, such as one query or one lock.
 import { grouped } from '../../../core/base/grouped.ts'
 import { sum } from '../../../core/base/sum.ts'
-import { type Change, changeOf, mostCalls, sentenceOf } from './change.ts'
+import { type Change, changeOf, type Finding, mostCalls, sentenceOf } from './change.ts'
 import type { Observation } from './observations.ts'
 import { type Drift, moreCalls, moreErrors, msPerCall, type Shift, type Side, slower } from './shifts.ts'
-import { quantile, tally } from './statistics.ts'
+import { median, quantile, tally } from './statistics.ts'
 
 export interface Window {
   readonly observations: readonly Observation[]
@@ -18,12 +19,13 @@ const maxSlowdown = 3
 /** In the ranking, a failed request weighs as much as this delay. */
 const failureMs = 1_000
 /** These waits are symptoms: they grow, up to `maxAmplification`-fold, when something holds a resource longer. */
-const queueing: readonly string[] = ['pool', 'queue', 'mailbox', 'limit', 'lock', 'retry']
+const symptomKinds: readonly string[] = ['pool', 'queue', 'mailbox', 'limit', 'lock', 'retry']
 const maxAmplification = 50
 
 /** A window's observations by cause. */
 class Profile {
   readonly causes: ReadonlyMap<string, readonly Observation[]>
+  /** The fraction of the window's requests that have a trace. */
   readonly keptShare: number
   /** One observation for each request, by route. */
   readonly #requests: ReadonlyMap<string, Side>
@@ -35,26 +37,18 @@ class Profile {
     this.#requests = grouped(distinct, routeKey)
   }
 
-  /** The cause's observations. With `routes`, it adds an empty one for each other request of those routes. */
+  /**
+   * The observations of the cause `key`. With `routes`, each request of those routes that did not meet the cause gets
+   * an observation too: a copy of `like` with no time and no calls.
+   */
   side(like: Observation, key: string, routes?: readonly string[]): Side {
     const seen = this.causes.get(key) ?? []
     if (routes === undefined) return seen
     const byRequest = new Map(seen.map((each) => [each.request, each]))
+    const unmet = { ...like, ms: 0, busyMs: 0, calls: 0, errors: [] }
     return routes
       .flatMap((route) => this.#requests.get(route) ?? [])
-      .map(
-        ({ request, route }) =>
-          byRequest.get(request) ?? {
-            ...like,
-            request,
-            route,
-            span: request,
-            ms: 0,
-            busyMs: 0,
-            calls: 0,
-            errors: [],
-          },
-      )
+      .map(({ request, route }) => byRequest.get(request) ?? { ...unmet, request, route, span: request })
   }
 }
 
@@ -90,19 +84,19 @@ export function findChanges(earlier: Window, later: Window): Change[] {
     )
     return found.sort((a, b) => weightOf(b) - weightOf(a)).slice(0, 1)
   })
-  return ranked(byServer(shifts, after)).slice(0, maxChanges)
+  return ranked(mergedByServer(shifts, after)).slice(0, maxChanges)
 }
 
 /** If most statements to a server slowed alike, merges them into one cause: the server, or the link to it. */
-function byServer(shifts: readonly Shift[], { causes }: Profile): Shift[] {
+function mergedByServer(shifts: readonly Shift[], { causes }: Profile): Shift[] {
   const serverOf = ([first]: Side): string =>
     first?.kind === 'query' ? `${first.span.service}\n${first.by}` : ''
   const statements = new Map(tally([...causes.values()].filter(({ length }) => length >= 5).map(serverOf)))
   const servers = grouped(shifts, ({ test, affected }) => (test === 'time' ? serverOf(affected) : ''))
   return [...servers].flatMap(([server, parts]): Shift[] => {
-    const delays = parts.map(({ affected }) => quantile(affected.map(msPerCall), 0.5))
+    const delays = parts.map(({ affected }) => median(affected.map(msPerCall)))
     const isMost = parts.length >= Math.max(3, (2 / 3) * (statements.get(server) ?? 0))
-    if (server === '' || !isMost || Math.max(...delays) > 2 * quantile(delays, 0.5)) return parts
+    if (server === '' || !isMost || Math.max(...delays) > 2 * median(delays)) return parts
     // Count a request only once, even if it has several statements.
     const all = (side: 'before' | 'after' | 'affected'): Side => [
       ...new Map(
@@ -115,6 +109,7 @@ function byServer(shifts: readonly Shift[], { causes }: Profile): Shift[] {
   })
 }
 
+/** Measures what changed for all causes at once, so that the tests can discount it. */
 function driftOf(before: Profile, after: Profile): Drift {
   const ratios = [...after.causes].flatMap(([key, seen]) => {
     const earlier = before.causes.get(key) ?? []
@@ -123,7 +118,7 @@ function driftOf(before: Profile, after: Profile): Drift {
   })
   const delays = new Map<string, number[]>()
   for (const [key, earlier] of before.causes) {
-    const medianMs = quantile(earlier.map(msPerCall), 0.5)
+    const medianMs = median(earlier.map(msPerCall))
     const { kind } = earlier[0] as Observation
     const own = [...earlier, ...(after.causes.get(key) ?? [])].map((each) => msPerCall(each) - medianMs)
     delays.set(kind, own.concat(delays.get(kind) ?? []))
@@ -136,25 +131,35 @@ function driftOf(before: Profile, after: Profile): Drift {
   }
 }
 
+/** What a shift costs the requests, in milliseconds. */
 function weightOf({ test, affected, addedMs }: Shift): number {
   const failed = test === 'errors' ? affected.filter(({ request }) => request.error !== undefined) : []
   return addedMs + failureMs * failed.length
 }
 
+/** A change while it is being ranked. `callee` is the called service, if there is one. */
+interface Candidate {
+  change: Finding
+  weight: number
+  readonly callee: string | undefined
+}
+
 /** Ranks the changes by added time. A cause is credited with the waits that it explains, so it ranks above them. */
 function ranked(shifts: readonly Shift[]): Change[] {
-  const all = shifts.map((shift) => ({
-    change: changeOf(shift),
-    weight: weightOf(shift),
-    callee: shift.affected[0]?.callee,
-  }))
+  const all = shifts.map(
+    (shift): Candidate => ({
+      change: changeOf(shift),
+      weight: weightOf(shift),
+      callee: shift.affected[0]?.callee,
+    }),
+  )
   all.sort((a, b) => b.weight - a.weight)
-  nameSharedEnd(all.filter(({ change }) => change.kind === 'network' && change.change === 'slower'))
+  blameSharedService(all.filter(({ change }) => change.kind === 'network' && change.change === 'slower'))
   const changes = all.map(({ change }) => change)
   for (const each of all)
     if (isBystander(each.change, changes)) each.change = { ...each.change, kind: 'unexplained' }
   // Blocked loops come last, so that they pass on the weight that they have gained as causes themselves.
-  const isLoop = ({ change }: (typeof all)[number]): boolean => change.kind === 'loop'
+  const isLoop = ({ change }: Candidate): boolean => change.kind === 'loop'
   for (const symptom of [...all.filter((each) => !isLoop(each)), ...all.filter(isLoop)]) {
     const cause = all.find(
       ({ change, weight }) => explains(change, symptom.change) && weight * maxAmplification > symptom.weight,
@@ -167,17 +172,13 @@ function ranked(shifts: readonly Shift[]): Change[] {
 }
 
 /** If several links of one service slowed alike, blames that service. */
-function nameSharedEnd(
-  all: readonly { change: Omit<Change, 'sentence'>; readonly callee: string | undefined }[],
-): void {
+function blameSharedService(all: readonly Candidate[]): void {
   const delays = all.map(({ change: { after } }) => after.ms / after.calls)
   const links = all.filter((_, i) => Number(delays[i]) > Number(delays[0]) / 3)
-  const ends = new Map(
-    links.map(({ change: { service }, callee = '' }) => [
-      `${service}\n${callee}`,
-      new Set([service, callee]),
-    ]),
-  )
+  // Count each link once, however many of its calls slowed.
+  const ends = new Map<string, Set<string>>()
+  for (const { change, callee = '' } of links)
+    ends.set(`${change.service}\n${callee}`, new Set([change.service, callee]))
   const [shared = '', count = 0] = tally([...ends.values()].flatMap((pair) => [...pair]))[0] ?? []
   for (const link of count > 1 ? links : [])
     if ([link.change.service, link.callee].includes(shared)) link.change = { ...link.change, by: shared }
@@ -187,7 +188,7 @@ function nameSharedEnd(
  * Whether a handler only seems busy, because it awaits something untraced while other code blocks the loop. A real
  * culprit is the only one, and is slow each time.
  */
-function isBystander(change: Omit<Change, 'sentence'>, all: readonly (typeof change)[]): boolean {
+function isBystander(change: Finding, all: readonly Finding[]): boolean {
   const others = all.filter((other) => other !== change && other.service === change.service)
   if (change.kind !== 'work' || !others.some(({ kind }) => kind === 'loop')) return false
   const isSporadic = change.where === undefined && change.after.affected < 0.8 * change.after.traces
@@ -197,12 +198,13 @@ function isBystander(change: Omit<Change, 'sentence'>, all: readonly (typeof cha
   )
 }
 
-function explains(cause: Omit<Change, 'sentence'>, symptom: Omit<Change, 'sentence'>): boolean {
+/** Whether one change is probably the reason for another. */
+function explains(cause: Finding, symptom: Finding): boolean {
   if (cause.service !== symptom.service) return false
   if (symptom.kind === 'loop')
     return cause.kind === 'work' || cause.change === 'repeated' || cause.response !== undefined
   if (!cause.routes.some((route) => symptom.routes.includes(route))) return false
   // A handler that gives up on a slow call fails, although the call does not.
   if (symptom.kind === 'unexplained' && symptom.change === 'failing') return cause.change === 'slower'
-  return queueing.includes(symptom.kind) && !queueing.includes(cause.kind)
+  return symptomKinds.includes(symptom.kind) && !symptomKinds.includes(cause.kind)
 }

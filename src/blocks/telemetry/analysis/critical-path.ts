@@ -20,6 +20,7 @@ export interface Stretch {
   readonly aheadMs: number
 }
 
+/** A {@link SpanNode} while the tree is being built. */
 interface Branch {
   readonly span: Span
   children: Branch[]
@@ -37,14 +38,14 @@ export function spanTree(spans: readonly Span[]): readonly SpanNode[] {
     else parent.children.push(node)
   }
   const byStart = (a: SpanNode, b: SpanNode): number => a.span.startMs - b.span.startMs
-  for (const node of nodes.values()) node.children = nested(node.children.sort(byStart))
+  for (const node of nodes.values()) node.children = nestedInHandlers(node.children.sort(byStart))
   const consumers = [...nodes.values()].filter(({ span }) => span.kind === 'consumer').sort(byStart)
-  const attempts = grouped(consumers, ({ span }) => workOf(span))
+  const attempts = grouped(consumers, ({ span }) => workKeyOf(span))
   for (const node of nodes.values()) {
-    if (!awaiting.test(node.span.name)) continue
+    if (!resultCall.test(node.span.name)) continue
     const subject =
       node.span.name === 'althing.queues.result' ? node.span.attributes['althing.subject'] : undefined
-    node.attempts = (attempts.get(workOf(node.span)) ?? []).filter(
+    node.attempts = (attempts.get(workKeyOf(node.span)) ?? []).filter(
       ({ span }) => subject === undefined || subject === span.attributes['althing.subject'],
     )
   }
@@ -52,16 +53,11 @@ export function spanTree(spans: readonly Span[]): readonly SpanNode[] {
 }
 
 /** Moves calls below their handler, since some instrumentations record them as its siblings. Ours do not. */
-function nested(siblings: readonly Branch[]): Branch[] {
+function nestedInHandlers(siblings: readonly Branch[]): Branch[] {
   let handler: Branch | undefined
   return siblings.filter((node) => {
     const { kind, attributes } = node.span
-    if (
-      handler !== undefined &&
-      kind === 'client' &&
-      node.span.startMs < endOf(handler) &&
-      endOf(node) <= endOf(handler) + toleranceMs(node)
-    ) {
+    if (handler !== undefined && kind === 'client' && liesWithin(node, handler)) {
       handler.children.push(node)
       return false
     }
@@ -72,13 +68,20 @@ function nested(siblings: readonly Branch[]): Branch[] {
   })
 }
 
+function liesWithin(call: SpanNode, handler: SpanNode): boolean {
+  return call.span.startMs < endOf(handler) && endOf(call) <= endOf(handler) + toleranceMs(call)
+}
+
+/** How much later than its parent a span may end, and still count as awaited. */
 function toleranceMs({ span }: SpanNode): number {
   return roundingMs + lateShare * span.durationMs
 }
 
-const awaiting = /^althing\.(queues|transactions|workflows|compute)\.result$/
+/** Matches the spans of `result()` calls, which wait for work that a worker does. */
+const resultCall = /^althing\.(queues|transactions|workflows|compute)\.result$/
 
-function workOf({ attributes, spanId }: Span): string {
+/** Identifies the job or workflow that a span belongs to. */
+function workKeyOf({ attributes, spanId }: Span): string {
   const id = attributes['althing.workflow.id'] ?? attributes['messaging.message.id'] ?? spanId
   return `${attributes['althing.workflow.name'] ?? ''}\n${id}`
 }
@@ -104,6 +107,7 @@ const lateShare = 0.1
 /** Spans nested deeper than this count as work of their ancestors. */
 const maxDepth = 200
 
+/** The critical path below one span, within the given stretch of time. */
 function pathWithin(
   { node, startMs: fromMs, endMs: toMs, aheadMs }: Stretch,
   ancestors: readonly SpanNode[],
@@ -117,13 +121,8 @@ function pathWithin(
   const isAwaited = attempts.length > 0
   const below = isAwaited ? attempts : node.children
   const parts = (ancestors.length >= maxDepth ? [] : below).map((part): Stretch => {
-    const partAheadMs = aheadMs + (isAwaited ? workerAheadOf(attempts, node) : aheadOf(part, node))
-    return {
-      node: part,
-      startMs: part.span.startMs + partAheadMs,
-      endMs: endOf(part) + partAheadMs,
-      aheadMs: partAheadMs,
-    }
+    const skewMs = aheadMs + (isAwaited ? workerSkewOf(attempts, node) : clockSkewOf(part, node))
+    return { node: part, startMs: part.span.startMs + skewMs, endMs: endOf(part) + skewMs, aheadMs: skewMs }
   })
   const hasGivenUp = node.span.error !== undefined || abandonedAttribute in node.span.attributes
   let cursorMs = toMs
@@ -145,7 +144,7 @@ function pathWithin(
 }
 
 /** Estimates a worker's clock skew, by assuming that the result arrived just after the last attempt ended. */
-function workerAheadOf(attempts: readonly SpanNode[], caller: SpanNode): number {
+function workerSkewOf(attempts: readonly SpanNode[], caller: SpanNode): number {
   const last = attempts.at(-1) as SpanNode
   const isFinal = last.span.error === undefined && !('althing.workflow.waits_in' in last.span.attributes)
   if (!isFinal || caller.span.error !== undefined || isSameProcess(last.span, caller.span)) return 0
@@ -164,7 +163,7 @@ function endOf({ span }: SpanNode): number {
 const jitterMs = 10
 
 /** Estimates the clock skew of a span from another process. Its length is right, so it is centred in its parent. */
-function aheadOf({ span }: SpanNode, { span: above }: SpanNode): number {
+function clockSkewOf({ span }: SpanNode, { span: above }: SpanNode): number {
   // A job or message may really begin after its sender has ended.
   const isAwaited = span.kind !== 'consumer' || above.name === 'althing.bus.request'
   if (isSameProcess(span, above) || !isAwaited) return 0

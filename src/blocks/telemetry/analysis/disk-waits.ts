@@ -26,6 +26,7 @@ export function withDiskWaits(
       if (ms > 0) waits.set(stall.node, (waits.get(stall.node) ?? 0) + ms)
     }
     const slowestFirst = [...waits].sort((a, b) => b[1] - a[1])
+    // Skip the slowest disks that a majority can do without: one of three, or two of five.
     const [node, ms] = slowestFirst[Math.ceil(nodes / 2) - 1] ?? []
     if (node === undefined || ms === undefined) return span
     const diskAttributes = { [waitAttributes.disk]: Math.round(ms), [diskOf]: node }

@@ -36,15 +36,15 @@ export interface Observation extends Cause {
 /** Splits a trace by cause. Calls off the critical path count too, since they may be on it in the other window. */
 export function observe(spans: readonly Span[]): Observation[] {
   const places = withRequests(spans)
-  const found = new Map<string, Observation>()
-  const observed = new Map<string, Observation>()
-  const add = (cause: Cause, span: Span, request: Span, callee?: string): Observation => {
+  const byRequestAndCause = new Map<string, Observation>()
+  const bySpanId = new Map<string, Observation>()
+  const observationOf = (cause: Cause, span: Span, request: Span, callee?: string): Observation => {
     const isPattern = 'http.route' in span.attributes || 'db.query.text' in span.attributes
     const subject = isPattern ? cause.subject : withoutIds(cause.subject)
     const remote = cause.kind === 'query' || cause.kind === 'pool' ? cause.by : callee
     const key = [cause.kind, span.service, remote, subject].join('\n')
     const { kind, by } = cause
-    const observation = found.get(request.spanId + key) ?? {
+    const observation = byRequestAndCause.get(request.spanId + key) ?? {
       kind,
       by,
       subject,
@@ -59,24 +59,25 @@ export function observe(spans: readonly Span[]): Observation[] {
       errors: [],
     }
     if (span.durationMs > observation.span.durationMs) observation.span = span
-    found.set(request.spanId + key, observation)
+    byRequestAndCause.set(request.spanId + key, observation)
     return observation
   }
   for (const { node, request } of places) {
     const { span, children } = node
     const callee = children.find((child) => child.span.kind === 'server')?.span.service
-    const own = add(restOf(node), span, request, callee)
+    const own = observationOf(restOf(node), span, request, callee)
     own.calls += 1
     if (hasFailed(span) && !children.some(hasFailure))
       own.errors.push(span.error ?? `status ${span.attributes['http.response.status_code']}`)
-    observed.set(span.spanId, own)
-    // Without a traced caller, only this shows that a request had to wait before its span could start.
+    bySpanId.set(span.spanId, own)
+    // A block that began before the span has a negative start. Without a traced caller, only this shows that the
+    // request had to wait before its span could start.
     const [, blockedMs] = /-\d+\+(\d+)/.exec(String(span.attributes[waitAttributes.loop])) ?? []
     if (blockedMs !== undefined && span.parentId === undefined)
-      add({ kind: 'loop', subject: '', by: placeOf(span) }, span, request).ms += Number(blockedMs)
+      observationOf({ kind: 'loop', subject: '', by: placeOf(span) }, span, request).ms += Number(blockedMs)
   }
   for (const wait of allWaits(places.map(({ node }) => node))) {
-    const own = observed.get(wait.spanId)
+    const own = bySpanId.get(wait.spanId)
     if (own === undefined) continue
     // A blocked loop in a span's own time is probably its own code. During a small call, it is other code.
     const isBusy =
@@ -84,22 +85,21 @@ export function observe(spans: readonly Span[]): Observation[] {
     const isParsing = wait.kind === 'loop' && largeResponseOf(own.span) !== undefined
     const cause = ['loop', 'disk', 'leader'].includes(wait.kind) ? { ...wait, subject: '' } : wait
     const observation =
-      isBusy || isParsing || wait.kind === own.kind ? own : add(cause, own.span, own.request)
+      isBusy || isParsing || wait.kind === own.kind ? own : observationOf(cause, own.span, own.request)
     observation.ms += wait.ms
     if (isBusy) observation.busyMs += wait.ms
   }
-  return [...found.values()]
+  return [...byRequestAndCause.values()]
 }
 
 /** Pairs each span with the span at which its request entered the service. */
 function withRequests(spans: readonly Span[]): { node: SpanNode; request: Span }[] {
   const places = spanTree(spans).map((node) => ({ node, request: node.span }))
   for (const { node, request } of places)
-    for (const child of node.children)
-      places.push({
-        node: child,
-        request: ['server', 'consumer'].includes(child.span.kind) ? child.span : request,
-      })
+    for (const child of node.children) {
+      const isEntry = child.span.kind === 'server' || child.span.kind === 'consumer'
+      places.push({ node: child, request: isEntry ? child.span : request })
+    }
   return places
 }
 

@@ -1,9 +1,9 @@
 // Summarises traces by route and by service, for `althing latency` and `althing service-map`.
 import { grouped } from '../../../core/base/grouped.ts'
 import { addCount, countKey, percentileMs, type WorkCount } from '../counts/work-count.ts'
-import { quantile } from './statistics.ts'
+import { median, quantile } from './statistics.ts'
 import type { Span } from '../tracing/span.ts'
-import { type Explanation, explanationOf, methodOf, type Wait } from './bottleneck.ts'
+import { type Explanation, explanationOf, methodOf, sumOfWaits, type Wait } from './bottleneck.ts'
 import { type SpanNode, spanTree } from './critical-path.ts'
 
 /** How long the requests of one route took, and what the slow ones waited for. */
@@ -84,6 +84,7 @@ function requestsIn(spans: readonly Span[]): SpanNode[] {
 function reportOf(requests: readonly SpanNode[]): RouteReport {
   const byTime = requests.toSorted((a, b) => b.span.durationMs - a.span.durationMs)
   const explanations = byTime.slice(0, Math.max(minSlow, Math.ceil(byTime.length / 10))).map(explanationOf)
+  const slowWaits = explanations.flatMap(({ waits }) => waits)
   const { span: root } = byTime[0] as SpanNode
   const durations = requests.map(({ span }) => span.durationMs)
   return {
@@ -91,31 +92,19 @@ function reportOf(requests: readonly SpanNode[]): RouteReport {
     route: routeOf(root),
     requests: requests.length,
     failed: requests.filter(({ span }) => span.error !== undefined).length,
-    p50Ms: quantile(durations, 0.5),
+    p50Ms: median(durations),
     p99Ms: quantile(durations, 0.99),
     isSampled: true,
-    waits: longestOf(explanations).slice(0, waitsShown),
+    waits: sumOfWaits(slowWaits, groupOf).slice(0, waitsShown),
     slowest: explanations
       .slice(0, slowestShown)
       .map(({ traceId, totalMs, sentence }) => ({ traceId, totalMs, sentence })),
   }
 }
 
-/** Sums the waits of all explanations by kind and place, longest first. The first wait of each group represents it. */
-function longestOf(explanations: readonly Explanation[]): Wait[] {
-  const sums = new Map<string, Wait>()
-  for (const wait of explanations.flatMap(({ waits }) => waits)) {
-    const key = JSON.stringify([wait.kind, placeOf(wait)])
-    const sum = sums.get(key)
-    sums.set(key, { ...(sum ?? wait), ms: (sum?.ms ?? 0) + wait.ms })
-  }
-  return [...sums.values()].sort((a, b) => b.ms - a.ms)
-}
-
-/** Where a wait happened. Disk waits are one group, since a write waits for a different node's disk each time. */
-function placeOf({ kind, subject, by }: Wait): string {
-  if (kind === 'disk') return ''
-  return kind === 'lock' ? subject : by
+/** Groups waits by kind and place. Disk waits are one group, since a write waits for a different disk each time. */
+function groupOf({ kind, subject, by }: Wait): string {
+  return kind === 'disk' ? kind : `${kind}\n${kind === 'lock' ? subject : by}`
 }
 
 /** Lists which service calls which, the busiest link first. */
@@ -138,10 +127,7 @@ export function serviceMap(traces: readonly (readonly Span[])[]): readonly Servi
       to,
       calls: calls.length,
       failed: calls.filter(({ error }) => error !== undefined).length,
-      p50Ms: quantile(
-        calls.map(({ durationMs }) => durationMs),
-        0.5,
-      ),
+      p50Ms: median(calls.map(({ durationMs }) => durationMs)),
     }))
     .sort((a, b) => b.calls - a.calls)
 }

@@ -1,11 +1,11 @@
 // Statistical tests for whether one cause became slower, more frequent or less reliable between two time windows.
-// Each sets a bar from the earlier window, and asks whether clearly more requests exceed it now.
+// Each derives a threshold, the bar, from the earlier window, and asks whether clearly more requests exceed it now.
 // See docs/decisions/0166-changes-are-tested-by-cause.md.
 import { sum } from '../../../core/base/sum.ts'
 import type { Observation } from './observations.ts'
-import { chanceOf, quantile } from './statistics.ts'
+import { chanceOf, median, quantile } from './statistics.ts'
 
-/** One cause in one window, with an observation for each request that counts. */
+/** One side of a comparison: a cause's observations in one window, one for each request. */
 export type Side = readonly Observation[]
 
 export interface Sides {
@@ -13,10 +13,14 @@ export interface Sides {
   readonly after: Side
 }
 
+/** A difference between the two windows that a test has found. */
 export interface Shift extends Sides {
   readonly test: 'time' | 'calls' | 'errors'
+  /** The later window's observations that exceed the bar. */
   readonly affected: readonly Observation[]
+  /** How many of the earlier window's observations exceed it. */
   readonly affectedBefore: number
+  /** The time that the affected requests lost in all. */
   readonly addedMs: number
 }
 
@@ -32,17 +36,24 @@ export interface Drift {
 
 /** The significance level. It is low because a report tests hundreds of causes. */
 const maxChance = 1e-4
-/** Noise rarely adds this much time, so fewer requests suffice as evidence. */
+/** A delay above both `ms` and `factor` times the usual time is rarely noise, so it needs less evidence. */
 const drastic = { ms: 250, factor: 10, maxChance: 0.02 }
+/** A call with at most `maxTraces` traces is rare. It needs a delay above `ms`, and less evidence. */
 const rare = { maxTraces: 20, ms: 50, maxChance: 2e-3 }
-/** Each bar is `factor` times the earlier `share` quantile, plus `addedMs`. Rarer slow requests must lose more time. */
+/**
+ * Each bar is `factor` times the earlier window's `share` quantile, plus `addedMs`. At least the fraction
+ * `minAffected` of the requests must exceed it, so the fewer are slow, the more time they must lose.
+ */
 const bars = [
   { share: 0.5, factor: 1.5, addedMs: 10, minAffected: 0.5 },
   { share: 0.9, factor: 2, addedMs: 40, minAffected: 0.02 },
   { share: 0.9, factor: 2, addedMs: drastic.ms, minAffected: 0 },
   { share: 1, factor: 2, addedMs: drastic.ms, minAffected: 0 },
 ]
-/** One pause of a process delays all requests in flight. It is a change only if it recurs, or lasts this long. */
+/**
+ * One pause of a process delays all requests in flight. It is a change only if it recurs `minCount` times, or lasts
+ * for `ms`. Short blocks of the event loop must also be spread over `spreadMs`.
+ */
 const stall = { minCount: 4, ms: 1_000, spreadMs: 10_000 }
 
 export function msPerCall({ ms, calls }: Observation): number {
@@ -52,25 +63,20 @@ export function msPerCall({ ms, calls }: Observation): number {
 /** Tests whether a cause takes longer per call, at each of the `bars` in turn. */
 export function slower(sides: Sides, drift: Drift): Shift | undefined {
   const usual = sides.before.map(msPerCall)
-  const medianMs = quantile(usual, 0.5)
+  const medianMs = median(usual)
   // On a busy machine, every short pause of the process looks like a blocked loop.
   const isLoop = sides.after[0]?.kind === 'loop'
   for (const { share, factor, addedMs, minAffected } of bars.slice(isLoop ? 1 : 0)) {
     const barMs = factor * quantile(usual, share) + addedMs
     const affected = sides.after.filter((each) => msPerCall(each) > drift.slowdown * barMs)
-    const typicalMs = quantile(affected.map(msPerCall), 0.5)
+    const typicalMs = median(affected.map(msPerCall))
     const isDrastic = typicalMs > drift.slowdown * Math.max(drastic.ms, drastic.factor * quantile(usual, 0.9))
     if (affected.length < minAffected * sides.after.length) continue
     if (isLoop && addedMs < drastic.ms && !isSpread(affected, sides.after)) continue
     const isLasting = episodesOf(affected) >= stall.minCount || affected.some(({ ms }) => ms >= stall.ms)
     const lostMs = sum(affected.map(({ ms, calls }) => ms - Math.max(1, calls) * medianMs))
-    const shift: Shift = {
-      ...sides,
-      test: 'time',
-      affected,
-      affectedBefore: usual.filter((ms) => ms > barMs).length,
-      addedMs: lostMs,
-    }
+    const affectedBefore = usual.filter((ms) => ms > barMs).length
+    const shift: Shift = { ...sides, test: 'time', affected, affectedBefore, addedMs: lostMs }
     if (isLasting && isSignificant(shift, drift, isDrastic ? drastic.maxChance : maxChance)) return shift
     if (typicalMs > Math.max(rare.ms, drastic.factor * medianMs) && standsOut(shift, drift, medianMs))
       return shift
@@ -91,13 +97,11 @@ function standsOut(
     return false
   const delayMs = quantile(affected.map(msPerCall), 0) - medianMs
   const noise = delays.get(first.kind) ?? []
-  return (
-    chanceOf(affected.length, after.length, noise.filter((ms) => ms >= delayMs).length, noise.length) <
-    rare.maxChance
-  )
+  const delayedAsMuch = noise.filter((ms) => ms >= delayMs).length
+  return chanceOf(affected.length, after.length, delayedAsMuch, noise.length) < rare.maxChance
 }
 
-/** Tests whether requests make at least half as many calls again as the earlier median or 99th percentile. */
+/** Tests whether requests make over 1.5 times as many calls as the earlier median, or 99th percentile. */
 export function moreCalls(sides: Sides, drift: Drift): Shift | undefined {
   const usual = sides.before.map(({ calls }) => calls)
   const meanCalls = sum(usual) / sides.before.length
@@ -105,13 +109,8 @@ export function moreCalls(sides: Sides, drift: Drift): Shift | undefined {
     const bar = 1.5 * quantile(usual, share)
     const affected = sides.after.filter(({ calls }) => calls > bar)
     const addedMs = sum(affected.map(({ ms, calls }) => ms * Math.max(0, 1 - meanCalls / calls)))
-    const shift: Shift = {
-      ...sides,
-      test: 'calls',
-      affected,
-      affectedBefore: usual.filter((calls) => calls > bar).length,
-      addedMs,
-    }
+    const affectedBefore = usual.filter((calls) => calls > bar).length
+    const shift: Shift = { ...sides, test: 'calls', affected, affectedBefore, addedMs }
     // Require a rise in the mean too: a cache whose entries expire together causes occasional extra calls.
     const extraCalls = sum(sides.after.map(({ calls }) => calls)) / sides.after.length - meanCalls
     if (extraCalls >= 0.3 && isSignificant(shift, drift, maxChance)) return shift
@@ -124,13 +123,8 @@ export function moreErrors(sides: Sides, drift: Drift): Shift | undefined {
   const failedIn = (side: Side) => side.filter(({ errors }) => errors.length > 0)
   const affected = failedIn(sides.after)
   const affectedBefore = failedIn(sides.before).length
-  const shift: Shift = {
-    ...sides,
-    test: 'errors',
-    affected,
-    affectedBefore,
-    addedMs: sum(affected.map(({ ms }) => ms)),
-  }
+  const addedMs = sum(affected.map(({ ms }) => ms))
+  const shift: Shift = { ...sides, test: 'errors', affected, affectedBefore, addedMs }
   return isSignificant(shift, drift, affectedBefore === 0 ? 100 * maxChance : maxChance) ? shift : undefined
 }
 
@@ -140,6 +134,7 @@ function isSignificant(
   { thinning }: Drift,
   chance: number,
 ): boolean {
+  // The later window's size, had its ordinary traces been sampled as densely as the earlier window's.
   const size = affected.length + Math.round((after.length - affected.length) * thinning)
   if (affected.length < 2 || affected.length * before.length < 2 * affectedBefore * size) return false
   return chanceOf(affected.length, size, affectedBefore, before.length) < chance

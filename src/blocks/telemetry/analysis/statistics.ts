@@ -6,6 +6,10 @@ export function quantile(values: readonly number[], share: number): number {
   return Float64Array.from(values).sort()[Math.max(1, Math.ceil(share * values.length)) - 1] ?? 0
 }
 
+export function median(values: readonly number[]): number {
+  return quantile(values, 0.5)
+}
+
 /** The distinct values with their counts, the most frequent first. */
 export function tally(values: readonly string[]): (readonly [value: string, count: number])[] {
   return [...grouped(values, (value) => value)]

@@ -16,7 +16,7 @@ export interface CounterTotal extends CounterSeries {
 interface Series {
   readonly counter: CounterSeries
   total: number
-  /** The increase in each of the latest time slots. */
+  /** The increase in each time slot of the last minute. */
   recent: { readonly slot: number; by: number }[]
 }
 
@@ -44,8 +44,8 @@ export class CounterTotals {
     by: number,
   ): void {
     const series = this.#seriesOf({
-      name: short(counter.name),
-      service: short(counter.service),
+      name: truncated(counter.name),
+      service: truncated(counter.service),
       labels: labelsOf(counter.labels),
     })
     const slot = this.#slot
@@ -75,11 +75,8 @@ export class CounterTotals {
     if (this.#series.size >= this.#maxSeries && counter.labels !== overflow) {
       // Beyond twice the limit, new names also share one series.
       const isNamed = this.#series.size < this.#maxSeries * 2
-      return this.#seriesOf({
-        ...counter,
-        ...(isNamed ? {} : { name: 'other', service: '' }),
-        labels: overflow,
-      })
+      const { name, service } = isNamed ? counter : { name: 'other', service: '' }
+      return this.#seriesOf({ name, service, labels: overflow })
     }
     const series = { counter, total: 0, recent: [] }
     this.#series.set(key, series)
@@ -91,7 +88,7 @@ export function counterKey({ name, service, labels }: CounterSeries): string {
   return JSON.stringify([name, service, labels])
 }
 
-function short(text: string): string {
+function truncated(text: string): string {
   return text.slice(0, maxTextChars)
 }
 
@@ -99,7 +96,7 @@ function labelsOf(labels: Readonly<Record<string, unknown>>): Readonly<Record<st
   return Object.fromEntries(
     Object.entries(labels)
       .slice(0, maxLabels)
-      .map(([name, value]) => [short(name), short(String(value))] as const)
+      .map(([name, value]) => [truncated(name), truncated(String(value))] as const)
       .sort(([a], [b]) => (a < b ? -1 : 1)),
   )
 }

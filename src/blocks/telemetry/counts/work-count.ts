@@ -10,7 +10,7 @@ export interface WorkCount {
   total: number
   failed: number
   sumMs: number
-  /** An exponential histogram of the durations. */
+  /** An exponential histogram of the durations: how many fell into each bucket, by the bucket's number. */
   readonly buckets: Record<string, number>
 }
 

@@ -21,18 +21,9 @@ export function writtenLine(
   origin: Pick<LogLine, 'service' | 'instance'>,
   nowMs: number,
 ): LogLine {
-  const {
-    level,
-    time,
-    timestamp,
-    msg,
-    message,
-    trace_id,
-    span_id,
-    pid: _,
-    hostname: __,
-    ...fields
-  } = parsed(text)
+  // The origin already names the process, so `pid` and `hostname` are left out.
+  const { pid: _, hostname: __, ...record } = parsed(text)
+  const { level, time, timestamp, msg, message, trace_id, span_id, ...fields } = record
   const trace = currentTrace()
   const traceId = typeof trace_id === 'string' ? trace_id : trace?.traceId
   const spanId = typeof span_id === 'string' ? span_id : trace?.spanId

@@ -4,24 +4,16 @@ import type { LogLine } from '../logs/log-line.ts'
 import { bounded } from '../../../core/metrics/plain-fields.ts'
 import { fromOtlpAttributes, fromOtlpValue, toOtlpAttributes } from './otlp-attributes.ts'
 import type { ReceivedLogRecord, ReceivedLogs, SentLogRecord, SentLogs } from './otlp-messages.ts'
-import {
-  byOrigin,
-  fromNanos,
-  type Origin,
-  originOf,
-  ownScope,
-  toNanos,
-  toOtlpResource,
-} from './otlp-resource.ts'
+import { byResource, fromNanos, type Origin, originOf, ownScope, toNanos } from './otlp-resource.ts'
 import { isId } from './otlp-spans.ts'
 
 /** The lowest OTLP severity number of each level. Each level spans four numbers. */
 const severities: Readonly<Record<LogLevel, number>> = { debug: 5, info: 9, warn: 13, error: 17 }
 
 export function toOtlpLogs(lines: readonly LogLine[]): SentLogs {
-  const resourceLogs = Array.from(byOrigin(lines), (group) => ({
-    resource: toOtlpResource(group[0] as Origin),
-    scopeLogs: [{ scope: ownScope, logRecords: group.map(toOtlpRecord) }],
+  const resourceLogs = byResource(lines).map(({ resource, items }) => ({
+    resource,
+    scopeLogs: [{ scope: ownScope, logRecords: items.map(toOtlpRecord) }],
   }))
   return { resourceLogs }
 }

@@ -82,15 +82,9 @@ const span = message({
   status: one(15, message({ message: one(2, utf8), code: one(3, int) })),
 })
 
-export const traces = message({
-  resourceSpans: many(
-    1,
-    message({
-      resource: one(1, resource),
-      scopeSpans: many(2, message({ scope: one(1, scope), spans: many(2, span) })),
-    }),
-  ),
-})
+const scopeSpans = message({ scope: one(1, scope), spans: many(2, span) })
+const resourceSpans = message({ resource: one(1, resource), scopeSpans: many(2, scopeSpans) })
+export const traces = message({ resourceSpans: many(1, resourceSpans) })
 
 const logRecord = message({
   timeUnixNano: one(1, fixed64),
@@ -103,15 +97,9 @@ const logRecord = message({
   observedTimeUnixNano: one(11, fixed64),
 })
 
-export const logs = message({
-  resourceLogs: many(
-    1,
-    message({
-      resource: one(1, resource),
-      scopeLogs: many(2, message({ scope: one(1, scope), logRecords: many(2, logRecord) })),
-    }),
-  ),
-})
+const scopeLogs = message({ scope: one(1, scope), logRecords: many(2, logRecord) })
+const resourceLogs = message({ resource: one(1, resource), scopeLogs: many(2, scopeLogs) })
+export const logs = message({ resourceLogs: many(1, resourceLogs) })
 
 const point = message({
   startTimeUnixNano: one(2, fixed64),
@@ -121,23 +109,15 @@ const point = message({
   attributes: many(7, attribute),
 })
 
-const metric = message({
-  name: one(1, utf8),
-  sum: one(
-    7,
-    message({ dataPoints: many(1, point), aggregationTemporality: one(2, int), isMonotonic: one(3, bool) }),
-  ),
+const sum = message({
+  dataPoints: many(1, point),
+  aggregationTemporality: one(2, int),
+  isMonotonic: one(3, bool),
 })
-
-export const metrics = message({
-  resourceMetrics: many(
-    1,
-    message({
-      resource: one(1, resource),
-      scopeMetrics: many(2, message({ scope: one(1, scope), metrics: many(2, metric) })),
-    }),
-  ),
-})
+const metric = message({ name: one(1, utf8), sum: one(7, sum) })
+const scopeMetrics = message({ scope: one(1, scope), metrics: many(2, metric) })
+const resourceMetrics = message({ resource: one(1, resource), scopeMetrics: many(2, scopeMetrics) })
+export const metrics = message({ resourceMetrics: many(1, resourceMetrics) })
 
 /** Althing's receivers answer with this header. It tells a sender that they accept work counts and delta sums. */
 export const receiverHeader = 'althing-receiver'

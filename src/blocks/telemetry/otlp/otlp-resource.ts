@@ -13,8 +13,15 @@ export interface Origin {
 /** The instrumentation scope of everything that Althing sends. */
 export const ownScope = { name: 'althing' }
 
-export function toOtlpResource({ service, instance }: Origin): { attributes: SentAttribute[] } {
-  return { attributes: toOtlpAttributes({ 'service.name': service, 'service.instance.id': instance }) }
+/** Groups items by their sender, and describes each sender as an OTLP resource. */
+export function byResource<T extends Origin>(
+  all: readonly T[],
+): { resource: { attributes: SentAttribute[] }; items: T[] }[] {
+  return Array.from(grouped(all, ({ service, instance }) => `${service}\n${instance}`).values(), (items) => {
+    const { service, instance } = items[0] as T
+    const attributes = toOtlpAttributes({ 'service.name': service, 'service.instance.id': instance })
+    return { resource: { attributes }, items }
+  })
 }
 
 export function originOf(resource: { readonly attributes: readonly OtlpAttribute[] } | undefined): Origin {
@@ -26,10 +33,6 @@ export function originOf(resource: { readonly attributes: readonly OtlpAttribute
 function instanceOf(attributes: Attributes): string {
   const { 'service.instance.id': id, 'host.name': host, 'process.pid': process } = attributes
   return String(id ?? [host, process].filter((part) => part !== undefined).join(':'))
-}
-
-export function byOrigin<T extends Origin>(all: readonly T[]): Iterable<readonly T[]> {
-  return grouped(all, ({ service, instance }) => `${service}\n${instance}`).values()
 }
 
 /** Nanoseconds since 1970, as OTLP has them. */

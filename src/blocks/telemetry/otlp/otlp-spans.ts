@@ -4,15 +4,7 @@ import type { Span, SpanLink } from '../tracing/span.ts'
 import { bounded } from '../../../core/metrics/plain-fields.ts'
 import { fromOtlpAttributes, fromOtlpValue, toOtlpAttributes } from './otlp-attributes.ts'
 import type { ReceivedSpan, ReceivedTraces, SentSpan, SentTraces } from './otlp-messages.ts'
-import {
-  byOrigin,
-  fromNanos,
-  type Origin,
-  originOf,
-  ownScope,
-  toNanos,
-  toOtlpResource,
-} from './otlp-resource.ts'
+import { byResource, fromNanos, type Origin, originOf, ownScope, toNanos } from './otlp-resource.ts'
 
 const kinds: readonly OperationKind[] = ['internal', 'server', 'client', 'producer', 'consumer']
 const errorStatus = 2
@@ -25,9 +17,9 @@ export interface Received<T> {
 }
 
 export function toOtlpSpans(spans: readonly Span[]): SentTraces {
-  const resourceSpans = Array.from(byOrigin(spans), (group) => ({
-    resource: toOtlpResource(group[0] as Origin),
-    scopeSpans: [{ scope: ownScope, spans: group.map(toOtlpSpan) }],
+  const resourceSpans = byResource(spans).map(({ resource, items }) => ({
+    resource,
+    scopeSpans: [{ scope: ownScope, spans: items.map(toOtlpSpan) }],
   }))
   return { resourceSpans }
 }
@@ -104,6 +96,7 @@ function hasValidIds({ traceId, spanId }: SpanLink): boolean {
   return isId(traceId, 32) && isId(spanId, 16)
 }
 
+/** Whether a text is a valid id of a trace (32 digits) or a span (16): hexadecimal, and not all zeros. */
 export function isId(text: string, digits: 16 | 32): boolean {
   return text.length === digits && /^[0-9a-f]*[1-9a-f][0-9a-f]*$/.test(text)
 }

@@ -4,15 +4,7 @@ import type { CounterSeries } from '../counters/counter-totals.ts'
 import { bounded } from '../../../core/metrics/plain-fields.ts'
 import { fromOtlpAttributes, toOtlpAttributes } from './otlp-attributes.ts'
 import type { ReceivedMetrics, SentMetrics } from './otlp-messages.ts'
-import {
-  byOrigin,
-  fromNanos,
-  type Origin,
-  originOf,
-  ownScope,
-  toNanos,
-  toOtlpResource,
-} from './otlp-resource.ts'
+import { byResource, fromNanos, type Origin, originOf, ownScope, toNanos } from './otlp-resource.ts'
 import type { Received } from './otlp-spans.ts'
 
 /** How much a counter of one process has grown. Times are milliseconds since 1970. */
@@ -22,36 +14,27 @@ export interface CounterGrowth extends CounterSeries, Origin {
   readonly by: number
 }
 
+/** OTLP's codes for whether a sum holds the increase since the last report, or the total. */
 const delta = 1
 const cumulative = 2
 
 /** Encodes counters as delta or cumulative sums. For a cumulative sum, `by` must be the counter's total. */
 export function toOtlpSums(counters: readonly CounterGrowth[], isDelta: boolean): SentMetrics {
   const aggregationTemporality = isDelta ? delta : cumulative
-  const resourceMetrics = Array.from(byOrigin(counters), (group) => ({
-    resource: toOtlpResource(group[0] as Origin),
-    scopeMetrics: [
-      {
-        scope: ownScope,
-        metrics: group.map(({ name, labels, fromMs, toMs, by }) => ({
-          name,
-          sum: {
-            dataPoints: [
-              {
-                startTimeUnixNano: toNanos(fromMs),
-                timeUnixNano: toNanos(toMs),
-                asDouble: by,
-                attributes: toOtlpAttributes(labels),
-              },
-            ],
-            aggregationTemporality,
-            isMonotonic: true,
-          },
-        })),
-      },
-    ],
+  const toMetric = (counter: CounterGrowth) => ({
+    name: counter.name,
+    sum: { dataPoints: [toDataPoint(counter)], aggregationTemporality, isMonotonic: true },
+  })
+  const resourceMetrics = byResource(counters).map(({ resource, items }) => ({
+    resource,
+    scopeMetrics: [{ scope: ownScope, metrics: items.map(toMetric) }],
   }))
   return { resourceMetrics }
+}
+
+function toDataPoint({ labels, fromMs, toMs, by }: CounterGrowth) {
+  const attributes = toOtlpAttributes(labels)
+  return { startTimeUnixNano: toNanos(fromMs), timeUnixNano: toNanos(toMs), asDouble: by, attributes }
 }
 
 /** Accepts monotonic delta sums, and rejects all other data points. */

@@ -1,31 +1,20 @@
 import { itself } from '../../../cluster/operating/operator-calls.ts'
 import type { Collector } from '../../../core/block/opened-store.ts'
-import { CountStore } from './counts/count-store.ts'
 import type { ConsoleHost } from '../../../server/http/http-plugin.ts'
-import { CounterMetrics } from '../counters/counter-metrics.ts'
-import { CounterTotals } from '../counters/counter-totals.ts'
-import { LogStore } from './logs/log-store.ts'
 import { NodeTelemetry } from './node-telemetry.ts'
-import { maxCounters } from './telemetry-plugin.ts'
+import { createStores } from './telemetry-plugin.ts'
 
+/** The call that accepts each kind of telemetry. */
 const callOf = { traces: 'telemetry.add', logs: 'telemetry.logs.add', metrics: 'telemetry.figures.add' }
 
 /** Keeps traces, logs and counters in a console's memory: those sent over OTLP, and those of its own process. */
 export async function startConsoleTelemetry(host: ConsoleHost): Promise<{ close(): Promise<void> }> {
   const { world, calls, opened } = host
-  const counters = new CounterTotals(world.clock, maxCounters)
-  const counts = new CountStore(world.clock)
-  host.metrics.addCollector((registry) => {
-    counts.register(registry)
-    return new CounterMetrics(counters, registry)
-  })
   const telemetry = await NodeTelemetry.start({
+    ...createStores(world.clock, host.metrics),
     world,
     node: { id: 1, operators: calls, members: [], status: () => ({ members: [] }) },
     clusterId: host.name,
-    logs: new LogStore({ clock: world.clock }),
-    figures: counters,
-    counts,
   })
   const collect: Collector = (signal, body) =>
     signal === 'counts'

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { grouped } from '../../../core/base/grouped.ts'
-import type { World } from '../../../core/contracts/world.ts'
+import { sum } from '../../../core/base/sum.ts'
 import { checkedDocument } from '../../../core/block/checked-document.ts'
 import { CountStore, countsForm } from './counts/count-store.ts'
 import type { OperatorCall, Plain } from '../../../cluster/operating/operator-calls.ts'
@@ -16,19 +16,17 @@ import type { LogStore } from './logs/log-store.ts'
 import { registerCounterCalls } from './counters/node-counters.ts'
 import { registerLogCalls } from './logs/node-logs.ts'
 import { otlpBody } from './otlp-body.ts'
-import { OtherMembers, type TelemetryHost } from './other-members.ts'
-import { spanForm, traceQuestionForm, maxTraces } from './traces/span-form.ts'
-import { type TraceQuestion, TraceStore, type TraceStoreOptions } from './traces/trace-store.ts'
+import { OtherMembers, type OtherMembersOptions } from './other-members.ts'
+import { maxTraces, spanForm, type TraceQuestion, traceQuestionForm } from './traces/span-form.ts'
+import { TraceStore, type TraceStoreOptions } from './traces/trace-store.ts'
 import { mergedSummaries, type TraceSummary } from './traces/trace-summary.ts'
 
-export interface NodeTelemetryOptions {
-  readonly world: World
-  readonly node: TelemetryHost
-  readonly clusterId: string
+export interface NodeTelemetryOptions extends OtherMembersOptions {
   /** The log lines of this node, and of the programs that send theirs to it. */
   readonly logs: LogStore
-  /** The sums of the application counters that were sent to this node. */
+  /** The sums of the application counters that were sent to this node. The API calls counters "figures". */
   readonly figures: CounterTotals
+  /** The counts of requests and jobs that were sent to this node. */
   readonly counts?: CountStore
   /** Slow writes to the disk of this node. */
   readonly stalls?: DiskStalls
@@ -91,7 +89,7 @@ export class NodeTelemetry {
         return isTaken ? 0 : this.#keep(part)
       }),
     )
-    return dropped.reduce((sum, count) => sum + count, 0)
+    return sum(dropped)
   }
 
   /** Tells the other processes that this one keeps a trace because of its outcome. */
@@ -118,6 +116,7 @@ export class NodeTelemetry {
     this.#others.close()
   }
 
+  /** Stores spans on this node, and returns how many were dropped. */
   #keep(spans: readonly Span[]): number {
     const { leftOut } = this.#traces.stats
     this.#traces.add(spans)
@@ -151,6 +150,7 @@ export class NodeTelemetry {
     return spans
   }
 
+  /** The calls that programs, operators and the other nodes make. */
   #calls(): Readonly<Record<string, OperatorCall>> {
     const plain = (value: unknown): Plain => value as Plain
     return {
@@ -208,11 +208,13 @@ export class NodeTelemetry {
     }
   }
 
+  /** Notes traces that a process has chosen to keep, and tells the other nodes of the new ones. */
   #choose(ids: readonly string[]): void {
     const newIds = this.#learn(ids)
     if (newIds.length > 0) void this.#others.ask('telemetry.chosen', newIds)
   }
 
+  /** Notes chosen traces on this node, and returns the new ones. */
   #learn(ids: readonly string[]): readonly string[] {
     const newIds = this.#chosen.add(ids)
     for (const id of newIds) this.#options.onChosen?.(id)

@@ -40,7 +40,7 @@ export class OtherMembers {
     const member = this.#all.find((each) => each.id === id)
     if (member === undefined) return false
     try {
-      await this.#clients.call(member, (client) => client.operate(call, argument as Plain))
+      await this.#call(member, call, argument)
       return true
     } catch {
       return false
@@ -49,18 +49,18 @@ export class OtherMembers {
 
   /** Calls all other members, and concatenates the lists of those that answer. */
   async ask<T>(call: string, argument: unknown): Promise<readonly T[]> {
-    const answers = await Promise.allSettled(
-      this.#all.map((member) =>
-        this.#clients.call(member, (client) => client.operate(call, argument as Plain)),
-      ),
-    )
+    const answers = await Promise.allSettled(this.#all.map((member) => this.#call(member, call, argument)))
     return answers.flatMap((answer) =>
-      answer.status === 'fulfilled' ? ((answer.value as unknown as readonly T[] | null) ?? []) : [],
+      answer.status === 'fulfilled' ? ((answer.value as readonly T[] | null) ?? []) : [],
     )
   }
 
   close(): void {
     this.#clients.close()
+  }
+
+  #call(member: Member, call: string, argument: unknown): Promise<unknown> {
+    return this.#clients.call(member, (client) => client.operate(call, argument as Plain))
   }
 
   get #all(): readonly Member[] {

@@ -87,11 +87,10 @@ interface OtlpRoute {
   readonly refused?: readonly [field: string, reason: string]
 }
 
+const refusedSpans = ['rejectedSpans', 'ids that are not valid, or a trace of over 10,000 spans'] as const
+
 function otlpRoute(node: StoreContext['node'], { call, refused, ...route }: OtlpRoute): Route {
-  const [field, errorMessage] = refused ?? [
-    'rejectedSpans',
-    'ids that are not valid, or a trace of over 10,000 spans',
-  ]
+  const [field, errorMessage] = refused ?? refusedSpans
   return bytesRoute({
     ...route,
     needsNoToken: true,

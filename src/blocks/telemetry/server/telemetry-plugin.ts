@@ -1,4 +1,6 @@
+import type { Clock } from '../../../core/contracts/world.ts'
 import type { BackgroundPlugin } from '../../../server/background-plugin.ts'
+import type { MetricRegistry } from '../../../server/metrics/metric-registry.ts'
 import { DiskStalls } from '../analysis/disk-stalls.ts'
 import { CounterMetrics } from '../counters/counter-metrics.ts'
 import { CounterTotals } from '../counters/counter-totals.ts'
@@ -9,21 +11,27 @@ import { NodeTelemetry } from './node-telemetry.ts'
 import { CountStore } from './counts/count-store.ts'
 
 /** The most counter series that a node keeps apart. */
-export const maxCounters = 2_000
+const maxCounters = 2_000
+
+/** Creates the stores of log lines, counters and request counts, and exposes the last two to Prometheus. */
+export function createStores(clock: Clock, metrics: Pick<MetricRegistry, 'addCollector'>) {
+  const figures = new CounterTotals(clock, maxCounters)
+  const counts = new CountStore(clock)
+  metrics.addCollector((registry) => {
+    counts.register(registry)
+    return new CounterMetrics(figures, registry)
+  })
+  return { logs: new LogStore({ clock }), figures, counts }
+}
 
 /** Makes a node keep traces, logs and counters, both its own and those that programs send. */
 export const plugin: BackgroundPlugin = ({ id, clusterId }, given, metrics) => {
   const origin = { service: 'althing', instance: `node-${id}` }
-  const counters = new CounterTotals(given.clock, maxCounters)
   const stalls = new DiskStalls(given.clock, `node ${id}`)
-  const logs = new LogStore({ clock: given.clock })
-  const counts = new CountStore(given.clock)
-  metrics.addCollector((registry) => {
-    counts.register(registry)
-    return new CounterMetrics(counters, registry)
-  })
+  const stores = createStores(given.clock, metrics)
   return {
-    wrapLogger: (logger) => new CollectedLogger({ ...given, logger }, origin, (line) => logs.add([line])),
+    wrapLogger: (logger) =>
+      new CollectedLogger({ ...given, logger }, origin, (line) => stores.logs.add([line])),
     synced: (ms) => stalls.add(ms),
     start: async (node, world) => {
       // This traces the node's HTTP API. Its store operations are too short to be worth spans.
@@ -35,16 +43,7 @@ export const plugin: BackgroundPlugin = ({ id, clusterId }, given, metrics) => {
         chosen: (traceId) => telemetry.choose(traceId),
       })
       const onChosen = (traceId: string): void => tracer.choose(traceId)
-      const telemetry = await NodeTelemetry.start({
-        world,
-        node,
-        stalls,
-        clusterId,
-        logs,
-        figures: counters,
-        counts,
-        onChosen,
-      })
+      const telemetry = await NodeTelemetry.start({ ...stores, world, node, stalls, clusterId, onChosen })
       return {
         // Start tracing only now: before Node.js 24, the first traced operation slows every later promise, and
         // startup calls traced methods.

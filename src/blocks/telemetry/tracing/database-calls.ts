@@ -26,8 +26,16 @@ interface PublishedCall {
   readonly result?: unknown
 }
 
+interface TracedCall {
+  readonly caller: Operation | undefined
+  readonly span: Operation | undefined
+  /** Leaves the caller's context, after the call's callback has run in it. */
+  leave?(): void
+}
+
 type Method = (this: { readonly host?: string }, ...args: unknown[]) => unknown
 
+/** Each diagnostics channel, with its database system and the span's default name. */
 const channels = [
   ['ioredis:command', 'redis', 'command'],
   ['ioredis:batch', 'redis', 'batch'],
@@ -39,11 +47,11 @@ const channels = [
   ['mysql2:pool:connect', 'mysql', 'pool.connect'],
 ] as const
 
-/** The span of each driver's call object. It is shared, so that a second tracer adds no second span. */
-const calls = new WeakMap<
-  object,
-  { readonly caller: Operation | undefined; readonly span: Operation | undefined; leave?(): void }
->()
+/**
+ * The span of each call. The call objects are the drivers', so the spans are kept beside them. All tracers share this
+ * map, so that a second tracer adds no second span.
+ */
+const calls = new WeakMap<object, TracedCall>()
 /** Marks the application's `pg` modules that are wrapped already. */
 const wrapped = new WeakSet<object>()
 
@@ -81,14 +89,11 @@ export function tracePg({ Client, Pool }: PgModule): void {
   wrap(Pool.prototype, 'connect', 'pool.connect')
 }
 
+/** Replaces a method of `pg` with one that records a span, whether it is used with a callback or a promise. */
 function wrap(prototype: object, method: string, action: string): void {
   const original = Reflect.get(prototype, method) as Method
   const traced: Method = function (...args) {
-    const config = Object(args[0]) as {
-      readonly text?: unknown
-      readonly submit?: unknown
-      readonly callback?: unknown
-    }
+    const config = Object(args[0]) as { text?: unknown; submit?: unknown; callback?: unknown }
     // Cursors and streams report their end in their own ways.
     if ((config.submit ?? config.callback) !== undefined) return original.apply(this, args)
     const caller = currentOperation()
@@ -119,6 +124,7 @@ function wrap(prototype: object, method: string, action: string): void {
   Reflect.set(prototype, method, traced)
 }
 
+/** Begins the span of a call, unless it is made outside any operation, or has a span already. */
 function begin(
   system: string,
   action: string,
@@ -145,8 +151,7 @@ function end(span: Operation | undefined, error: unknown, result?: unknown): voi
     span.set({ [bytesAttribute]: result.length })
   if (!error) return span.end('succeeded')
   const { code, message = '' } = error as { readonly code?: string; readonly message?: string }
-  span.end(
-    'failed',
-    code === undefined ? (/^[A-Z]{3,}\b/.exec(message)?.[0] ?? withoutValues(message, '')) : `error ${code}`,
-  )
+  if (code !== undefined) return span.end('failed', `error ${code}`)
+  // Redis puts the code at the start of the message, as in `WRONGTYPE`.
+  span.end('failed', /^[A-Z]{3,}\b/.exec(message)?.[0] ?? withoutValues(message, ''))
 }

@@ -5,9 +5,11 @@ import type { Timer, World } from '../../../core/contracts/world.ts'
 
 /** A sampled request is traced for at most this long, so one that never ends cannot keep promise hooks on. */
 const maxFollowedMs = 60_000
+/** The most consecutive requests that are sampled together. */
 const maxRun = 32
-/** Runs get longer if they recur faster than `min`, and shorter if they recur slower than `max`. */
+/** Runs get longer if they come less than `min` apart, and shorter if they come more than `max` apart. */
 const cycleMs = { min: 100, max: 400 }
+/** Matches a `traceparent` header whose "sampled" flag is off. */
 const unsampled = /^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f][02468ace]$/
 
 /**
@@ -20,8 +22,9 @@ export class HeadSampler implements Sampler {
   readonly #share: number
   /** The functions that stop tracing the sampled requests in flight. */
   readonly #ends = new Set<() => void>()
+  /** How many requests to pass over before the next run. */
   #skips = 0
-  #run = 1
+  #runLength = 1
   #leftInRun = 0
   #plannedMs = -Infinity
 
@@ -43,6 +46,7 @@ export class HeadSampler implements Sampler {
     return true
   }
 
+  /** Calls `end` if a sampled request takes too long, or the sampler stops. Cancel the result when the request ends. */
   limit(end: () => void): Timer {
     const timer = detached(() => this.#world.timers.after(maxFollowedMs, end))
     this.#ends.add(end)
@@ -59,18 +63,19 @@ export class HeadSampler implements Sampler {
     for (const end of this.#ends) end()
   }
 
-  /** Plans the next run. Each of its requests adds its own gap, so a run's length does not change the sampled share. */
+  /** Plans the next run. Each of its requests adds one gap of skipped requests, so the sampled share stays the same. */
   #planRun(): void {
     const nowMs = this.#world.clock.monotonicMs()
-    if (nowMs - this.#plannedMs < cycleMs.min) this.#run = Math.min(2 * this.#run, maxRun)
-    else this.#run = Math.max(1, Math.floor(this.#run * Math.min(1, cycleMs.max / (nowMs - this.#plannedMs))))
+    const elapsedMs = nowMs - this.#plannedMs
+    const factor = elapsedMs < cycleMs.min ? 2 : Math.min(1, cycleMs.max / elapsedMs)
+    this.#runLength = Math.min(maxRun, Math.max(1, Math.floor(this.#runLength * factor)))
     this.#plannedMs = nowMs
-    this.#leftInRun = this.#run
+    this.#leftInRun = this.#runLength
     this.#skips = 0
-    for (let i = 0; i < this.#run; i++) this.#skips += this.#gap()
+    for (let i = 0; i < this.#runLength; i++) this.#skips += this.#gap()
   }
 
-  /** Draws a geometric gap. That equals a draw for each request, but costs an unsampled one only a decrement. */
+  /** Draws how many requests lie between two sampled ones. This is cheaper than a draw for each request. */
   #gap(): number {
     return Math.floor(Math.log1p(-this.#world.random.float()) / Math.log1p(-this.#share))
   }

@@ -2,7 +2,7 @@ import type { TraceContext } from '../../../core/contracts/trace-context.ts'
 import type { TracedOperation } from '../../../core/contracts/tracing.ts'
 import type { RandomIds } from './random-ids.ts'
 
-/** What all traces of one tracer share. */
+/** The tracer to which a trace belongs. */
 export interface TraceHome {
   readonly ids: RandomIds
   /** The fraction of traces that are sampled, from 0 to 1. */
@@ -14,6 +14,7 @@ export interface TraceHome {
 
 /** The most ended operations that a trace buffers in one process. Later ones are dropped. */
 const maxOperations = 1_000
+/** Shared by all traces without ended operations, to save an allocation. */
 const none: TracedOperation[] = []
 
 /** The part of a trace in this process. Most traces are discarded at their end, so the id is created on demand. */
@@ -23,6 +24,7 @@ export class LocalTrace {
   isKept: boolean
   /** Whether other processes know the trace's id, and so may still choose to keep it. */
   isKnown = false
+  /** The number of operations that have begun and not ended. */
   inFlight = 0
   /** The number of operations dropped because the trace was full. */
   dropped = 0
@@ -30,6 +32,7 @@ export class LocalTrace {
   lastCall: TracedOperation | undefined
   /** The operations that have ended, and are neither exported nor discarded yet. */
   ended = none
+  /** 32 random bits of the id. The trace is sampled if they are among the highest `share` of all values. */
   readonly #draw: number
   #id: string | undefined
 
@@ -41,6 +44,7 @@ export class LocalTrace {
     this.isKept = isSampledByCaller || this.#draw >= (1 - home.share) * 2 ** 32
   }
 
+  /** The 16 bytes of the id are 9 random ones, the 4 of `#draw`, and 3 more random ones. */
   get id(): string {
     this.#id ??= `${this.home.ids.next(9)}${this.#draw.toString(16).padStart(8, '0')}${this.home.ids.next(3)}`
     return this.#id
@@ -55,6 +59,7 @@ export class LocalTrace {
     return true
   }
 
+  /** Removes the ended operations from the trace, and returns them. */
   take(): readonly TracedOperation[] {
     const { ended } = this
     this.ended = none

@@ -2,6 +2,7 @@ import { detached } from '../../../core/base/async-context.ts'
 import { untilTickMs } from '../../../core/contracts/beat.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 
+/** How often the loop is checked while operations are traced, and for `idleAfterMs` after the last one. */
 const everyMs = 20
 /** The slower check while nothing is traced. It may miss this much of a block that delays the next request. */
 const idleEveryMs = 250
@@ -25,16 +26,17 @@ interface Block {
 export class LoopBlocks {
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #blocks: Block[] = []
-  #dueMs: number
+  /** When the timer should fire. */
+  #dueMs = Number.POSITIVE_INFINITY
   #timer: Timer | undefined
   #operations = 0
   #idleFromMs = -Infinity
 
   constructor(world: Pick<World, 'clock' | 'timers'>) {
     this.#world = world
-    this.#dueMs = Number.POSITIVE_INFINITY
   }
 
+  /** Checks the loop now, and then regularly. */
   start(): void {
     const { clock, timers } = this.#world
     const nowMs = clock.monotonicMs()

@@ -65,6 +65,7 @@ export interface OpenTelemetryApi {
   readonly metrics?: { getMeter(name: string): { createCounter(name: string): OtelCounter } }
 }
 
+/** The values of OpenTelemetry's `SpanKind`. */
 const kinds: Readonly<Record<OperationKind, number>> = {
   internal: 0,
   server: 1,
@@ -94,6 +95,7 @@ class SdkPlace implements TraceContext {
   readonly baggage: string | undefined
   /** Set if the SDK's HTTP instrumentation created the span, and will end it. */
   request: SdkRequest | undefined
+  /** The event loop's total idle time when the operation began. */
   idleMs = 0
   readonly #context: ReturnType<OtelSpan['spanContext']>
 
@@ -145,9 +147,11 @@ export class OpenTelemetryBridge {
     this.#stopCounting?.()
   }
 
-  readonly #suppress = <T>(call: () => T): T => this.#api.context.with(this.#active(true) as never, call) as T
+  /** Runs one of Althing's own network calls, so that the SDK's instrumentation does not trace it. */
+  readonly #suppress = <T>(call: () => T): T =>
+    this.#api.context.with(this.#activeContext(true) as never, call) as T
 
-  #active(isSuppressed: boolean): unknown {
+  #activeContext(isSuppressed: boolean): unknown {
     const active = this.#api.context.active() as OtelContext
     return active.setValue?.(suppressKey, isSuppressed) ?? active
   }
@@ -159,6 +163,7 @@ export class OpenTelemetryBridge {
     counter.add(by, labels)
   }
 
+  /** Receives each operation twice: when it begins, and when it has an outcome. */
   readonly #listen = (message: unknown): void => {
     const operation = message as TracedOperation
     const { context } = operation
@@ -212,7 +217,7 @@ export class OpenTelemetryBridge {
   #parentOf({ cause, remote, kind }: TracedOperation): unknown {
     const { trace, context } = this.#api
     // A message may arrive on one of our own, uninstrumented connections.
-    const active = kind === 'consumer' ? this.#active(false) : context.active()
+    const active = kind === 'consumer' ? this.#activeContext(false) : context.active()
     if (kind !== 'consumer' && trace.getSpanContext(active as never) !== undefined) return active
     if (cause?.context instanceof SdkPlace) return trace.setSpan(active as never, cause.context.span as never)
     if (remote === undefined) return active

@@ -6,11 +6,15 @@ const number = String.raw`(?<![\w$])(?:\d[\w.]*|true\b|false\b)`
 const escaped = (quote: string): string =>
   String.raw`${quote}(?:[^${quote}\\]|\\[^]?|${quote}${quote})*(?:${quote}|$)`
 
-/** The first group is a quoted name, and the second a comment. */
+/**
+ * Matches a quoted name (group 1), a comment (group 2), or a value: a string in any of its forms, a parameter such as
+ * `$1`, a number or a boolean.
+ */
 const postgresTokens = new RegExp(
   String.raw`("[^"]*")|(${comment})|\be${escaped("'")}|'(?:[^']|'')*(?:'|$)|(\$(?:[a-z_]\w*)?\$)[^]*?(?:\3|$)|\$\d+|${number}`,
   'gi',
 )
+/** The same for MySQL, which quotes names with backticks. */
 const mysqlTokens = new RegExp(
   `(\`[^\`]*\`)|(${comment}|#.*)|${escaped("'")}|${escaped('"')}|${number}`,
   'gi',

@@ -27,24 +27,28 @@ interface NodeMessage {
   readonly response: IncomingMessage
 }
 
-/** The span of each of Node's request objects. It is shared, so that a second tracer adds no second span. */
+/**
+ * The span of each request of `node:http`. The request objects are Node's, so the spans are kept beside them. All
+ * tracers share this map, so that a second tracer adds no second span.
+ */
 const nodeRequests = new WeakMap<ClientRequest, Operation | undefined>()
 
 /** Traces the requests that operations send with `fetch`, undici or `node:http`, and adds the trace headers. */
 export class SentRequests {
-  readonly #inFlight = new WeakMap<UndiciRequest, { readonly operation: Operation; status: number }>()
+  /** The span and status of each request, whose object is undici's. */
+  readonly #undiciRequests = new WeakMap<UndiciRequest, { readonly operation: Operation; status: number }>()
   readonly #listeners = {
-    'undici:request:create': ({ request }: UndiciMessage) => this.#begin(request),
+    'undici:request:create': ({ request }: UndiciMessage) => this.#beginUndici(request),
     'undici:request:headers': ({ request, response }: UndiciMessage) => {
-      const sent = this.#inFlight.get(request)
+      const sent = this.#undiciRequests.get(request)
       if (sent !== undefined) sent.status = response?.statusCode ?? 0
     },
     'undici:request:trailers': ({ request }: UndiciMessage) => {
-      const sent = this.#inFlight.get(request)
+      const sent = this.#undiciRequests.get(request)
       if (sent !== undefined) endHttp(sent.operation, sent.status)
     },
     'undici:request:error': ({ request, error }: UndiciMessage) =>
-      this.#inFlight.get(request)?.operation.end('failed', error),
+      this.#undiciRequests.get(request)?.operation.end('failed', error),
     'http.client.request.created': ({ request }: NodeMessage) => this.#beginNode(request),
     // Node.js 20 publishes only this event, after the headers have been sent.
     'http.client.request.start': ({ request }: NodeMessage) => this.#beginNode(request),
@@ -87,7 +91,7 @@ export class SentRequests {
       if (!request.hasHeader(name)) request.setHeader(name, value)
   }
 
-  #begin(request: UndiciRequest): void {
+  #beginUndici(request: UndiciRequest): void {
     if (currentOperation() === undefined && isHeadSampling()) {
       // The next service gets the caller's decision and baggage, as it does with tracing off.
       const context = currentScope()?.trace
@@ -98,7 +102,7 @@ export class SentRequests {
     const { method, path, origin = '' } = request
     const operation = beginSent({ method, target: path }, new URL(origin).host)
     if (operation === undefined) return
-    this.#inFlight.set(request, { operation, status: 0 })
+    this.#undiciRequests.set(request, { operation, status: 0 })
     addHeaders(request, operation.context)
   }
 }

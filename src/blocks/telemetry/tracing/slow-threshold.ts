@@ -26,6 +26,7 @@ export class SlowThreshold {
     const isAbove = durationMs > estimate.ms
     const isSlow = durationMs > this.#factor * estimate.ms
     // The estimate settles where `share` lies above it: for 1 %, one step up equals 99 steps down.
+    // A step is 5 % of the estimate, plus a microsecond so that an estimate of 0 can grow.
     const step = 0.05 * estimate.ms + 0.001
     estimate.ms += isAbove ? step * (1 - this.#share) : -step * this.#share
     return isSlow && estimate.seen > minSeen

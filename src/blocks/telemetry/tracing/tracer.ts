@@ -31,6 +31,7 @@ const outlierFactor = 5
 const maxDriftMs = 5
 /** How long a kept trace waits for a call that is still running when its request has ended. */
 const hangingCallMs = 1_000
+/** A reading of the event loop's idle time is reused for this long. */
 const idleReadMs = 0.1
 
 export interface TracerOptions {
@@ -59,12 +60,12 @@ export class Tracer implements TraceHome {
   readonly ids: RandomIds
   readonly #options: TracerOptions
   readonly #slow = new SlowThreshold()
-  readonly #blocks: LoopBlocks
-  readonly #sent: SentRequests
+  readonly #loopBlocks: LoopBlocks
+  readonly #sentRequests = new SentRequests()
   readonly #known = new KnownTraces()
   readonly #median = new SlowThreshold(0.5, outlierFactor)
   /** Limit the requests that are kept besides the sampled ones: the first of each second, and the outliers. */
-  readonly #few = new FewPerSecond()
+  readonly #firstRequests = new FewPerSecond()
   readonly #outliers = new FewPerSecond()
   /** The wall time at which the monotonic clock was zero. */
   #originMs: number
@@ -77,8 +78,7 @@ export class Tracer implements TraceHome {
     this.program = `${options.service} (${options.instance})`
     const { clock, random } = options.world
     this.ids = new RandomIds(random)
-    this.#sent = new SentRequests()
-    this.#blocks = new LoopBlocks(options.world)
+    this.#loopBlocks = new LoopBlocks(options.world)
     this.#originMs = clock.wallMs() - clock.monotonicMs()
   }
 
@@ -92,15 +92,15 @@ export class Tracer implements TraceHome {
         sampler.stop()
       }
     } else subscribe(operationsChannel, this.#listen)
-    this.#sent.start()
-    this.#blocks.start()
+    this.#sentRequests.start()
+    this.#loopBlocks.start()
   }
 
   stop(): void {
     unsubscribe(operationsChannel, this.#listen)
     this.#removeSampler?.()
-    this.#sent.stop()
-    this.#blocks.stop()
+    this.#sentRequests.stop()
+    this.#loopBlocks.stop()
   }
 
   /** Keeps this process's part of a trace, ended or not, because another process has chosen the trace. */
@@ -111,11 +111,13 @@ export class Tracer implements TraceHome {
     this.#flush(trace)
   }
 
+  /** Remembers a trace whose id other processes know, since one of them may choose to keep it. */
   tell(trace: LocalTrace): void {
     // A kept trace need not be remembered: the other processes get the "sampled" flag with its id.
     if (!trace.isKept) this.#known.add(trace)
   }
 
+  /** Receives each operation twice: when it begins, and when it has an outcome. */
   readonly #listen = (message: unknown): void => {
     const operation = message as TracedOperation
     const { context } = operation
@@ -135,7 +137,7 @@ export class Tracer implements TraceHome {
     trace.inFlight += 1
     if (operation.kind === 'client') trace.lastCall = operation
     const nowMs = this.#options.world.clock.monotonicMs()
-    this.#blocks.began(nowMs)
+    this.#loopBlocks.began(nowMs)
     const startedMs = nowMs - (operation.earlierMs ?? 0)
     const place = new Place(trace, above, operation.remote, startedMs)
     place.idleMs = this.#idleMs(nowMs) - (operation.earlierMs ?? 0)
@@ -152,25 +154,26 @@ export class Tracer implements TraceHome {
     return this.#idle.totalMs
   }
 
+  /** The trace of an operation that has no parent in this process. */
   #traceOf({ remote, kind }: TracedOperation): LocalTrace {
     const known = remote === undefined ? undefined : this.#known.get(remote.traceId)
     if (known !== undefined) return known
     const trace = new LocalTrace(this, remote)
     if (remote !== undefined) this.tell(trace)
-    else if (!trace.isKept && kind === 'server') trace.isKept = this.#isAmongFew()
+    else if (!trace.isKept && kind === 'server') trace.isKept = this.#isAmongFirstRequests()
     return trace
   }
 
   /** Keeps the first requests of each second, since a sample would say little about a service with little traffic. */
-  #isAmongFew(): boolean {
-    return this.share > 0 && this.#few.admits(this.#options.world.clock.monotonicMs())
+  #isAmongFirstRequests(): boolean {
+    return this.share > 0 && this.#firstRequests.admits(this.#options.world.clock.monotonicMs())
   }
 
   #end(operation: TracedOperation, place: Place): void {
     const { trace } = place
     place.durationMs = this.#options.world.clock.monotonicMs() - place.startedMs
     place.idleMs = this.#idleMs(place.startedMs + place.durationMs) - place.idleMs
-    this.#blocks.ended(place.startedMs + place.durationMs)
+    this.#loopBlocks.ended(place.startedMs + place.durationMs)
     trace.inFlight -= 1
     if (!trace.isKept && this.#isRemarkable(operation, place)) {
       trace.isKept = true
@@ -196,14 +199,12 @@ export class Tracer implements TraceHome {
     if (!trace.isKept || lastCall === undefined || lastCall.outcome !== undefined) return
     const hanging = outcome === 'failed' || abandonedAttribute in attributes ? lastCall : undefined
     const record = (): void => {
-      for (
-        let open = hanging;
-        open?.context instanceof Place && open.outcome === undefined;
-        open = open.cause
-      ) {
-        if (open.context.isUnfinished) break
+      // End the hanging call, and then those of its callers that are still running.
+      let open = hanging
+      while (open?.context instanceof Place && open.outcome === undefined && !open.context.isUnfinished) {
         open.context.isUnfinished = true
         this.#end(open, open.context)
+        open = open.cause
       }
       this.#flush(trace)
     }
@@ -219,6 +220,7 @@ export class Tracer implements TraceHome {
     return this.#slow.isSlow(name, durationMs) || (isOutlier && this.#outliers.admits(startedMs + durationMs))
   }
 
+  /** Passes a trace's ended operations to `keep` as spans, unless the trace only polled. */
   #flush(trace: LocalTrace): void {
     const ended = trace.take()
     if (trace.isKnown) this.#known.count(-ended.length)
@@ -259,7 +261,7 @@ export class Tracer implements TraceHome {
   #attributesOf(operation: TracedOperation): Span['attributes'] {
     const { startedMs, durationMs, idleMs, above, trace, isUnfinished } = operation.context as Place
     const all = exportedAttributes(operation)
-    const blocked = this.#blocks.between(startedMs, startedMs + durationMs)
+    const blocked = this.#loopBlocks.between(startedMs, startedMs + durationMs)
     if (blocked !== '') all[waitAttributes.loop] ??= blocked
     if (durationMs >= measuredMs && this.#options.world.clock.idleMs !== undefined)
       all[busyAttribute] = Math.max(0, Math.round(10 * (durationMs - idleMs)) / 10)

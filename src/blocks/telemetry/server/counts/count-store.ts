@@ -37,7 +37,9 @@ const resolutions = [
 const maxNames = 2_000
 /** Beyond this many counts, the oldest periods are dropped early. */
 const maxCounts = 30_000
+/** The upper bounds of the Prometheus histogram's buckets. */
 const secondsBounds = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 60, 600, 3_600, 86_400]
+/** The label that names each kind of work in Prometheus, and the words for it in the help text. */
 const metrics: Readonly<Record<WorkKind, readonly [label: string, what: string]>> = {
   request: ['route', 'requests'],
   job: ['queue', 'attempts of jobs, tasks, cron runs and message handlers'],
@@ -50,7 +52,9 @@ export class CountStore {
   /** The spans and metric points that this node received but did not keep. */
   readonly dropped = { spans: 0, metrics: 0 }
   readonly #clock: Clock
+  /** The sums since the start, by `countKey`. */
   readonly #totals = new Map<string, WorkCount>()
+  /** The sums of each period, by the period's start and then by `countKey`. */
   readonly #periods = new Map<number, Map<string, WorkCount>>()
 
   constructor(clock: Clock) {
@@ -63,21 +67,19 @@ export class CountStore {
       const hasRoom = this.#totals.size < maxNames || this.#totals.has(countKey(given))
       const count = hasRoom ? given : { ...given, service: '', name: otherName }
       addCount(this.#totals, count)
-      if (count.kind === 'request' || count.kind === 'job') this.#addTo(count, this.#periodOf(count.atMs))
+      if (count.kind === 'request' || count.kind === 'job')
+        this.#addTo(count, this.#periodStartOf(count.atMs))
     }
     if (this.#periods.size > periods) this.#compact()
   }
 
   /** Sums the periods that overlap a time window, with one count for each name. */
   between(sinceMs = 0, untilMs = Infinity): readonly WorkCount[] {
-    const firstMs = Math.max(this.#periodOf(sinceMs) ?? 0, sinceMs > this.#clock.wallMs() ? sinceMs : 0)
-    const periods = [...this.#periods].filter(([atMs]) => atMs >= firstMs && atMs <= untilMs)
-    return [
-      ...periods
-        .flatMap(([, sums]) => [...sums.values()])
-        .reduce(addCount, new Map<string, WorkCount>())
-        .values(),
-    ]
+    const firstMs = Math.max(this.#periodStartOf(sinceMs) ?? 0, sinceMs > this.#clock.wallMs() ? sinceMs : 0)
+    const sums = new Map<string, WorkCount>()
+    for (const [startMs, counts] of this.#periods)
+      if (startMs >= firstMs && startMs <= untilMs) for (const count of counts.values()) addCount(sums, count)
+    return [...sums.values()]
   }
 
   register(registry: Registry): void {
@@ -86,13 +88,9 @@ export class CountStore {
       const name = `althing_app_${kind}`
       const all = () => [...this.#totals.values()].filter((count) => count.kind === kind)
       const labelsOf = (count: WorkCount) => ({ service: count.service, [label]: count.name })
-      registerMetric(
-        registry,
-        `${name}_seconds`,
-        'histogram',
-        `Duration of ${what} in traced applications`,
-        () =>
-          all().flatMap((count) => histogramValues(`${name}_seconds`, labelsOf(count), histogramOf(count))),
+      const seconds = `${name}_seconds`
+      registerMetric(registry, seconds, 'histogram', `Duration of ${what} in traced applications`, () =>
+        all().flatMap((count) => histogramValues(seconds, labelsOf(count), histogramOf(count))),
       )
       registerMetric(registry, `${name}s_total`, 'counter', `Finished ${what} in traced applications`, () =>
         all().flatMap((count) => [
@@ -111,25 +109,26 @@ export class CountStore {
   }
 
   /** The start of the period that holds a time, or `undefined` if it is too old. A future time counts as now. */
-  #periodOf(atMs: number): number | undefined {
+  #periodStartOf(atMs: number): number | undefined {
     const nowMs = this.#clock.wallMs()
     const { periodMs } = resolutions.find(({ ageMs }) => nowMs - atMs < ageMs) ?? {}
     return periodMs && Math.floor(Math.min(atMs, nowMs) / periodMs) * periodMs
   }
 
-  #addTo(count: WorkCount, periodMs: number | undefined): void {
-    if (periodMs !== undefined)
-      this.#periods.set(periodMs, addCount(this.#periods.get(periodMs) ?? new Map(), count))
+  #addTo(count: WorkCount, startMs: number | undefined): void {
+    if (startMs !== undefined)
+      this.#periods.set(startMs, addCount(this.#periods.get(startMs) ?? new Map(), count))
   }
 
+  /** Merges periods into the coarser ones that their age calls for, and drops the oldest. */
   #compact(): void {
     let room = maxCounts
     for (const [atMs, sums] of [...this.#periods].sort(([a], [b]) => b - a)) {
       room -= sums.size
-      const periodMs = room < 0 ? undefined : this.#periodOf(atMs)
-      if (periodMs === atMs) continue
+      const startMs = room < 0 ? undefined : this.#periodStartOf(atMs)
+      if (startMs === atMs) continue
       this.#periods.delete(atMs)
-      for (const count of sums.values()) this.#addTo(count, periodMs)
+      for (const count of sums.values()) this.#addTo(count, startMs)
     }
   }
 }

@@ -2,7 +2,6 @@
 import { z } from 'zod'
 import type { Describes } from '../../../../core/block/operation.ts'
 import type { LogLine } from '../../logs/log-line.ts'
-import type { LogQuestion } from './log-store.ts'
 
 const level = z.enum(['debug', 'info', 'warn', 'error'])
 
@@ -29,4 +28,5 @@ export const logQuestion = {
   limit: z.number().int().min(1).max(5_000).default(200).describe('maximum number of results, newest first'),
 }
 
-export const logQuestionForm = z.object(logQuestion) satisfies z.ZodType<LogQuestion>
+export const logQuestionForm = z.object(logQuestion) /** A log search. An absent field matches all lines. */
+export type LogQuestion = z.output<typeof logQuestionForm>

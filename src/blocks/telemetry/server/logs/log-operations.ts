@@ -25,15 +25,9 @@ export const operations = {
 /** Prints the newest line last, as in a log file. */
 function formatLogs(lines: readonly LogLine[]): string {
   if (lines.length === 0) return 'no line matches\n'
-  const rows = lines
-    .toReversed()
-    .map(({ atMs, level, service, message, fields }) => [
-      formatTime(atMs),
-      level,
-      service,
-      [message, ...Object.entries(fields).map(([name, value]) => `${name}=${JSON.stringify(value)}`)].join(
-        ' ',
-      ),
-    ])
+  const rows = lines.toReversed().map(({ atMs, level, service, message, fields }) => {
+    const pairs = Object.entries(fields).map(([name, value]) => `${name}=${JSON.stringify(value)}`)
+    return [formatTime(atMs), level, service, [message, ...pairs].join(' ')]
+  })
   return formatTable([['TIME', 'LEVEL', 'SERVICE', 'MESSAGE'], ...rows])
 }

@@ -1,5 +1,6 @@
 import type { Clock, LogLevel } from '../../../../core/contracts/world.ts'
 import type { LogLine } from '../../logs/log-line.ts'
+import type { LogQuestion } from './log-form.ts'
 
 export interface LogStoreOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>
@@ -7,21 +8,6 @@ export interface LogStoreOptions {
   readonly bytesMax?: number
   /** How long a line is kept after its arrival. Default: a day. */
   readonly maxAgeMs?: number
-}
-
-/** A log search. An absent field matches all lines. */
-export interface LogQuestion {
-  /** Text to find in the message or in a field, ignoring case. */
-  readonly text?: string | undefined
-  readonly service?: string | undefined
-  /** The minimum level. */
-  readonly level?: LogLevel | undefined
-  /** A trace id. */
-  readonly trace?: string | undefined
-  /** The time range, in milliseconds since 1970. */
-  readonly sinceMs?: number | undefined
-  readonly untilMs?: number | undefined
-  readonly limit: number
 }
 
 interface StoredLine {
@@ -39,12 +25,8 @@ export class LogStore {
   readonly #lines: StoredLine[] = []
   #bytes = 0
 
-  constructor({ clock, bytesMax, maxAgeMs }: LogStoreOptions) {
-    this.#options = {
-      clock,
-      bytesMax: bytesMax ?? defaults.bytesMax,
-      maxAgeMs: maxAgeMs ?? defaults.maxAgeMs,
-    }
+  constructor({ clock, bytesMax = defaults.bytesMax, maxAgeMs = defaults.maxAgeMs }: LogStoreOptions) {
+    this.#options = { clock, bytesMax, maxAgeMs }
   }
 
   get stats(): { readonly lines: number; readonly bytes: number } {
@@ -92,6 +74,7 @@ export function newestFirst(lines: readonly LogLine[]): LogLine[] {
   return lines.toSorted((a, b) => b.atMs - a.atMs)
 }
 
+/** `text` is sought in the message and the fields, ignoring case. `level` is the minimum. */
 function matcherOf({ text = '', service, level = 'debug', trace, ...times }: LogQuestion) {
   const { sinceMs = 0, untilMs = Infinity } = times
   const sought = text.toLowerCase()
@@ -108,6 +91,7 @@ function matcherOf({ text = '', service, level = 'debug', trace, ...times }: Log
 
 /** Estimates a line's size in memory. */
 function bytesOf({ message, fields }: LogLine): number {
+  // The numbers are the rough overhead of a line and of a field.
   let bytes = 250 + message.length
   for (const [key, value] of Object.entries(fields))
     bytes += 40 + key.length + (typeof value === 'string' ? value.length : 0)

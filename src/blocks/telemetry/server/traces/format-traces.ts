@@ -28,14 +28,13 @@ export function formatTraces(traces: readonly TraceSummary[]): string {
   return formatTable([['TRACE', 'BEGAN', 'TOOK', 'SERVICE', 'OPERATION', 'SPANS', 'ERROR'], ...rows])
 }
 
-/** Prints the spans as a tree, each with its start relative to the first. */
-export function formatTrace({
-  explanation,
-  spans,
-}: {
+interface ShownTrace {
   readonly explanation?: Explanation | undefined
   readonly spans: readonly Span[]
-}): string {
+}
+
+/** Prints the spans as a tree, each with its start relative to the first. */
+export function formatTrace({ explanation, spans }: ShownTrace): string {
   const startMs = Math.min(...spans.map((span) => span.startMs))
   const rows: string[][] = []
   // No recursion: a chain of spans may be deeper than the stack.

@@ -2,7 +2,6 @@
 import { z } from 'zod'
 import type { Describes } from '../../../../core/block/operation.ts'
 import type { Span } from '../../tracing/span.ts'
-import type { TraceQuestion } from './trace-store.ts'
 
 const spanIds = { traceId: z.string(), spanId: z.string() }
 
@@ -73,4 +72,6 @@ export const traceQuestion = {
     .describe('maximum number of results, newest first'),
 }
 
-export const traceQuestionForm = z.object(traceQuestion) satisfies z.ZodType<TraceQuestion>
+export const traceQuestionForm =
+  z.object(traceQuestion) /** A trace search. An absent field matches all traces. */
+export type TraceQuestion = z.output<typeof traceQuestionForm>

@@ -1,6 +1,7 @@
 import type { Clock } from '../../../../core/contracts/world.ts'
 import { SlowThreshold } from '../../tracing/slow-threshold.ts'
 import type { Span } from '../../tracing/span.ts'
+import type { TraceQuestion } from './span-form.ts'
 import { aboutOf, summaryOf, type TraceSummary } from './trace-summary.ts'
 
 export interface TraceStoreOptions {
@@ -11,31 +12,13 @@ export interface TraceStoreOptions {
   readonly maxAgeMs?: number
 }
 
-/** A trace search. An absent field matches all traces. */
-export interface TraceQuestion {
-  /** One span must match all of `service`, `operation` and `attribute`. */
-  readonly service?: string | undefined
-  /** Text to find in a span's name or subject. */
-  readonly operation?: string | undefined
-  /** `NAME=VALUE`, or `NAME` with any value. */
-  readonly attribute?: string | undefined
-  /** `failed` means that some span failed. `remarkable` also includes traces that were slow for their name. */
-  readonly outcome?: 'succeeded' | 'failed' | 'remarkable' | undefined
-  /** The range of the whole trace's duration. */
-  readonly durationMsMin?: number | undefined
-  readonly durationMsMax?: number | undefined
-  /** The range of the trace's start, in milliseconds since 1970. */
-  readonly sinceMs?: number | undefined
-  readonly untilMs?: number | undefined
-  readonly limit: number
-}
-
 interface StoredTrace {
   readonly spans: Map<string, Span>
   readonly arrivedMs: number
   /** Whether the trace was picked by its arrival time alone, as an unbiased sample of what is usual. */
   readonly isBaseline: boolean
   bytes: number
+  /** Computed on demand, and cleared when a span arrives. */
   summary: TraceSummary | undefined
 }
 
@@ -54,6 +37,7 @@ const ordinaryShare = 0.25
 const slowShare = 0.1
 /** Evicted baseline traces are kept in this much extra memory, as a fraction of the limit. */
 const baselineShare = 0.125
+/** One arriving trace in each such interval becomes a baseline trace. */
 const baselineEveryMs = 300
 
 /** Keeps a node's traces in memory. It evicts whole traces, oldest first, and keeps failed and slow ones longer. */
@@ -61,19 +45,18 @@ export class TraceStore {
   readonly #options: Required<TraceStoreOptions>
   readonly #slow = new SlowThreshold(slowShare)
   readonly #ordinary: Tier = { traces: new Map(), bytes: 0 }
+  /** The failed and the slow traces. */
   readonly #remarkable: Tier = { traces: new Map(), bytes: 0 }
+  /** The evicted traces that have `isBaseline`. Only `sample` reads them. */
   readonly #baseline: Tier = { traces: new Map(), bytes: 0 }
   #baselineDueMs = -Infinity
   /** Evictions have reached this arrival time, so the earlier traces that remain are mostly slow or failed. */
-  #thinnedMs = -Infinity
+  #evictedUntilMs = -Infinity
+  /** The spans dropped because their trace was full. */
   #leftOut = 0
 
-  constructor({ clock, bytesMax, maxAgeMs }: TraceStoreOptions) {
-    this.#options = {
-      clock,
-      bytesMax: bytesMax ?? defaults.bytesMax,
-      maxAgeMs: maxAgeMs ?? defaults.maxAgeMs,
-    }
+  constructor({ clock, bytesMax = defaults.bytesMax, maxAgeMs = defaults.maxAgeMs }: TraceStoreOptions) {
+    this.#options = { clock, bytesMax, maxAgeMs }
   }
 
   get stats(): { readonly traces: number; readonly bytes: number; readonly leftOut: number } {
@@ -99,10 +82,8 @@ export class TraceStore {
   find(question: TraceQuestion): TraceSummary[] {
     this.#makeRoom()
     const found: TraceSummary[] = []
-    const { outcome } = question
-    for (const { traces } of outcome === 'remarkable'
-      ? [this.#remarkable]
-      : [this.#ordinary, this.#remarkable])
+    const tiers = question.outcome === 'remarkable' ? [this.#remarkable] : [this.#ordinary, this.#remarkable]
+    for (const { traces } of tiers)
       for (const trace of traces.values())
         if (matches(question, trace)) found.push(trace.summary as TraceSummary)
     return found.sort((a, b) => b.startMs - a.startMs).slice(0, question.limit)
@@ -112,7 +93,10 @@ export class TraceStore {
   sample(question: TraceQuestion, maxSpans: number): Span[] {
     const found = [this.#baseline, this.#ordinary, this.#remarkable]
       .flatMap(({ traces }) => [...traces.values()])
-      .filter((trace) => (trace.isBaseline || trace.arrivedMs > this.#thinnedMs) && matches(question, trace))
+      .filter(
+        (trace) => (trace.isBaseline || trace.arrivedMs > this.#evictedUntilMs) && matches(question, trace),
+      )
+    // Take every `step`th trace, so that about `maxSpans` spans remain.
     const step = Math.max(1, found.reduce((sum, { spans }) => sum + spans.size, 0) / maxSpans)
     return found.filter((_, i) => i % step < 1).flatMap(({ spans }) => [...spans.values()])
   }
@@ -152,8 +136,7 @@ export class TraceStore {
 
   #keepLonger(traceId: string, trace: StoredTrace): void {
     remove(this.#ordinary, traceId)
-    this.#remarkable.traces.set(traceId, trace)
-    this.#remarkable.bytes += trace.bytes
+    insert(this.#remarkable, traceId, trace)
   }
 
   #makeRoom(): void {
@@ -170,16 +153,19 @@ export class TraceStore {
       const [first = ''] = tier.traces.keys()
       const trace = tier.traces.get(first) as StoredTrace
       remove(tier, first)
-      this.#thinnedMs = Math.max(this.#thinnedMs, trace.arrivedMs)
-      if (!trace.isBaseline || this.#baseline.traces.has(first)) continue
-      this.#baseline.traces.set(first, trace)
-      this.#baseline.bytes += trace.bytes
+      this.#evictedUntilMs = Math.max(this.#evictedUntilMs, trace.arrivedMs)
+      if (trace.isBaseline && !this.#baseline.traces.has(first)) insert(this.#baseline, first, trace)
     }
     for (const traceId of this.#baseline.traces.keys()) {
       if (this.#baseline.bytes <= bytesMax * baselineShare) break
       remove(this.#baseline, traceId)
     }
   }
+}
+
+function insert(tier: Tier, traceId: string, trace: StoredTrace): void {
+  tier.traces.set(traceId, trace)
+  tier.bytes += trace.bytes
 }
 
 function remove(tier: Tier, traceId: string): void {
@@ -189,6 +175,7 @@ function remove(tier: Tier, traceId: string): void {
 
 /** Estimates a span's size in memory. */
 function bytesOf({ name, error = '', attributes, links }: Span): number {
+  // The numbers are the rough overhead of a span, a link and an attribute.
   let bytes = 400 + name.length + error.length + links.length * 150
   for (const [key, value] of Object.entries(attributes))
     bytes += 40 + key.length + (typeof value === 'string' ? value.length : 0)
@@ -208,6 +195,7 @@ function summaryMatches(question: TraceQuestion, { startMs, durationMs, failed }
   return startMs >= sinceMs && startMs <= untilMs
 }
 
+/** One span must meet all three conditions. `attribute` is `NAME=VALUE`, or `NAME` for any value. */
 function anySpanMatches(
   { service, operation, attribute }: TraceQuestion,
   spans: ReadonlyMap<string, Span>,

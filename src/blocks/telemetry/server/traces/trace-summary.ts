@@ -14,10 +14,8 @@ export function summaryOf(spans: readonly Span[]): TraceSummary {
   const failed = spans.filter(({ error }) => error !== undefined)
   const { traceId, name, service } = first
   const subject = aboutOf(first)
-  const error = failed.reduce<Span | undefined>(
-    (a, b) => (a && endOf(a) <= endOf(b) ? a : b),
-    undefined,
-  )?.error
+  // The span that failed first is the likeliest cause of the other failures.
+  const error = failed.toSorted((a, b) => endOf(a) - endOf(b))[0]?.error
   return {
     traceId,
     name,

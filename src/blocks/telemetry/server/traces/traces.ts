@@ -10,15 +10,17 @@ import { type RouteReport, routeReports } from '../../analysis/routes.ts'
 import type { WorkCount } from '../../counts/work-count.ts'
 import type { Span } from '../../tracing/span.ts'
 import { asker } from '../asker.ts'
-import type { TraceQuestion } from './trace-store.ts'
+import type { TraceQuestion } from './span-form.ts'
 import type { TraceSummary } from './trace-summary.ts'
 
+/** A trace search, with a duration such as `10m` as `since`, and the `id` of a job, workflow or actor. */
 type Question = Partial<TraceQuestion> & {
   readonly since?: string | undefined
   readonly id?: string | undefined
 }
 type Period = Readonly<Record<'sinceMs' | 'untilMs' | 'traces', number>>
 
+/** What changed between two periods. `isCompared` is false if either has too few traces. */
 export interface Comparison {
   readonly before: Period
   readonly after: Period
@@ -31,6 +33,7 @@ const defaultWindowMs = 300_000
 const minTraces = 5
 /** The earlier window starts as long as the later one, and grows by these factors until it has enough traces. */
 const baseline = { traces: 30, lengths: [1, 4, 16, 256] }
+/** How many traces are analysed in one turn of the event loop. */
 const tracesPerTurn = 50
 
 /** Answers the operators' questions about traces, by querying the nodes that keep them in memory. */
@@ -60,6 +63,7 @@ export class Traces {
     throw refusal('not-found', `no node has a trace ${traceId}: it was not sampled, or has expired`)
   }
 
+  /** The spans of the matching traces, grouped by trace. */
   async spansOf(question: Question, call = 'telemetry.spans'): Promise<readonly (readonly Span[])[]> {
     return [...grouped(await this.#list<Span>(call, question), ({ traceId }) => traceId).values()]
   }
@@ -76,8 +80,8 @@ export class Traces {
     const sinceMs = this.#sinceMs(question) ?? Math.max(0, untilMs - defaultWindowMs)
     const after = await this.#window(service, sinceMs, untilMs)
     let before = after
-    for (const length of baseline.lengths) {
-      before = await this.#window(service, Math.max(0, sinceMs - length * (untilMs - sinceMs)), sinceMs)
+    for (const factor of baseline.lengths) {
+      before = await this.#window(service, Math.max(0, sinceMs - factor * (untilMs - sinceMs)), sinceMs)
       if (before.period.traces >= baseline.traces) break
     }
     const isCompared = Math.min(before.period.traces, after.period.traces) >= minTraces
@@ -89,6 +93,7 @@ export class Traces {
     }
   }
 
+  /** Samples the traces of one period, and splits them by cause. */
   async #window(service: string | undefined, sinceMs: number, untilMs: number) {
     const traces = await this.spansOf({ service, sinceMs, untilMs }, 'telemetry.sample')
     const observations: Observation[] = []
