@@ -91,8 +91,7 @@ export class ChatTurns {
     for await (const { id } of this.#althing.workflows.search({ name: this.#name, key: user, limit: 1_000 }))
       ids.push(id)
     for (const id of ids) {
-      const input = chatId === undefined ? undefined : (await this.#historyOf(id))?.input
-      if ((input as TurnInput | undefined)?.chatId !== chatId) continue
+      if (chatId !== undefined && (await this.#chatIdOf(id)) !== chatId) continue
       await this.stop(id, 'it was erased')
       await this.runs.erase(id)
     }
@@ -106,6 +105,10 @@ export class ChatTurns {
     const waiting = new AbortController()
     await settledWithin(this.#althing.world, save(waiting.signal), saveTimeoutMs)
     waiting.abort()
+  }
+
+  async #chatIdOf(id: string): Promise<string | undefined> {
+    return ((await this.#historyOf(id))?.input as TurnInput | undefined)?.chatId
   }
 
   #historyOf(id: string) {

@@ -90,6 +90,7 @@ export class PageStream implements PassWatcher {
 
   /** Called before a step's result is stored. Its `data-*` chunks must be stored first, as a replay skips the step. */
   async stepEnding(): Promise<void> {
+    // The step's last chunks may still be on their way through the application's stream.
     await new Promise<void>((resolve) => housekeepingTimers(this.#pass.world).immediate(resolve))
     if (this.#hasNewData) await this.#output.flush()
   }

@@ -41,9 +41,7 @@ interface Worker {
   lent: number
   /** The number of held tasks older than `slowMs`. The queue's worker claims that many jobs fewer. */
   slow: number
-  /**
-   * True once a start has found no slot. The worker then leaves room for all held tasks, and not just the slow ones.
-   */
+  /** True once a start has found no slot. The worker then leaves room for all held tasks, not just slow ones. */
   isCrowded?: boolean
   /** Claimed jobs that wait for a held task to end. */
   readonly waiting: Set<() => void>
@@ -67,7 +65,7 @@ export class HeldTasks implements OwnTasks {
   readonly #level: RunLevel
   readonly #jobs: QueuedJobs
   readonly #workers = new Map<string, Worker>()
-  /** By path. */
+  /** The held tasks, by their run's path. */
   readonly #tasks = new Map<string, Task>()
   #lease: KeptLease | undefined
   #recovery: AbortController | undefined
@@ -78,6 +76,7 @@ export class HeldTasks implements OwnTasks {
     this.#jobs = jobs
   }
 
+  /** Registers a queue's worker, and returns a handler that makes its jobs share the slots with held tasks. */
   share(queue: string, concurrency: number, handle: Handler<RunJob>): Handler<RunJob> {
     const settings = { concurrency, handle: inHandlerContext(this.#world, handle) }
     const idle = { busy: 0, held: 0, slow: 0, lent: 0, waiting: new Set<() => void>() }
@@ -96,6 +95,7 @@ export class HeldTasks implements OwnTasks {
     if (worker !== undefined) worker.lent = count
   }
 
+  /** Starts the run as a held task if it may run at once. With `undefined`, the caller commits it with a job. */
   start(commit: RunCommit): Promise<boolean | undefined> | undefined {
     const { tables, hasKeys } = this.#level
     const lease = this.#lease
@@ -128,7 +128,7 @@ export class HeldTasks implements OwnTasks {
   async drain(queue?: string): Promise<void> {
     if (queue === undefined) this.#workers.clear()
     else this.#workers.delete(queue)
-    const tasks = [...this.#tasks.values()].filter((task) => (queue ?? task.queue) === task.queue)
+    const tasks = [...this.#tasks.values()].filter((task) => queue === undefined || task.queue === queue)
     await Promise.all(tasks.map(({ done }) => done ?? Promise.resolve()))
     if (this.#workers.size === 0 && this.#tasks.size === 0) await this.#stop()
   }
@@ -139,6 +139,7 @@ export class HeldTasks implements OwnTasks {
     await this.#stop()
   }
 
+  /** Takes a slot, and commits the start. That gives a fencing token, false if refused, or `use-queue` if paused. */
   async #start(
     tables: RunTables,
     lease: KeptLease,
@@ -153,8 +154,8 @@ export class HeldTasks implements OwnTasks {
     worker.held += 1
     if (worker.isCrowded) this.#reserve(wake.queue, worker, { isCrowded: false })
     const starting = tables.startHeld(commit, lease.id)
-    const run = async (token: unknown): Promise<void> => {
-      if (typeof token !== 'number') return
+    const run = async (token: Awaited<typeof starting>): Promise<void> => {
+      if (token === false || token === 'use-queue') return
       const fence = heldFence(wake.path, lease.id, token)
       const isHeld = (): boolean => lease.isValid
       const job = { id: wake.id, data: wake.path, attempt: 1, fence, signal: task.lost.signal, isHeld }
@@ -187,9 +188,11 @@ export class HeldTasks implements OwnTasks {
     }
     let stopWatching: (() => void) | undefined
     // Only a slow task watches for another process taking its run away, since a watch costs a request.
-    const slow = world.timers.after(slowMs, () => {
+    const slowTimer = world.timers.after(slowMs, () => {
       countSlow(1)
-      stopWatching = tables.onRelease(path, owner, () => job.isReleased ?? lost.abort(staleToken(job.fence)))
+      stopWatching = tables.onRelease(path, owner, () => {
+        if (!job.isReleased) lost.abort(staleToken(job.fence))
+      })
     })
     const { id, signal } = job
     const message = { id, header: { traceparent }, destination: queue, endMs: Infinity, signal }
@@ -200,7 +203,7 @@ export class HeldTasks implements OwnTasks {
       hasFailed = true
       if (!job.signal.aborted) reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
     }
-    slow.cancel()
+    slowTimer.cancel()
     stopWatching?.()
     if (stopWatching !== undefined) countSlow(-1)
     if (job.isReleased && !hasFailed) return
@@ -240,7 +243,7 @@ export class HeldTasks implements OwnTasks {
     const { signal } = (this.#recovery = new AbortController())
     const { shifts } = this.#world
     if (shifts === undefined) return void detached(() => this.#recoveryLoop(signal))
-    // A serverless client holds no run, but it may follow a resident worker that has died.
+    // A serverless client (`shifts`) holds no run, but it may have to recover those of a worker that has died.
     const stop = shifts.add(upkeepDuty(this.#world, recoverEveryMs, (ended) => this.#recoverOnce(ended)))
     signal.addEventListener('abort', stop)
   }
@@ -282,16 +285,16 @@ export class HeldTasks implements OwnTasks {
     lease.onLost((reason) => this.#lease === lease && this.#loseAll(reason))
   }
 
-  /** Gives a job to each run whose holder is gone, or is this process without a task for it. */
+  /** Gives a job to each held run whose lease has ended, or which this process holds without running it. */
   async #recover(tables: RunTables, signal: AbortSignal): Promise<void> {
-    const own = this.#lease?.id
+    const ownLease = this.#lease?.id
     const release = async (path: string): Promise<void> => {
       const run = this.#tasks.has(path) ? undefined : await tables.open(path)
       const owner = run && tables.ownerOf(run)
       if (run && owner !== undefined && !this.#tasks.has(path))
         await tables.release(owner, this.#redeliveryOf(run.path, run.record.dispatch, 0))
     }
-    await Promise.all((await tables.heldBy(own, signal)).map(release))
+    await Promise.all((await tables.heldBy(ownLease, signal)).map(release))
   }
 
   #loseAll(reason: unknown): void {
