@@ -72,7 +72,7 @@ export const streamMutations: readonly Mutation[] = [
   },
   {
     name: 'stream-rests-while-event-time-runs-ahead',
-    file: 'blocks/streams/running/time-demand.ts',
+    file: 'blocks/streams/running/source-pacing.ts',
     find: 'isReached ? 0 : dueMs',
     replace: 'dueMs',
     source: 'an idle partition does not hold back the watermark',
@@ -89,8 +89,8 @@ export const streamMutations: readonly Mutation[] = [
   {
     name: 'stream-savepoint-leaves-events-on-the-way',
     file: 'blocks/streams/jobs/savepoints.ts',
-    find: 'now === before && isQuiescent(view)',
-    replace: 'instancesOf(job.stages).every((id) => view.checkpointOf(id) !== undefined)',
+    find: 'revisions === before && isQuiescent(view)',
+    replace: 'view.instances.every((id) => view.checkpointOf(id) !== undefined)',
     source: 'a snapshot must include the channels, or wait until they are empty (Chandy and Lamport)',
     ...wrongResults,
   },

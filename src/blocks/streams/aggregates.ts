@@ -18,11 +18,9 @@ export const aggregates = {
   /** Adds up the numbers that `of` returns. */
   sum: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, 0, merges.sum),
   /** Keeps the smallest number that `of` returns. */
-  min: <Data>(of: Measure<Data>): Aggregate<Data, number> =>
-    folding(of, Number.POSITIVE_INFINITY, merges.min),
+  min: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, Infinity, merges.min),
   /** Keeps the largest number that `of` returns. */
-  max: <Data>(of: Measure<Data>): Aggregate<Data, number> =>
-    folding(of, Number.NEGATIVE_INFINITY, merges.max),
+  max: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, -Infinity, merges.max),
   /** Computes the mean of the numbers that `of` returns. */
   average<Data>(of: Measure<Data>): Aggregate<Data, readonly [sum: number, count: number], number> {
     const measure = checked(of)
@@ -60,7 +58,7 @@ function combining<Data, Total, Result = Total>(
   return Object.defineProperty(aggregate, 'combine', { value: true })
 }
 
-/** Inserts an event into the sorted list of the best. */
+/** Inserts an event into the sorted list of the best. Of two events with one id, only the better stays. */
 function ranked<Data>(
   best: Ranked<Data>[],
   candidate: Ranked<Data>,
@@ -76,6 +74,7 @@ function ranked<Data>(
   if (duplicateAt >= 0 && duplicateAt < at) return best
   if (duplicateAt >= 0) best.splice(duplicateAt, 1)
   best.splice(at, 0, candidate)
+  // Trim the list to `count`. With `withTies`, events with the last place's score stay.
   while (best.length > count && !(withTies === true && best.at(-1)?.[0] === best[count - 1]?.[0])) best.pop()
   return best
 }

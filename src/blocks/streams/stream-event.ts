@@ -32,6 +32,7 @@ export type Emit = (event: StreamEvent) => void
 export const endOfTime = 2 ** 50
 export const maxTimeMs = 2 ** 48
 
+/** A `Date` as JSON writes it. It needs a zone, or each machine would read another time. */
 const isoTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/
 const maxKeyChars = 1_024
 
@@ -40,22 +41,17 @@ export function withData({ key, timeMs, clockMs, origin }: StreamEvent, data: un
 }
 
 /** An event that a window or timer emits. */
-export function madeAt(key: string, timeMs: number, data: unknown, clockMs = timeMs): KeyedEvent {
+export function timedEvent(key: string, timeMs: number, data: unknown, clockMs = timeMs): KeyedEvent {
   return { key, data, timeMs, clockMs, origin: key }
 }
 
 export function checkedTimeMs(field: string, time: number | Date | string): number {
   let timeMs: unknown = time
-  if (typeof time === 'string') timeMs = isoTimeMs(time)
+  if (typeof time === 'string') timeMs = isoTime.test(time) ? Date.parse(time) : undefined
   else if (typeof time === 'object') timeMs = time?.getTime?.()
   if (typeof timeMs === 'number' && timeMs >= 0 && timeMs < maxTimeMs) return Math.floor(timeMs)
   const expected = "a Date, milliseconds since 1970, or a time with its zone, such as '2026-01-31T12:00:00Z'"
   throw invalidArgument(field, time, expected)
-}
-
-/** Parses a `Date` as JSON writes it. It needs a zone, or each machine would read another time. */
-function isoTimeMs(text: string): number | undefined {
-  return isoTime.test(text) ? Date.parse(text) : undefined
 }
 
 export function checkedKey(field: string, key: unknown): string {
@@ -66,7 +62,7 @@ export function checkedKey(field: string, key: unknown): string {
 }
 
 /** Refuses a promise from a synchronous step, since it would pass for data, or for true. */
-export function atOnce<T>(step: string, result: T): T {
+export function notAsync<T>(step: string, result: T): T {
   if (!(result instanceof Promise)) return result
   result.catch(() => {})
   const message = `the function of ${step} must not be async; use mapAsync() or process() for async work`

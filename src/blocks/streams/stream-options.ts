@@ -82,14 +82,8 @@ export interface JobSettings extends Pick<JobOptions, 'savepoint' | 'signal'> {
 export function jobSettings(options: JobOptions): JobSettings {
   const names = ['partitions', 'checkpoints', 'commitEvery', 'memory', 'ttl', 'until', 'savepoint', 'signal']
   assertKnownOptions(options, [...names, 'delivery', 'onError', 'ordered'])
-  const {
-    partitions = 4,
-    checkpoints = 'store',
-    commitEvery = '250ms',
-    memory = '64MiB',
-    ttl = '10s',
-  } = options
-  const { until, savepoint, signal, delivery = 'exactly-once' } = options
+  const { partitions = 4, checkpoints = 'store', commitEvery = '250ms', memory = '64MiB' } = options
+  const { ttl = '10s', until, savepoint, signal, delivery = 'exactly-once' } = options
   checkOneOf('delivery', delivery, ['exactly-once', 'at-least-once'])
   const { onError = 'fail', ordered = false } = options
   checkBoolean('ordered', ordered)

@@ -92,15 +92,12 @@ export class StreamService extends Service {
 
   /** Lists all stream jobs, sorted by name. */
   list(options: CallOptions = {}): Listing<JobSummary, JobSummary[]> {
-    return listing(
-      async () =>
-        await this.#withCall(options, async (call) => (await loadOverview()).listJobs(this.#parts, call)),
+    return listing(() =>
+      this.#withCall(options, async (call) => (await loadOverview()).listJobs(this.#parts, call)),
     )
   }
 
-  /**
-   * Returns a job's stages with their rates, lag, watermarks and backpressure. Throws `not-found` for an unknown job.
-   */
+  /** Returns a job's stages with their rates, lag, watermarks and backpressure, or throws `not-found`. */
   async describe(name: string, options: CallOptions = {}): Promise<JobDescription> {
     checkStreamName('name', name)
     return await this.#withCall(options, async (call) =>
@@ -176,11 +173,8 @@ export class StreamService extends Service {
 
   /** Lists the savepoints of all jobs. */
   savepoints(options: CallOptions = {}): Listing<SavepointDescription, SavepointDescription[]> {
-    return listing(
-      async () =>
-        await this.#withCall(options, async (call) =>
-          (await loadSavepoints()).listSavepoints(this.#parts, call),
-        ),
+    return listing(() =>
+      this.#withCall(options, async (call) => (await loadSavepoints()).listSavepoints(this.#parts, call)),
     )
   }
 
@@ -213,8 +207,8 @@ export class StreamService extends Service {
     }
   }
 
-  #withCall<T>(options: CallOptions, work: (call: CallOptions) => Promise<T>): Promise<T> {
+  async #withCall<T>(options: CallOptions, work: (call: CallOptions) => Promise<T>): Promise<T> {
     options = callOptions(options, callNames)
-    return this.whileOpen(options.signal, (signal) => work({ ...options, signal }))
+    return await this.whileOpen(options.signal, (signal) => work({ ...options, signal }))
   }
 }

@@ -52,10 +52,7 @@ export interface Aggregate<Data, Total, Result = Total> {
   initial(): Total
   /** Adds an event and returns the new total. It may mutate `total`. Events can arrive in any order. */
   add(total: Total, data: Data, event: EventInfo): Total
-  /**
-   * Combines two totals, and may mutate either. Session windows need it, as do sliding windows of more than
-   * 1,000 steps.
-   */
+  /** Combines two totals, and may mutate either. Session windows need it, as do sliding ones of over 1,000 steps. */
   merge?(earlier: Total, later: Total): Total
   /**
    * Pre-aggregates a window's events before `keyBy(fn)` repartitions them. It needs `merge`, and totals under
@@ -141,10 +138,7 @@ export interface StateOptions {
   readonly ttl?: Duration
 }
 
-/**
- * A custom stateful operator. Calls for one key run one at a time. They can repeat after a crash, so avoid
- * side effects.
- */
+/** A custom stateful operator. A key's calls run one at a time. They can repeat after a crash: avoid side effects. */
 export interface Processor<Data, State, Out> extends StateOptions {
   /** Handles one event. */
   onEvent(data: Data, context: ProcessContext<State, Out>): void | Promise<void>

@@ -9,7 +9,7 @@ import { IntervalJoin, OuterJoin } from './operators/interval-join.ts'
 import { tableJoin } from './operators/table-join.ts'
 import { windowNode } from './operators/window-node.ts'
 import { copyOf } from './state/value-codec.ts'
-import { atOnce, checkedKey, withData } from './stream-event.ts'
+import { notAsync, checkedKey, withData } from './stream-event.ts'
 import { checkFunction, checkStreamName, sourceSettings, spanMs } from './stream-options.ts'
 import type {
   Aggregate,
@@ -37,10 +37,7 @@ export class Flow {
   }
 }
 
-/**
- * A stream of events, which can feed several operators. Your functions can run again after a crash, so avoid
- * side effects.
- */
+/** A stream of events, which can feed several operators. Functions can rerun after a crash, so avoid side effects. */
 export class Stream<Data> {
   protected readonly graph: Graph
   /** One for each stream of a union. */
@@ -55,7 +52,7 @@ export class Stream<Data> {
   map<Out>(change: (data: Data, event: EventInfo) => Out): Stream<Out> {
     checkFunction('map', change)
     return this.#then(
-      (next) => (event) => next(withData(event, atOnce('map', change(event.data as Data, event)))),
+      (next) => (event) => next(withData(event, notAsync('map', change(event.data as Data, event)))),
     )
   }
 
@@ -79,7 +76,7 @@ export class Stream<Data> {
   flatMap<Out>(expand: (data: Data, event: EventInfo) => Iterable<Out>): Stream<Out> {
     checkFunction('flatMap', expand)
     return this.#then((next) => (event) => {
-      for (const data of atOnce('flatMap', expand(event.data as Data, event))) next(withData(event, data))
+      for (const data of notAsync('flatMap', expand(event.data as Data, event))) next(withData(event, data))
     })
   }
 
@@ -98,7 +95,7 @@ export class Stream<Data> {
   filter(isKept: (data: Data, event: EventInfo) => unknown): Stream<Data> {
     checkFunction('filter', isKept)
     return this.#then((next) => (event) => {
-      if (atOnce('filter', isKept(event.data as Data, event))) next(event)
+      if (notAsync('filter', isKept(event.data as Data, event))) next(event)
     })
   }
 

@@ -3,30 +3,35 @@ import { sum } from '../../../core/base/sum.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
+import { putJson } from '../../../core/block/key-operations.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
 import { maxBacklogBytes } from '../running/outputs.ts'
 import { timeOf } from '../state/state-keys.ts'
 import { endOfTime } from '../stream-event.ts'
-import type { InstanceDescription, JobDescription, JobSummary, StageDescription } from '../stream-types.ts'
+import type {
+  InstanceDescription,
+  JobDescription,
+  JobSummary,
+  StageDescription,
+  StageTotals,
+} from '../stream-types.ts'
 import { type JobParts, storagesOf } from './job-parts.ts'
 import { type InstanceId, instancesOf, jobsPrefix, JobView, type StageRecord } from './job-records.ts'
 import { shufflesOf } from './open-job.ts'
 import { clearUnsavedCopies } from './savepoints.ts'
 import { slowestPartitions } from './slowest-partition.ts'
-import { totalsOf } from './stage-totals.ts'
 
 /** An instance commits whenever it has had events. After this long without a commit, its rate counts as 0. */
 const staleMs = 10_000
 const maxSkips = 100
-/** A backlog counts as jammed from this share of its limit on. */
+/** A sender resumes as soon as there is room. So a backlog counts as full from this share of its limit on. */
 const jammedShare = 0.75
 
 export function statusOf(view: JobView): JobSummary['status'] {
   const { job } = view
   const isDone = (id: InstanceId): boolean => timeOf(view.checkpointOf(id)?.frontier ?? '') === endOfTime
   if (job.isStopped === true) return 'stopped'
-  if (job.ends !== undefined && instancesOf(job.stages).every(isDone)) return 'finished'
+  if (job.ends !== undefined && view.instances.every(isDone)) return 'finished'
   if (view.members.length === 0) return view.failure === undefined ? 'waiting' : 'failed'
   return view.isPaused ? 'paused' : 'running'
 }
@@ -55,12 +60,9 @@ interface JobSnapshot {
 export async function describeView(snapshot: JobSnapshot): Promise<JobDescription> {
   const { view } = snapshot
   const { stages, checkpoints } = view.job
-  const ids = instancesOf(stages)
   const slowest = slowestPartitions(view)
   const described = stages.map(async (stage): Promise<StageDescription> => {
-    const instances = await Promise.all(
-      ids.filter((id) => id.stage === stage).map((id) => describeInstance(snapshot, id)),
-    )
+    const instances = await Promise.all(instancesOf([stage]).map((id) => describeInstance(snapshot, id)))
     return {
       name: stage.name,
       kind: stage.shape.kind,
@@ -88,13 +90,13 @@ export async function skipEvent(
     const id = given ?? view.failure?.event?.id
     if (job.isStopped === true || id === undefined)
       throw refusal('conflict', `the stream job '${name}' did not fail on an event, so there is none to skip`)
-    const compare = [keys.job, keys.skips].map((key) => writtenAt(key, view.revisionOf(key)))
+    const compare = [keys.job, keys.skips].map((key) => view.unchanged(key))
     const then = [putJson(keys.skips, [...skips.filter((each) => each !== id), id].slice(-maxSkips))]
     if ((await store.txn({ compare, then }, call)).succeeded) return id
   }
 }
 
-/** The job's record is deleted last, so that an interrupted removal can be repeated. */
+/** Stops and deletes a job. Its record goes last, so that an interrupted removal can be repeated. */
 export async function removeJob(parts: JobParts, name: string, call: CallOptions): Promise<void> {
   const { store, topics } = parts
   const view = await JobView.read(store, name, call)
@@ -106,7 +108,7 @@ export async function removeJob(parts: JobParts, name: string, call: CallOptions
     )
   const storages = storagesOf(parts, job)
   const stop = putJson(keys.job, { ...job, isStopped: true })
-  await store.txn({ compare: [writtenAt(keys.job, view.revisionOf(keys.job))], then: [stop] }, call)
+  await store.txn({ compare: [view.unchanged(keys.job)], then: [stop] }, call)
   const log = await topics.catalog.log()
   const existing = new Set((await log.topics(call)).map((topic) => topic.name))
   for (const { topic } of shufflesOf(view)) if (existing.has(topic)) await log.remove(topic, call)
@@ -128,7 +130,7 @@ function programAt(view: JobView, key: string): string | undefined {
   return view.record<{ readonly program: string }>(key)?.program
 }
 
-/** A sender resumes as soon as there is room, so a backlog that holds it up stays near the limit, not at it. */
+/** Whether a stage is `held` by a later stage's full backlog, or is the `origin` because its own is full. */
 function pressureOf(view: JobView, stage: StageRecord): StageDescription['pressure'] {
   const isJammed = (to: StageRecord, input: number): boolean =>
     instancesOf([to]).some((id) =>
@@ -170,5 +172,23 @@ async function describeInstance(
     backlogBytes: sum(stage.inputs.flatMap((_, i) => view.backlogs(id, i))),
     stateBytes: sum(runs.map(({ bytes }) => bytes)),
     committedAtMs: metrics?.atMs,
+  }
+}
+
+/** A stage's metrics: the sums over its instances, their highest `busy`, and their lowest watermark. */
+function totalsOf(instances: readonly InstanceDescription[]): StageTotals {
+  const all = (field: keyof StageTotals): number[] => instances.map((each) => each[field] ?? 0)
+  return {
+    eventsIn: sum(all('eventsIn')),
+    eventsOut: sum(all('eventsOut')),
+    eventsLate: sum(all('eventsLate')),
+    eventsBad: sum(all('eventsBad')),
+    eventsDropped: sum(all('eventsDropped')),
+    eventsPerSecond: sum(all('eventsPerSecond')),
+    busy: Math.max(...all('busy')),
+    watermarkMs: Math.min(...all('watermarkMs')) || undefined,
+    lag: sum(all('lag')),
+    backlogBytes: sum(all('backlogBytes')),
+    stateBytes: sum(all('stateBytes')),
   }
 }

@@ -19,10 +19,12 @@ export interface JobParts extends LeaseParts {
   readonly openDisk: ((folder: string) => Disk) | undefined
 }
 
-/** The storage of one instance's state, in a job or a savepoint. Each job and savepoint has an id of its own. */
+/** Where a job or a savepoint keeps its state. Each has an id of its own. */
+export type StatePlace = Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>
+
 export function storageOf(
   { store, world, openDisk }: JobParts,
-  { id, checkpoints, stages }: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
+  { id, checkpoints, stages }: StatePlace,
   { stage, partition }: InstanceId,
 ): StateStorage {
   const name = `${id}-${stages.findIndex((each) => each.name === stage.name)}-${partition}`
@@ -33,11 +35,8 @@ export function storageOf(
     : new FolderStorage(openDisk(folder), name)
 }
 
-/** Throws if this process may not open their folder, so call it before you change anything. */
-export function storagesOf(
-  parts: JobParts,
-  place: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
-): StateStorage[] {
+/** The storages of all instances. Throws if this process may not open their folder, so call it before any change. */
+export function storagesOf(parts: JobParts, place: StatePlace): StateStorage[] {
   return instancesOf(place.stages).map((id) => storageOf(parts, place, id))
 }
 

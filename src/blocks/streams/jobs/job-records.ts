@@ -8,10 +8,10 @@
 //     copies/ID             marks state that was copied for a savepoint, until the savepoint is stored
 //     failure               the last failure
 //     skips                 the ids of the bad events that an operator has told the job to skip
-import { type ByteString, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
+import { type ByteString, prefixRange } from '../../../core/base/bytes.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
-import type { CallOptions, KeyValue, Store } from '../../../core/contracts/store.ts'
-import { recordIn } from '../../../core/block/key-operations.ts'
+import type { CallOptions, Compare, KeyValue, Store } from '../../../core/contracts/store.ts'
+import { isAsRead, recordIn } from '../../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../../core/block/range-pages.ts'
 import type { Anchor } from '../../topics/anchor.ts'
 import type { OperatorShape } from '../graph.ts'
@@ -77,7 +77,7 @@ export interface Checkpoint {
   readonly held?: number | undefined
   /** No window, timer or held event is due before this event time. Absent if unknown. */
   readonly nextDueMs?: number | undefined
-  /** See `KeyedState`. */
+  /** The key up to which the state's windows and timers have fired. */
   readonly frontier: string
   readonly runs: readonly RunInfo[]
   /** The bytes sent to each partition of each topic between stages. */
@@ -108,7 +108,7 @@ export function instanceName({ stage, partition }: InstanceId): string {
   return `${stage.name}/${partition}`
 }
 
-/** Nodes read records that others wrote, so the number of instances is checked first. */
+/** Lists each partition of each stage. It checks their number first, since nodes read records that others wrote. */
 export function instancesOf(stages: readonly StageRecord[]): InstanceId[] {
   const count = stages.reduce((sum, { partitions }) => sum + Math.max(1, partitions), 0)
   if (!(count <= maxInstances))
@@ -121,38 +121,23 @@ export function instancesOf(stages: readonly StageRecord[]): InstanceId[] {
   )
 }
 
-export class JobKeys {
-  readonly name: string
-  readonly all: KeySpan
-  readonly job: ByteString
-  readonly pause: ByteString
-  readonly failure: ByteString
-  readonly skips: ByteString
-  /** The name of the merge for each stage with panes and a built-in aggregate. */
-  readonly merges: ByteString
-  readonly members: ByteString
-  readonly copies: ByteString
-  readonly #prefix: ByteString
+export type JobKeys = ReturnType<typeof jobKeys>
 
-  constructor(name: string) {
-    this.name = name
-    this.#prefix = `${jobsPrefix}${name}/`
-    this.all = prefixRange(this.#prefix)
-    this.job = `${this.#prefix}job`
-    this.pause = `${this.#prefix}pause`
-    this.failure = `${this.#prefix}failure`
-    this.skips = `${this.#prefix}skips`
-    this.merges = `${this.#prefix}merges`
-    this.members = `${this.#prefix}members/`
-    this.copies = `${this.#prefix}copies/`
-  }
-
-  owner(instance: InstanceId): ByteString {
-    return `${this.#prefix}owners/${instanceName(instance)}`
-  }
-
-  checkpoint(instance: InstanceId): ByteString {
-    return `${this.#prefix}checkpoints/${instanceName(instance)}`
+export function jobKeys(name: string) {
+  const prefix = `${jobsPrefix}${name}/`
+  return {
+    name,
+    all: prefixRange(prefix),
+    job: `${prefix}job`,
+    pause: `${prefix}pause`,
+    failure: `${prefix}failure`,
+    skips: `${prefix}skips`,
+    /** The name of the merge for each stage with panes and a built-in aggregate. */
+    merges: `${prefix}merges`,
+    members: `${prefix}members/`,
+    copies: `${prefix}copies/`,
+    owner: (instance: InstanceId) => `${prefix}owners/${instanceName(instance)}`,
+    checkpoint: (instance: InstanceId) => `${prefix}checkpoints/${instanceName(instance)}`,
   }
 }
 
@@ -164,13 +149,13 @@ export function shuffleTopic(name: string, { id }: JobRecord, stage: StageRecord
 export class JobView {
   readonly keys: JobKeys
   readonly kvs: ReadonlyMap<ByteString, KeyValue>
-  /** Results of `source-alignment.ts` and `time-demand.ts`, computed once for each view. */
+  /** Results of `source-pacing.ts`, computed once for each view. */
   slowestMs: number | undefined
   neededFromMs: number | undefined
   readonly #parsed: WeakMap<KeyValue, unknown>
 
   static async read(store: Store, name: string, call: CallOptions): Promise<JobView> {
-    const keys = new JobKeys(name)
+    const keys = jobKeys(name)
     const { kvs } = await readWholeRange(store, keys.all, call)
     return new JobView(keys, new Map(kvs.map((kv) => [kv.key, kv])))
   }
@@ -194,6 +179,10 @@ export class JobView {
     return byCreation([...this.kvs.values()].filter(({ key }) => key.startsWith(this.keys.members)))
   }
 
+  get instances(): InstanceId[] {
+    return instancesOf(this.job.stages)
+  }
+
   get isPaused(): boolean {
     return this.kvs.has(this.keys.pause)
   }
@@ -208,6 +197,11 @@ export class JobView {
 
   revisionOf(key: ByteString): number {
     return this.kvs.get(key)?.modRevision ?? 0
+  }
+
+  /** A comparison that holds while the key is as in this view. */
+  unchanged(key: ByteString): Compare {
+    return isAsRead(key, this.kvs.get(key))
   }
 
   checkpointOf(instance: InstanceId): Checkpoint | undefined {

@@ -13,7 +13,7 @@ import type { MemberParts } from '../running/job-member.ts'
 import type { FoundTopic } from '../running/outputs.ts'
 import type { JobSettings } from '../stream-options.ts'
 import type { JobParts } from './job-parts.ts'
-import { JobKeys, type JobRecord, JobView, shuffleTopic, type StageRecord } from './job-records.ts'
+import { jobKeys, type JobRecord, JobView, shuffleTopic, type StageRecord } from './job-records.ts'
 import { adoptLayout, planStages, sourcesOf } from './plan.ts'
 import { checkFits } from './savepoints.ts'
 
@@ -21,7 +21,7 @@ export type OpenedJob = Pick<MemberParts, 'log' | 'keys' | 'settings' | 'stages'
   readonly jobId: string
 }
 
-/** Also creates the job's topics. Rejects with `conflict`, `invalid-argument`, `missing-guarantee` or `not-found`. */
+/** Opens the job and its topics. Rejects with `conflict`, `invalid-argument`, `missing-guarantee` or `not-found`. */
 export async function openJob(
   parts: JobParts,
   name: string,
@@ -76,7 +76,7 @@ export async function revisionToJoin(
   signal: AbortSignal,
 ): Promise<number> {
   const { store } = parts
-  await untilOlderProcessesLeave(parts, new JobKeys(name).members, signal)
+  await untilOlderProcessesLeave(parts, jobKeys(name).members, signal)
   for (;;) {
     const view = await JobView.read(store, name, { signal })
     if (view.job.id !== id) throw refusal('not-found', `the stream job '${name}' was removed`)
@@ -131,6 +131,7 @@ function endsOf(
   )
 }
 
+/** Throws `conflict` if the stored job is stopped, or differs from this process's pipeline or settings. */
 function checkSame({ job, keys }: JobView, stages: readonly StageRecord[], settings: JobSettings): void {
   const textOf = (all: readonly StageRecord[], name: string): string =>
     JSON.stringify({ ...all.find((stage) => stage.name === name), format: undefined })

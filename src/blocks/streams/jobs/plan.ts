@@ -44,21 +44,22 @@ export function planStages(
     stageOf(path).outlets.push({ port, steps: path.steps, to })
   }
   for (const operator of graph.operators) {
+    // The first topic that is already partitioned by key sets the stage's number of partitions.
     const sources = operator.inputs.map(({ origin, isPartitioned }) =>
       isPartitioned && 'topic' in origin ? origin : undefined,
     )
     const first = sources.find((source) => source !== undefined)
-    const count = first === undefined ? partitions : partitionsOf(first)
+    const partitionCount = first === undefined ? partitions : partitionsOf(first)
     const inputs = operator.inputs.map(({ steps }, i) => {
       const source = sources[i]
-      return source !== undefined && partitionsOf(source) === count ? { source, steps } : undefined
+      return source !== undefined && partitionsOf(source) === partitionCount ? { source, steps } : undefined
     })
-    const from = operator.inputs.map((path, i) => {
+    const storedInputs = operator.inputs.map((path, i) => {
       const topic = inputs[i]?.source.topic.name
       return topic === undefined ? { stage: stageOf(path).record.name } : { topic }
     })
     const { name, shape } = operator
-    const record = { name, shape, partitions: count, inputs: from, sinks: [], format }
+    const record = { name, shape, partitions: partitionCount, inputs: storedInputs, sinks: [], format }
     // A pre-aggregated total could not be passed on as the late events that it stands for.
     const usesLate = pathsOf(graph).some(
       ({ origin }) => 'port' in origin && origin.operator === operator && origin.port === 'late',
@@ -72,7 +73,7 @@ export function planStages(
     connect(path, { sink: topic })
     stageOf(path).record.sinks.push(topic.name)
   }
-  return checked([...stages.values()])
+  return checkedSize([...stages.values()])
 }
 
 /** A stage keeps the layout of its stored state, even if a new stage would get another. */
@@ -106,7 +107,7 @@ function sourceStage(source: SourceNode, partitions: number, earlier: readonly S
   return { record, operator: undefined, inputs: [{ source, steps: [] }], outlets: [] }
 }
 
-function checked(stages: Stage[]): Stage[] {
+function checkedSize(stages: Stage[]): Stage[] {
   const count = stages.reduce((sum, { record }) => sum + record.partitions, 0)
   if (count === 0)
     throw refusal(

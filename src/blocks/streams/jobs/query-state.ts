@@ -12,8 +12,9 @@ import type { Merging } from '../operators/totals.ts'
 import { slidingOf } from '../operators/windows.ts'
 import { KeyedState, valueAt } from '../state/keyed-state.ts'
 import { RunStack } from '../state/run-stack.ts'
-import { plain, timedKey } from '../state/state-keys.ts'
+import { untimed, timedKey } from '../state/state-keys.ts'
 import type { WindowResult } from '../stream-types.ts'
+import type { OperatorShape } from '../graph.ts'
 import { type JobParts, storageOf, withStorage } from './job-parts.ts'
 import { type Checkpoint, JobView, type StageRecord } from './job-records.ts'
 
@@ -55,6 +56,7 @@ export async function queryState(
   }
 }
 
+/** How to merge a sliding window's panes (totals for slices of time), if the stage stores panes. */
 function mergingOf(
   { paneAggregates }: JobParts,
   { keys, kvs }: JobView,
@@ -73,6 +75,23 @@ function mergingOf(
   )
 }
 
+/** Reads a key's windows that have not fired. Each is a state entry at the window's last millisecond. */
+async function openWindows(state: KeyedState, shape: OperatorShape, latestMs: number, key: string) {
+  const { sizeMs, everyMs, firstEndMs, lastEndMs } = slidingOf(shape)
+  const lastMs = lastEndMs(latestMs) - 1
+  const firstMs = firstEndMs(state.passedMs) - 1
+  // Search from both ends, because one event with a wrong time may be far ahead of the rest.
+  const times = Array.from({ length: maxWindows }, (_, i) => [lastMs - i * everyMs, firstMs + i * everyMs])
+  const isOpen = (timeMs: number): boolean => timeMs >= 0 && timeMs <= lastMs && !state.hasFired(timeMs, key)
+  const open = [...new Set(times.flat())].filter(isOpen).sort((a, b) => a - b)
+  const cells = open.map((timeMs) => state.request(timeMs, key))
+  await state.load()
+  return open
+    .map((timeMs, i) => ({ key, startMs: timeMs + 1 - sizeMs, endMs: timeMs + 1, value: cells[i]?.value }))
+    .filter(({ value }) => value !== undefined) satisfies WindowResult<unknown>[]
+}
+
+/** Converts a key's stored state to what `streams.state` returns for that kind of operator. */
 async function valueOf(
   state: KeyedState,
   { shape }: StageRecord,
@@ -80,28 +99,14 @@ async function valueOf(
   key: string,
   merging: Merging | undefined,
 ): Promise<unknown> {
-  if (shape.kind === 'window' && shape.hasPanes !== true) {
-    const { sizeMs = 1, everyMs = 1 } = shape
-    const lastMs = latestMs - (latestMs % everyMs) + sizeMs - 1
-    const firstMs = slidingOf(shape).firstEndMs(state.passedMs) - 1
-    // Search from both ends, because one event with a wrong time may be far ahead of the rest.
-    const times = Array.from({ length: maxWindows }, (_, i) => [lastMs - i * everyMs, firstMs + i * everyMs])
-    const isOpen = (timeMs: number): boolean =>
-      timeMs >= 0 && timeMs <= lastMs && !state.hasFired(timeMs, key)
-    const open = [...new Set(times.flat())].filter(isOpen).sort((a, b) => a - b)
-    const cells = open.map((timeMs) => state.want(timeMs, key))
-    await state.load()
-    const windows = open.map((timeMs, i) => ({
-      key,
-      startMs: timeMs + 1 - sizeMs,
-      endMs: timeMs + 1,
-      value: cells[i]?.value,
-    }))
-    return windows.filter(({ value }) => value !== undefined) satisfies WindowResult<unknown>[]
-  }
-  const cell = await state.cell(plain, key)
+  if (shape.kind === 'window' && shape.hasPanes !== true)
+    return await openWindows(state, shape, latestMs, key)
+  const cell = await state.cell(untimed, key)
   const value = valueAt(cell, state.passedMs)
-  if (shape.kind === 'lookup') return (value as Version[] | undefined)?.at(-1)?.[1]
+  if (shape.kind === 'lookup') {
+    const [, newestRow] = (value as Version[] | undefined)?.at(-1) ?? []
+    return newestRow
+  }
   if (shape.kind === 'distinct')
     return (value !== undefined && distinctEndsMs(cell).some((endMs) => endMs > state.passedMs)) || undefined
   if (shape.kind === 'window') {

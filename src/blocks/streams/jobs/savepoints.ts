@@ -2,16 +2,9 @@
 // a moment when no event is in transit between them, and a copy of their state.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
-import type { CallOptions } from '../../../core/contracts/store.ts'
+import type { CallOptions, Compare } from '../../../core/contracts/store.ts'
 import { abortedError, pause } from '../../../core/contracts/waiting.ts'
-import {
-  deleteKey,
-  isAbsent,
-  putJson,
-  readKeys,
-  recordIn,
-  writtenAt,
-} from '../../../core/block/key-operations.ts'
+import { deleteKey, isAbsent, putJson, readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
@@ -19,12 +12,11 @@ import type { RunInfo } from '../state/run-format.ts'
 import { copyRun } from '../state/run-stack.ts'
 import { timeOf } from '../state/state-keys.ts'
 import type { SavepointDescription } from '../stream-types.ts'
-import { type JobParts, storageOf, storagesOf, withStorage } from './job-parts.ts'
+import { type JobParts, type StatePlace, storageOf, storagesOf, withStorage } from './job-parts.ts'
 import {
   type Checkpoint,
   type InstanceId,
   instanceName,
-  instancesOf,
   type JobRecord,
   jobsPrefix,
   JobView,
@@ -32,7 +24,7 @@ import {
 } from './job-records.ts'
 import { adoptLayout } from './plan.ts'
 
-interface SavepointRecord extends SavepointDescription, Pick<JobRecord, 'id' | 'checkpoints' | 'stages'> {
+interface SavepointRecord extends SavepointDescription, StatePlace {
   readonly instances: readonly (readonly [name: string, checkpoint: Checkpoint])[]
 }
 
@@ -48,7 +40,7 @@ const prefix = '/althing/streams/savepoints/'
 const pauseTtlMs = 10_000
 const pollEveryMs = 100
 
-/** The job's sources pause meanwhile. The pause is on a lease, so it ends with this process. */
+/** Pauses the job's sources until no event is in transit, and saves. The pause ends with this process's lease. */
 export async function takeSavepoint(
   parts: JobParts,
   request: SavepointRequest,
@@ -91,13 +83,12 @@ export async function takeSavepoint(
           `the savepoint failed: this process lost its lease, so the stream job '${request.job}' resumed`,
         )
       await clearUnsavedCopies(parts, view)
-      const now = instancesOf(job.stages)
-        .map((id) => view.revisionOf(keys.checkpoint(id)))
-        .join()
-      const saved =
-        now === before && isQuiescent(view) ? await trySave(parts, request, view, signal) : undefined
+      // Save only once no instance has committed since the previous poll.
+      const revisions = view.instances.map((id) => view.revisionOf(keys.checkpoint(id))).join()
+      const isStill = revisions === before && isQuiescent(view)
+      const saved = isStill ? await trySave(parts, request, view, signal) : undefined
       if (saved !== undefined) return described(saved)
-      before = now
+      before = revisions
     }
     const problem = `the stream job '${request.job}' did not pause for the savepoint within ${request.timeoutMs} ms; is it running?`
     throw refusal('timeout', problem)
@@ -119,7 +110,7 @@ export async function removeSavepoint(parts: JobParts, name: string, call: CallO
   for (const jobName of await storedNames(parts.store, jobsPrefix, call)) {
     const view = await JobView.read(parts.store, jobName, call)
     if (view.record<JobRecord>(view.keys.job)?.savepoint !== name) continue
-    if (instancesOf(view.job.stages).every((id) => view.checkpointOf(id) !== undefined)) continue
+    if (view.instances.every((id) => view.checkpointOf(id) !== undefined)) continue
     const message = `the stream job '${jobName}' has yet to copy its state from the savepoint '${name}'; let it run, or remove it first`
     throw refusal('conflict', message, { job: jobName })
   }
@@ -161,7 +152,7 @@ export async function checkFits(
   }
 }
 
-/** Returns `undefined` if the instance's stage is new. */
+/** An instance's part of a savepoint, or `undefined` if its stage is new. */
 export async function savedInstance(
   parts: JobParts,
   name: string,
@@ -172,8 +163,9 @@ export async function savedInstance(
   return checkpoint === undefined ? undefined : { savepoint, checkpoint }
 }
 
+/** True if every instance has finished its commit, fired all that is due, and read all that was sent to it. */
 function isQuiescent(view: JobView): boolean {
-  return instancesOf(view.job.stages).every((id) => {
+  return view.instances.every((id) => {
     const checkpoint = view.checkpointOf(id)
     if (checkpoint?.prepared !== undefined) return false
     if (checkpoint === undefined || timeOf(checkpoint.frontier) < checkpoint.watermarkMs) return false
@@ -181,7 +173,7 @@ function isQuiescent(view: JobView): boolean {
   })
 }
 
-/** Returns `undefined` if an instance has committed meanwhile. */
+/** Copies the state and stores the savepoint. Returns `undefined` if an instance has committed meanwhile. */
 async function trySave(
   parts: JobParts,
   { job: jobName, name, stop }: SavepointRequest,
@@ -194,11 +186,11 @@ async function trySave(
   const instances: [string, Checkpoint][] = []
   const copyMarkKey = keys.copies + place.id
   // Once the pause has ended or the job is being removed, another process may clear the copies.
-  const stillPaused = [keys.pause, keys.job].map((key) => writtenAt(key, view.revisionOf(key)))
+  const stillPaused = [keys.pause, keys.job].map((key) => view.unchanged(key))
   if (!(await store.txn({ compare: stillPaused, then: [putJson(copyMarkKey, {})] }, { signal })).succeeded)
     return undefined
   try {
-    for (const id of instancesOf(job.stages)) {
+    for (const id of view.instances) {
       const checkpoint = view.checkpointOf(id) as Checkpoint
       const runs: RunInfo[] = []
       await withStorage(storageOf(parts, job, id), (from) =>
@@ -214,7 +206,8 @@ async function trySave(
     await clearCopies(parts, place)
     // A missing file was replaced by a merge, unless the checkpoint that names it is still the newest.
     const isReplaced =
-      isAlthingError(error, 'not-found') && !(await store.txn({ compare: unchanged(view) })).succeeded
+      isAlthingError(error, 'not-found') &&
+      !(await store.txn({ compare: checkpointsUnchanged(view) })).succeeded
     if (isReplaced) return undefined
     throw error
   }
@@ -225,21 +218,17 @@ async function trySave(
     deleteKey(copyMarkKey),
     ...(stop ? [putJson(keys.job, { ...job, isStopped: true })] : []),
   ]
-  const compare = [isAbsent(prefix + name), ...stillPaused, ...(stop ? unchanged(view) : [])]
+  const compare = [isAbsent(prefix + name), ...stillPaused, ...(stop ? checkpointsUnchanged(view) : [])]
   if ((await store.txn({ compare, then }, { signal })).succeeded) return record
   await clearCopies(parts, place)
   return undefined
 }
 
-function unchanged(view: JobView): ReturnType<typeof writtenAt>[] {
-  const keys = instancesOf(view.job.stages).map((id) => view.keys.checkpoint(id))
-  return keys.map((key) => writtenAt(key, view.revisionOf(key)))
+function checkpointsUnchanged(view: JobView): Compare[] {
+  return view.instances.map((id) => view.unchanged(view.keys.checkpoint(id)))
 }
 
-async function clearCopies(
-  parts: JobParts,
-  place: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
-): Promise<void> {
+async function clearCopies(parts: JobParts, place: StatePlace): Promise<void> {
   for (const storage of storagesOf(parts, place)) await storage.clear()
 }
 

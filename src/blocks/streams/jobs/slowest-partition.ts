@@ -14,18 +14,23 @@ export function slowestPartitions(view: JobView): Map<string, SlowestPartition |
   const feeding = new Map<string, readonly SourcePartition[]>()
   for (const stage of view.job.stages) {
     const all = stage.inputs.flatMap((from, i) =>
-      'topic' in from ? unfinished(view, stage, from.topic, i) : (feeding.get(from.stage) ?? []),
+      'topic' in from ? unfinishedPartitions(view, stage, from.topic, i) : (feeding.get(from.stage) ?? []),
     )
     feeding.set(stage.name, [...new Set(all)])
   }
   return new Map([...feeding].map(([name, all]) => [name, slowestOf(all)]))
 }
 
-function unfinished(view: JobView, stage: StageRecord, topic: string, input: number): SourcePartition[] {
+function unfinishedPartitions(
+  view: JobView,
+  stage: StageRecord,
+  topic: string,
+  input: number,
+): SourcePartition[] {
   const ends = view.job.ends?.find(([name]) => name === topic)?.[1]
   return instancesOf([stage]).flatMap((id) => {
     const { offset = 0, watermarksMs = [] } = view.checkpointOf(id)?.inputs[input] ?? {}
-    if (offset >= (ends?.[id.partition] ?? Number.POSITIVE_INFINITY)) return []
+    if (offset >= (ends?.[id.partition] ?? Infinity)) return []
     return { topic, partition: id.partition, watermarkMs: watermarksMs[0] ?? 0 }
   })
 }

@@ -1,6 +1,6 @@
 // Stream jobs of release 0.1 have the first format. Today's code reads everything that they have stored, but their
 // processes cannot read what it stores. So the two never run a job together.
-import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
+import { putJson } from '../../../core/block/key-operations.ts'
 import type { CallOptions, Store } from '../../../core/contracts/store.ts'
 import type { JobRecord, JobView } from '../jobs/job-records.ts'
 
@@ -13,6 +13,5 @@ export function needsUpgrade({ isStopped, stages }: JobRecord): boolean {
 export async function upgradeJob(store: Store, view: JobView, call: CallOptions): Promise<void> {
   const { job, keys } = view
   const upgraded = { ...job, stages: job.stages.map((stage) => ({ ...stage, format: 2 })) }
-  const compare = [writtenAt(keys.job, view.revisionOf(keys.job))]
-  await store.txn({ compare, then: [putJson(keys.job, upgraded)] }, call)
+  await store.txn({ compare: [view.unchanged(keys.job)], then: [putJson(keys.job, upgraded)] }, call)
 }

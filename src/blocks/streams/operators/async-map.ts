@@ -55,11 +55,12 @@ class AsyncMap implements WaitingStep {
     this.#context = context
   }
 
-  /** Rejects if a call has met an outage. The instance then restarts from its checkpoint. */
+  /** Runs the buffered events' calls, and emits the results. Rejects on an outage, which restarts the instance. */
   async drain(): Promise<void> {
     while (this.events.length > 0) {
       const events = this.events.splice(0, maxRounds * this.#calls.concurrency)
       const outcomes: Outcome[] = []
+      // All workers take their events from this one iterator.
       const remaining = events.entries()
       const startMs = this.#context.world.clock.monotonicMs()
       const work = async (abandoned: AbortSignal): Promise<void> => {
@@ -70,7 +71,7 @@ class AsyncMap implements WaitingStep {
       await this.#context.awaitCalls((abandoned) =>
         Promise.all(Array.from({ length }, () => work(abandoned))),
       )
-      this.#resize(events.length, this.#context.world.clock.monotonicMs() - startMs)
+      this.#adaptBatchSize(events.length, this.#context.world.clock.monotonicMs() - startMs)
       for (const [i, event] of events.entries()) {
         const outcome = outcomes[i] as Outcome
         if ('data' in outcome) this.#next(withData(event, outcome.data))
@@ -80,7 +81,7 @@ class AsyncMap implements WaitingStep {
     }
   }
 
-  #resize(calls: number, elapsedMs: number): void {
+  #adaptBatchSize(calls: number, elapsedMs: number): void {
     const { concurrency } = this.#calls
     const roundMs = elapsedMs / Math.ceil(calls / concurrency)
     this.maxBatch = concurrency * Math.max(1, Math.min(maxRounds, Math.floor(targetBatchMs / roundMs)))

@@ -1,16 +1,11 @@
-// The stream operators whose state is one value for each key: `aggregate`, `distinct` and `process`. They take their
-// events in time order.
+// The stream operators whose state is one value ("cell") for each key: `aggregate`, `distinct` and `process`. They
+// take their events in the order of `clockMs`: an event's time, or its source's watermark if that was later.
 import { distinctEndsMs } from '../migrations/operator-state.ts'
-import { type Cell, type KeyedState, valueAt } from '../state/keyed-state.ts'
-import { plain } from '../state/state-keys.ts'
-import { checkedTimeMs, endOfTime, type KeyedEvent, madeAt, withData } from '../stream-event.ts'
+import { type Cell, valueAt } from '../state/keyed-state.ts'
+import { checkedTimeMs, endOfTime, type KeyedEvent, timedEvent, withData } from '../stream-event.ts'
 import type { ProcessContext, Processor } from '../stream-types.ts'
-import type { Operator, OperatorParts } from './operator.ts'
-import { added, type AnyAggregate, resultOf } from './totals.ts'
-
-function inOrder(state: KeyedState): Pick<Operator, 'holds' | 'needs'> {
-  return { holds: () => true, needs: ({ key }, cells) => void cells.push(state.want(plain, key)) }
-}
+import { cellPerKey, type Operator, type OperatorParts } from './operator.ts'
+import { addToTotal, type AnyAggregate, resultOf } from './totals.ts'
 
 export function runningAggregate(
   { state, emit }: OperatorParts,
@@ -18,20 +13,22 @@ export function runningAggregate(
   ttlMs: number | undefined,
 ): Operator {
   return {
-    ...inOrder(state),
+    ...cellPerKey(state),
+    mustWait: () => true,
     take(event, _, cells, at) {
       const cell = cells[at] as Cell
-      const total = added(aggregate, valueAt(cell, event.clockMs), event)
+      const total = addToTotal(aggregate, valueAt(cell, event.clockMs), event)
       state.set(cell, total, expiryOf(cell, event, ttlMs))
       emit(withData(event, resultOf(aggregate, total)))
     },
   }
 }
 
-/** For each event that it passes, a key stores when that stops hiding others, for as long as duplicates can come. */
+/** Passes an event unless an earlier one is within `withinMs`. A key stores each passed time plus `withinMs`. */
 export function distinct({ state, emit, late }: OperatorParts, withinMs: number): Operator {
   return {
-    ...inOrder(state),
+    ...cellPerKey(state),
+    mustWait: () => true,
     take(event, _, cells, at) {
       const { timeMs, clockMs } = event
       if (timeMs + withinMs <= clockMs) return late(event)
@@ -70,7 +67,7 @@ export function ownOperator<Data, State, Out>(
         if (processor.onTimer === undefined)
           throw new TypeError('setTimer() was called, but the operator has no onTimer handler; add one')
         const atMs = Math.max(earliestMs, checkedTimeMs('the time of a timer', wanted))
-        if (atMs <= latestMs) state.mark(atMs, key)
+        if (atMs <= latestMs) state.setTimer(atMs, key)
       },
     }
     // Mark the state as changed first: a handler may change it in place and then throw.
@@ -83,20 +80,20 @@ export function ownOperator<Data, State, Out>(
     return handling === undefined ? keep() : Promise.resolve(handling).then(keep)
   }
   return {
-    ...inOrder(state),
+    ...cellPerKey(state),
+    mustWait: () => true,
     isAsync: true,
     take: (event, _, cells, at) =>
       call(event, cells[at] as Cell, [event.clockMs, endOfTime], (context) =>
         processor.onEvent(event.data as Data, context),
       ),
-    ownCell: ({ key }) => state.want(plain, key),
     fire:
       processor.onTimer === undefined
         ? undefined
         : ({ timeMs, key }, own) => {
             // A batch run must end, even if each timer sets the next.
             const latestMs = time.watermarkMs === endOfTime ? time.latestMs : endOfTime
-            return call(madeAt(key, timeMs, undefined), own, [timeMs + 1, latestMs], (context) =>
+            return call(timedEvent(key, timeMs, undefined), own, [timeMs + 1, latestMs], (context) =>
               processor.onTimer?.(context),
             )
           },

@@ -1,12 +1,12 @@
 // Joins two streams' events of the same key that are at most `withinMs` apart (an event's "reach"). Events of both
 // sides wait in slices of time. Each slice is a timed entry of the state, dropped when no partner can come any more.
 // A slice is wider than a reach, so an event meets two at most. It is late once its reach has passed.
-import { FirstFormatSlices } from '../migrations/operator-state.ts'
+import { firstFormatSlices } from '../migrations/operator-state.ts'
 import type { Cell, DueEntry } from '../state/keyed-state.ts'
-import { atOnce, type KeyedEvent, madeAt } from '../stream-event.ts'
+import { notAsync, type KeyedEvent, timedEvent } from '../stream-event.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 
-/** A stored event. Its clock defaults to its time. On an outer side, `isSettled` is true once it has a result. */
+/** A stored event. `clockMs` is the watermark if it came behind that. `isSettled`: an outer side has its result. */
 type Waiting = [timeMs: number, data: unknown, clockMs?: number, isSettled?: boolean]
 type Slice = readonly [left: Waiting[], right: Waiting[]]
 
@@ -25,8 +25,8 @@ export class IntervalJoin implements Operator {
   readonly #widthMs: number
   /** For each side, whether its events also give a result without a partner. */
   readonly #isOuter: readonly boolean[]
-  readonly #mark: string
-  readonly #older: FirstFormatSlices
+  readonly #keyPrefix: string
+  readonly #firstFormat: ReturnType<typeof firstFormatSlices>
 
   constructor(parts: OperatorParts, combine: Combine) {
     const { withinMs = 0, outer } = parts.shape
@@ -35,22 +35,24 @@ export class IntervalJoin implements Operator {
     this.#combine = combine
     this.#widthMs = 2 * withinMs + 1
     this.#isOuter = [outer === 'left' || outer === 'full', outer === 'right' || outer === 'full']
-    this.#mark = outer === undefined ? '' : sliceMark
-    this.#older = new FirstFormatSlices(parts, this.#widthMs)
+    this.#keyPrefix = outer === undefined ? '' : sliceMark
+    this.#firstFormat = firstFormatSlices(parts, this.#widthMs)
   }
 
-  needs({ key, timeMs, clockMs }: KeyedEvent, cells: (Cell | undefined)[]): void {
+  requestCells({ key, timeMs, clockMs }: KeyedEvent, cells: (Cell | undefined)[]): void {
     const { withinMs } = this
     const { state } = this.parts
     if (timeMs + withinMs < clockMs) return
-    const name = this.#mark + key
+    // The event is written to its own slice. The others are only read.
+    const name = this.#keyPrefix + key
     for (let slice = this.sliceOf(timeMs - withinMs); slice <= this.sliceOf(timeMs + withinMs); slice++) {
       const endMs = this.endOf(slice)
-      cells.push(slice === this.sliceOf(timeMs) ? state.want(endMs, name) : state.probe(endMs, name))
-      if (this.#older.has(slice)) cells.push(this.#older.probe(endMs, key))
+      cells.push(slice === this.sliceOf(timeMs) ? state.request(endMs, name) : state.probe(endMs, name))
+      if (this.#firstFormat.has(slice)) cells.push(this.#firstFormat.probe(endMs, key))
     }
   }
 
+  /** Pairs the event with the other side's, and stores it in its slice. Its cells begin at `first`. */
   take(event: KeyedEvent, side: number, cells: readonly (Cell | undefined)[], first: number): void {
     const { withinMs } = this
     const { state, late } = this.parts
@@ -62,7 +64,7 @@ export class IntervalJoin implements Operator {
     for (let slice = this.sliceOf(timeMs - withinMs); slice <= this.sliceOf(timeMs + withinMs); slice++) {
       if (slice === this.sliceOf(timeMs)) ownSliceAt = at
       if (this.#joinWith(event, side, cells[at++])) isMatched = true
-      if (this.#older.has(slice)) this.#joinWith(event, side, cells[at++])
+      if (this.#firstFormat.has(slice)) this.#joinWith(event, side, cells[at++])
     }
     const cell = cells[ownSliceAt] as Cell
     const isOuter = this.#isOuter[side] === true
@@ -73,7 +75,7 @@ export class IntervalJoin implements Operator {
     slice?.[side]?.push(waiting)
     // Create the array with its element: most slices have one event, and a growing array takes room for seventeen.
     state.set(cell, slice ?? (side === 0 ? [[waiting], []] : [[], [waiting]]))
-    if (isOuter && !isMatched) state.mark(timeMs + withinMs, timerMark + key)
+    if (isOuter && !isMatched) state.setTimer(timeMs + withinMs, timerMark + key)
   }
 
   protected sliceOf(timeMs: number): number {
@@ -86,11 +88,10 @@ export class IntervalJoin implements Operator {
   }
 
   protected resultOf(side: number, own: unknown, other: unknown): unknown {
+    const left = side === 0 ? own : other
+    const right = side === 0 ? other : own
     const combine = this.#combine
-    return atOnce(
-      'join',
-      side === 0 ? combine(own as never, other as never) : combine(other as never, own as never),
-    )
+    return notAsync('join', combine(left as never, right as never))
   }
 
   /** Emits the event's pairs in a slice. Returns whether a partner came before the event's reach had passed. */
@@ -101,10 +102,9 @@ export class IntervalJoin implements Operator {
     const { key, timeMs, clockMs, origin } = event
     let isMatched = false
     for (const other of (cell.value as Slice)[1 - side] as Waiting[]) {
-      const otherMs = other[0]
+      const { 0: otherMs, 1: otherData, 2: otherClockMs = otherMs } = other
       if (Math.abs(otherMs - timeMs) > withinMs) continue
-      const otherClockMs = other[2] ?? otherMs
-      const data = this.resultOf(side, event.data, other[1])
+      const data = this.resultOf(side, event.data, otherData)
       isMatched ||= otherClockMs <= timeMs + withinMs
       if (other[settledAt] === false && clockMs <= otherMs + withinMs) {
         other[settledAt] = true
@@ -122,8 +122,9 @@ export class OuterJoin extends IntervalJoin {
     return key.startsWith(sliceMark)
   }
 
-  ownCell({ timeMs, key }: DueEntry): Cell {
-    return this.parts.state.want(this.endOf(this.sliceOf(timeMs - this.withinMs)), sliceMark + key.slice(1))
+  cellForFire({ timeMs, key }: DueEntry): Cell {
+    const slice = this.sliceOf(timeMs - this.withinMs)
+    return this.parts.state.request(this.endOf(slice), sliceMark + key.slice(timerMark.length))
   }
 
   fire({ timeMs, key }: DueEntry, own: Cell): void {
@@ -134,7 +135,7 @@ export class OuterJoin extends IntervalJoin {
         if (isSettled !== false || eventMs + this.withinMs !== timeMs) continue
         waiting[settledAt] = true
         state.set(own, own.value)
-        const alone = madeAt(key.slice(1), timeMs, data)
+        const alone = timedEvent(key.slice(1), timeMs, data)
         guarded(alone, () => emit({ ...alone, data: this.resultOf(side, alone.data, undefined) }))
       }
   }

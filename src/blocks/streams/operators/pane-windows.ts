@@ -4,10 +4,9 @@
 import { firstWhere } from '../../../core/base/first-where.ts'
 import type { OperatorShape } from '../graph.ts'
 import type { Cell } from '../state/keyed-state.ts'
-import { plain } from '../state/state-keys.ts'
 import { copyOf } from '../state/value-codec.ts'
-import type { Operator, OperatorParts } from './operator.ts'
-import { added, type AnyAggregate, emitWindow, merged, type Merging } from './totals.ts'
+import { cellPerKey, type Operator, type OperatorParts } from './operator.ts'
+import { addToTotal, type AnyAggregate, emitWindow, mergeTotals, type Merging } from './totals.ts'
 import { slidingOf } from './windows.ts'
 
 /** One key's state: the end of its last window that has fired, and its panes in order. */
@@ -18,18 +17,19 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
   const { sizeMs, everyMs, latenessMs, paneMs, firstEndMs, lastEndMs } = slidingOf(shape)
   const firstPaneFrom = (startsMs: readonly number[], timeMs: number): number =>
     firstWhere(startsMs.length, (i) => (startsMs[i] as number) >= timeMs)
+  // Stores the panes, until the last window of the last pane can no longer change.
   const keep = (cell: Cell, panes: Panes): void =>
     state.set(cell, panes, lastEndMs(panes[1].at(-1) ?? 0) + latenessMs)
-  const emitOne = (key: string, [, startsMs, totals]: Panes, endMs: number, updatedMs?: number): void => {
+  const emitMerged = (key: string, [, startsMs, totals]: Panes, endMs: number, updatedMs?: number): void => {
     let value: unknown
     const startMs = endMs - sizeMs
     for (let i = firstPaneFrom(startsMs, startMs); (startsMs[i] ?? endMs) < endMs; i++)
-      value = merged(aggregate, value, copyOf(totals[i]))
+      value = mergeTotals(aggregate, value, copyOf(totals[i]))
     if (value !== undefined) emitWindow(emit, aggregate, { key, startMs, endMs, value }, updatedMs)
   }
   return {
-    holds: ({ timeMs, clockMs }) => clockMs >= firstEndMs(timeMs),
-    needs: ({ key }, cells) => void cells.push(state.want(plain, key)),
+    mustWait: ({ timeMs, clockMs }) => clockMs >= firstEndMs(timeMs),
+    ...cellPerKey(state),
     take(event, _, cells, at) {
       const { key, timeMs, clockMs } = event
       const lastMs = lastEndMs(timeMs)
@@ -39,20 +39,19 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
       const [, startsMs, totals] = panes
       const startMs = timeMs - (timeMs % paneMs)
       const i = firstPaneFrom(startsMs, startMs)
-      if (startsMs[i] === startMs) totals[i] = added(aggregate, totals[i], event)
+      if (startsMs[i] === startMs) totals[i] = addToTotal(aggregate, totals[i], event)
       else {
-        totals.splice(i, 0, added(aggregate, undefined, event))
+        totals.splice(i, 0, addToTotal(aggregate, undefined, event))
         startsMs.splice(i, 0, startMs)
       }
       keep(cell, panes)
       const firstOpenMs = firstEndMs(Math.max(timeMs, clockMs - latenessMs))
       // Windows that have already fired emit an update. The first that has not gets a timer.
       for (let endMs = firstOpenMs; endMs <= lastMs; endMs += everyMs) {
-        if (!state.hasFired(endMs - 1, key)) return state.mark(endMs - 1, key)
-        emitOne(key, panes, endMs, clockMs)
+        if (!state.hasFired(endMs - 1, key)) return state.setTimer(endMs - 1, key)
+        emitMerged(key, panes, endMs, clockMs)
       }
     },
-    ownCell: ({ key }) => state.want(plain, key),
     fire({ timeMs, key }, own) {
       const panes = own.value as Panes | undefined
       if (panes === undefined) return
@@ -66,8 +65,8 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
       const nextMs = endMs + everyMs
       const nextPaneMs = startsMs[firstPaneFrom(startsMs, nextMs - sizeMs)]
       const nextHasEvents = nextPaneMs !== undefined && nextPaneMs < nextMs
-      if (nextHasEvents) state.mark(nextMs - 1, key)
-      emitOne(key, panes, endMs, endMs <= firedMs ? timeMs : undefined)
+      if (nextHasEvents) state.setTimer(nextMs - 1, key)
+      emitMerged(key, panes, endMs, endMs <= firedMs ? timeMs : undefined)
     },
   }
 }
@@ -94,7 +93,7 @@ export function windowsOfPanes(
   const join = (a: unknown, b: unknown): unknown =>
     a === undefined || b === undefined
       ? copyOf(a === undefined ? b : a)
-      : merged(aggregate, copyOf(a), copyOf(b))
+      : mergeTotals(aggregate, copyOf(a), copyOf(b))
   // A queue of two stacks merges each pane twice, however many windows hold it.
   // `older[i]` is the total of the panes from `i` to `split`.
   const older: unknown[] = []

@@ -1,10 +1,9 @@
 import { timedLookups } from '../migrations/operator-state.ts'
 import type { Cell } from '../state/keyed-state.ts'
-import { plain } from '../state/state-keys.ts'
-import { atOnce, type KeyedEvent, withData } from '../stream-event.ts'
-import type { Operator, OperatorParts } from './operator.ts'
+import { notAsync, type KeyedEvent, withData } from '../stream-event.ts'
+import { cellPerKey, type Operator, type OperatorParts } from './operator.ts'
 
-/** One version of a row. Only events with at least its clock (by default, its time) see it, so all see clock 0. */
+/** One version of a row. An event sees it from `clockMs` on (by default, its time). Preloaded rows have clock 0. */
 export type Version = readonly [timeMs: number, row: unknown, clockMs?: number]
 
 /** How many replaced versions a key keeps for events that are out of order. An event that needs more is late. */
@@ -17,7 +16,7 @@ export function tableJoin(
   { state, emit, late }: OperatorParts,
   combine: (data: never, row: never) => unknown,
 ): Operator {
-  const change = (cell: Cell, { data, timeMs, clockMs }: KeyedEvent): void => {
+  const addVersion = (cell: Cell, { data, timeMs, clockMs }: KeyedEvent): void => {
     const all = (cell.value ?? []) as Version[]
     const version: Version = clockMs === timeMs ? [timeMs, data] : [timeMs, data, clockMs]
     all.splice(all.findLastIndex(([fromMs]) => fromMs <= timeMs) + 1, 0, version)
@@ -30,15 +29,15 @@ export function tableJoin(
     const visible = ((value ?? []) as Version[]).filter((each) => clockOf(each) <= Math.max(timeMs, clockMs))
     const at = visible.findLastIndex((each) => each[0] <= timeMs || clockOf(each) === 0)
     if (visible.length - 1 - at > maxHistory) return late(event)
-    emit(withData(event, atOnce('lookup', combine(event.data as never, visible[at]?.[1] as never))))
+    emit(withData(event, notAsync('lookup', combine(event.data as never, visible[at]?.[1] as never))))
   }
   return {
-    holds: (_, side) => side === 0,
+    mustWait: (_, side) => side === 0,
     waitsForTable: true,
-    needs: ({ key }, cells) => void cells.push(state.want(plain, key)),
+    ...cellPerKey(state),
     take: (event, side, cells, at) =>
-      side === 0 ? enrich(event, cells[at] as Cell) : change(cells[at] as Cell, event),
-    ...timedLookups(state, enrich),
+      side === 0 ? enrich(event, cells[at] as Cell) : addVersion(cells[at] as Cell, event),
+    fire: timedLookups(enrich),
   }
 }
 
@@ -48,8 +47,8 @@ function clockOf([timeMs, , clockMs = timeMs]: Version): number {
 
 /** Drops the oldest versions up to `passedMs`, except the newest of those and `maxHistory` before it. */
 function stillNeeded(all: readonly Version[], passedMs: number): Version[] {
-  const loaded = all.findLast((each) => clockOf(each) === 0)
-  const versions = all.filter((each) => clockOf(each) > 0 || each === loaded)
+  const preloaded = all.findLast((each) => clockOf(each) === 0)
+  const versions = all.filter((each) => clockOf(each) > 0 || each === preloaded)
   let surplus = versions.filter((each) => clockOf(each) <= passedMs).length - 1 - maxHistory
   return versions.filter((each) => clockOf(each) > passedMs || surplus-- <= 0)
 }

@@ -5,7 +5,7 @@ import { checkFunction, spanMs } from '../stream-options.ts'
 import type { WindowShape } from '../stream-types.ts'
 import { mergeNameOf } from './merges.ts'
 import { paneWindows } from './pane-windows.ts'
-import { SessionWindows } from './session-windows.ts'
+import { sessionWindows } from './session-windows.ts'
 import type { AnyAggregate } from './totals.ts'
 import { slidingOf, slidingWindows } from './windows.ts'
 
@@ -28,7 +28,7 @@ export function windowNode(
     checkFunction('aggregate.merge', Reflect.get(aggregate, 'merge'))
   if (isSession) {
     const shape = { kind: 'session', gapMs: spanMs('gap', given.gap), ...lateness } as const
-    return { shape, create: (parts) => new SessionWindows(parts, aggregate) }
+    return { shape, create: (parts) => sessionWindows(parts, aggregate) }
   }
   const sizeMs = spanMs('size', given.size)
   const everyMs = spanMs('every', given.every ?? sizeMs)
@@ -39,13 +39,11 @@ export function windowNode(
     mergeNameOf(aggregate) !== undefined || aggregate.combine === true || sizeMs > maxOverlap * everyMs
   const panes = mayUsePanes && sizeMs > panesAbove * everyMs ? ({ hasPanes: true } as const) : {}
   const shape = { kind: 'window', sizeMs, everyMs, ...lateness, ...panes } as const
+  const mayCombine = aggregate.combine === true && everyMs <= sizeMs
   return {
     shape,
     mergeable: canMerge ? aggregate : undefined,
-    combining:
-      aggregate.combine === true && everyMs <= sizeMs
-        ? { paneMs: slidingOf(shape).paneMs, aggregate }
-        : undefined,
+    combining: mayCombine ? { paneMs: slidingOf(shape).paneMs, aggregate } : undefined,
     create: (parts) => (parts.shape.hasPanes === true ? paneWindows : slidingWindows)(parts, aggregate),
   }
 }

@@ -1,10 +1,10 @@
 // Tumbling and sliding windows, with one total for each window. An open window is a timed entry of the state at its
-// last millisecond. If it can still change after it has fired, its total moves to a plain entry that expires.
+// last millisecond. If it can still change after it has fired, its total moves to an untimed entry that expires.
 import type { OperatorShape } from '../graph.ts'
 import type { Cell } from '../state/keyed-state.ts'
-import { plain } from '../state/state-keys.ts'
+import { untimed } from '../state/state-keys.ts'
 import type { Operator, OperatorParts } from './operator.ts'
-import { added, type AnyAggregate, emitWindow } from './totals.ts'
+import { addToTotal, type AnyAggregate, emitWindow } from './totals.ts'
 
 export interface Sliding {
   readonly sizeMs: number
@@ -29,27 +29,27 @@ export function slidingOf({ sizeMs = 1, everyMs = 1, latenessMs = 0 }: OperatorS
   }
 }
 
-// Keeps one total per key and window. An open window's cell is due at its last millisecond, which fires it. While late
-// events are allowed, a second cell keeps the total of a window that has fired.
+// Creates the operator. It runs for each window of an event that is still open at `clockMs`, which is the event's
+// time, or its source's watermark if that was later.
 export function slidingWindows(
   { state, shape, emit, late, time }: OperatorParts,
   aggregate: AnyAggregate,
 ): Operator {
   const { sizeMs, everyMs, latenessMs, firstEndMs, lastEndMs } = slidingOf(shape)
-  const firedCell = (endMs: number, key: string): Cell => state.want(plain, `${endMs}:${key}`)
+  const firedCell = (endMs: number, key: string): Cell => state.request(untimed, `${endMs}:${key}`)
   const mayHaveFired = (endMs: number, clockMs: number): boolean =>
     endMs <= clockMs || endMs <= time.firedAheadMs
   return {
-    holds: latenessMs === 0 ? undefined : ({ timeMs, clockMs }) => clockMs >= firstEndMs(timeMs),
-    needs({ key, timeMs, clockMs }, cells) {
+    mustWait: latenessMs === 0 ? undefined : ({ timeMs, clockMs }) => clockMs >= firstEndMs(timeMs),
+    requestCells({ key, timeMs, clockMs }, cells) {
       for (let endMs = lastEndMs(timeMs); endMs > timeMs && endMs + latenessMs > clockMs; endMs -= everyMs) {
-        cells.push(state.want(endMs - 1, key))
+        cells.push(state.request(endMs - 1, key))
         if (mayHaveFired(endMs, clockMs)) cells.push(firedCell(endMs, key))
       }
     },
     take(event, _, cells, first) {
       const { key, timeMs, clockMs } = event
-      // The cells come in the order in which `needs` requested them.
+      // The cells come in the order in which `requestCells` requested them.
       let at = first
       let endMs = lastEndMs(timeMs)
       if (endMs > timeMs && endMs + latenessMs <= clockMs) return late(event)
@@ -57,15 +57,15 @@ export function slidingWindows(
         const open = cells[at++] as Cell
         const fired = mayHaveFired(endMs, clockMs) ? (cells[at++] as Cell) : undefined
         if (fired === undefined || !state.hasFired(endMs - 1, key)) {
-          state.set(open, added(aggregate, open.value === undefined ? fired?.value : open.value, event))
+          state.set(open, addToTotal(aggregate, open.value === undefined ? fired?.value : open.value, event))
           continue
         }
-        const value = added(aggregate, fired.value, event)
+        const value = addToTotal(aggregate, fired.value, event)
         state.set(fired, value, endMs + latenessMs)
         emitWindow(emit, aggregate, { key, startMs: endMs - sizeMs, endMs, value }, clockMs)
       }
     },
-    ownCell: ({ timeMs, key }) =>
+    cellForFire: ({ timeMs, key }) =>
       latenessMs > 0 || timeMs < time.firedAheadMs ? firedCell(timeMs + 1, key) : undefined,
     fire({ timeMs, key, value }, fired: Cell | undefined) {
       const endMs = timeMs + 1

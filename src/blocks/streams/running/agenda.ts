@@ -7,25 +7,26 @@ export class Agenda {
   /** The agenda has all entries before this position. */
   readonly until: Position
   /** The state appends newly set entries here. */
-  readonly news: DueEntry[] = []
-  readonly #found: readonly DueEntry[]
+  readonly newEntries: DueEntry[] = []
+  readonly #scanned: readonly DueEntry[]
   readonly #added = new Heap<DueEntry>(isBefore)
   #at = 0
   #last: Position = { timeMs: -1, key: '' }
 
   constructor({ entries, until }: Due) {
-    this.#found = entries
+    this.#scanned = entries
     this.until = until
   }
 
-  /** Takes the next entry before the position. */
+  /** Takes the next entry before the position. An entry that is both found and added is returned once. */
   next(before: Position): DueEntry | undefined {
-    if (this.news.length > 0)
-      for (const entry of this.news.splice(0)) if (isBefore(entry, this.until)) this.#added.push(entry)
+    if (this.newEntries.length > 0)
+      for (const entry of this.newEntries.splice(0)) if (isBefore(entry, this.until)) this.#added.push(entry)
     for (;;) {
-      const found = this.#found[this.#at]
+      const scanned = this.#scanned[this.#at]
       const added = this.#added.peek()
-      const entry = added === undefined || (found !== undefined && isBefore(found, added)) ? found : added
+      const entry =
+        added === undefined || (scanned !== undefined && isBefore(scanned, added)) ? scanned : added
       if (entry === undefined || !isBefore(entry, before)) return undefined
       if (entry === added) this.#added.pop()
       else this.#at++

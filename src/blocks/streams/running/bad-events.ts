@@ -55,7 +55,7 @@ export class LostEvents {
     this.#parts.world.logger.log('warn', message, fields)
   }
 
-  /** Throws `UserFailure`, unless the job goes on without the event. */
+  /** Handles a bad event: skips it, sends it to the dead-letter topic, or throws `UserFailure` to fail the job. */
   reject(event: StreamEvent, error: unknown, isSkipped = false): void {
     if (error instanceof UserFailure) throw error
     const { world, settings, id, view } = this.#parts

@@ -27,7 +27,7 @@ export class HeldEvents {
   readonly #state: KeyedState
   #inMemory: Held[] = []
   #isSorted = true
-  #earliestMs = Number.POSITIVE_INFINITY
+  #earliestMs = Infinity
   /** In the order of their first events. */
   #chunks: Chunk[] = []
   #hasIndexChanged = false
@@ -43,10 +43,10 @@ export class HeldEvents {
 
   /** The earliest clock, or `Infinity` if no event is held. */
   get earliestMs(): number {
-    return Math.min(this.#earliestMs, this.#chunks[0]?.event.clockMs ?? Number.POSITIVE_INFINITY)
+    return Math.min(this.#earliestMs, this.#chunks[0]?.event.clockMs ?? Infinity)
   }
 
-  /** If the checkpoint has held events, call this before anything else. */
+  /** Reads the index of the stored chunks. If the checkpoint has held events, call this before anything else. */
   async restore(): Promise<void> {
     const { value } = await this.#state.cell(heldSpace, indexKey)
     ;[this.#arrivals, this.#chunks] = value as [number, Chunk[]]
@@ -73,7 +73,7 @@ export class HeldEvents {
 
   drop(count: number): void {
     this.#inMemory.splice(0, count)
-    this.#earliestMs = this.#inMemory[0]?.event.clockMs ?? Number.POSITIVE_INFINITY
+    this.#earliestMs = this.#inMemory[0]?.event.clockMs ?? Infinity
   }
 
   /** Moves all events to the state. Call it before a checkpoint. */
@@ -108,24 +108,26 @@ export class HeldEvents {
     }))
     const bytes = Buffer.from(packValue(stored))
     if (bytes.length > maxChunkBytes && all.length > 1) {
-      this.#store(all.slice(0, all.length >> 1))
-      return this.#store(all.slice(all.length >> 1))
+      const half = Math.floor(all.length / 2)
+      this.#store(all.slice(0, half))
+      return this.#store(all.slice(half))
     }
     const [{ event, arrival }] = all as [Held]
     this.#state.replace(heldSpace, keyOf(arrival), bytes)
+    // The index keeps only the position of the chunk's first event.
     this.#chunks.push({ event: forStorage(event, '', undefined), arrival, count: all.length })
     this.#hasIndexChanged = true
   }
 
-  async #load(first: readonly Chunk[]): Promise<void> {
-    if (first.length === 0) return
-    const cells = first.map(({ arrival }) => this.#state.want(heldSpace, keyOf(arrival)))
+  async #load(chunks: readonly Chunk[]): Promise<void> {
+    if (chunks.length === 0) return
+    const cells = chunks.map(({ arrival }) => this.#state.request(heldSpace, keyOf(arrival)))
     await this.#state.load()
     for (const cell of cells) {
       for (const held of unpackValue(cell.value as Uint8Array) as Held[]) this.#push(held)
       this.#state.set(cell, undefined)
     }
-    this.#chunks.splice(0, first.length)
+    this.#chunks.splice(0, chunks.length)
     this.#hasIndexChanged = true
     this.#sort()
   }

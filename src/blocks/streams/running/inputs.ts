@@ -29,7 +29,7 @@ export interface Input {
   /** Returns the next events, if any. Throws the error of the reader, or of a user's function. */
   take(): Promise<readonly StreamEvent[]> | readonly StreamEvent[]
   /** Periodic upkeep, called between batches. */
-  tend(): Promise<void>
+  upkeep(): Promise<void>
   checkpoint(): InputCheckpoint
   /** Called once the last checkpoint is committed. */
   committed(saved: InputCheckpoint): void
@@ -78,7 +78,7 @@ export class ShuffleInput implements Input {
   }
 
   /** Trims the topic, since nobody needs the records that a checkpoint covers. */
-  async tend(): Promise<void> {
+  async upkeep(): Promise<void> {
     const { world, log, of } = this.#parts
     if (!this.#reader.isChecked) return
     const offset = Math.min(this.#committedOffset, this.#reader.position)

@@ -24,11 +24,10 @@ import type { Commits } from './commits.ts'
 import { type Input, ShuffleInput } from './inputs.ts'
 import { type FoundTopic, Outputs } from './outputs.ts'
 import { isSameProgress, JointProgress, lowest, type Progress, progressAt } from './progress.ts'
-import { isAheadOfOthers } from './source-alignment.ts'
+import { isAheadOfOthers, isTimeNeeded } from './source-pacing.ts'
 import type { AwaitCalls } from '../graph.ts'
 import { SourceInput } from './source-input.ts'
 import { StageWork } from './stage-work.ts'
-import { isTimeNeeded } from './time-demand.ts'
 
 export interface InstanceParts extends JobParts {
   readonly log: Log
@@ -46,7 +45,7 @@ export interface InstanceParts extends JobParts {
   isWanted(): boolean
 }
 
-const tendEveryMs = 1_000
+const upkeepEveryMs = 1_000
 const maxSharedCommitMs = 10_000
 const yieldEveryMs = 20
 const minColdBatch = 4_000
@@ -61,7 +60,7 @@ export class Instance {
   readonly #state: KeyedState
   readonly #work: StageWork
   readonly #lostEvents: LostEvents
-  readonly #joint: JointProgress
+  readonly #jointProgress: JointProgress
   /** True if all events come from one partition of a user's topic, and so arrive in order. */
   readonly #isSorted: boolean
   #progress: Progress
@@ -75,10 +74,10 @@ export class Instance {
   readonly #takenAtMs: number[] = []
   /** Grows while state must be read from storage, where a larger batch needs fewer reads for each key. */
   #batchSize = 0
-  #tendAtMs = 0
+  #upkeepAtMs = 0
   #yieldAtMs = 0
   #metrics: InstanceMetrics
-  #since: { readonly atMs: number; readonly eventsIn: number; idleMs: number }
+  #metricsWindow: { readonly atMs: number; readonly eventsIn: number; idleMs: number }
 
   constructor(parts: InstanceParts) {
     const { saved, stage, id, runs, settings } = parts
@@ -91,12 +90,12 @@ export class Instance {
     const outputs = new Outputs({ ...parts, ...id, outlets, topics: parts.found, sentBytes, lostEvents })
     this.#outputs = outputs
     this.#work = new StageWork({ stage, state: this.#state, outputs, lostEvents, saved, isOrdered })
-    this.#joint = new JointProgress(saved.watermarkMs)
+    this.#jointProgress = new JointProgress(saved.watermarkMs)
     this.#progress = progressAt(saved.watermarkMs)
     this.#isSorted = hasOneSource(parts.view().job, id.stage)
     this.#inputs = stage.inputs.map((_, i) => this.#openInput(i))
     this.#metrics = saved.figures
-    this.#since = { atMs: this.#nowMs, eventsIn: 0, idleMs: 0 }
+    this.#metricsWindow = { atMs: this.#nowMs, eventsIn: 0, idleMs: 0 }
   }
 
   /** Ends a wait, because something that the loop may be waiting for has changed. */
@@ -119,21 +118,22 @@ export class Instance {
     return this.#parts.world.clock.monotonicMs()
   }
 
+  /** One turn of the loop. In order of priority, it commits, releases held events, fires windows, reads, or waits. */
   async #step(): Promise<void> {
     const { world, view } = this.#parts
     const work = this.#work
     this.#changed = createDeferred()
     const { isPaused } = view()
-    if (this.#nowMs >= this.#tendAtMs && !isPaused) {
-      this.#tendAtMs = this.#nowMs + untilTickMs(world.clock, tendEveryMs)
-      for (const input of this.#inputs) await input.tend()
+    if (this.#nowMs >= this.#upkeepAtMs && !isPaused) {
+      this.#upkeepAtMs = this.#nowMs + untilTickMs(world.clock, upkeepEveryMs)
+      for (const input of this.#inputs) await input.upkeep()
     }
-    this.#advance()
+    this.#advanceTime()
     const isReleasing = work.canRelease && this.#nowMs < this.#releaseUntilMs
     // At the end of a batch run there is nothing to wait for.
     const isCommitDue = !isReleasing && (this.#nowMs >= this.#commitAtMs || work.watermarkMs === endOfTime)
     const isFull = this.#outputs.isFull || (this.#state.isFull && !isReleasing)
-    if (this.#outputs.isHeld && !(this.#hasUncommitted && isCommitDue)) return await this.#wait()
+    if (this.#outputs.isBackpressured && !(this.#hasUncommitted && isCommitDue)) return await this.#wait()
     if (this.#hasUncommitted && (isCommitDue || isFull)) return await this.#fireAndCommit()
     // Due windows and timers fire before more events are read. Otherwise the state would grow without end.
     const mustFire = work.isBehind && !this.#hasUncommitted
@@ -150,6 +150,7 @@ export class Instance {
     this.#yieldAtMs = this.#nowMs + yieldEveryMs
   }
 
+  /** Processes one batch from an input, and sizes the next by how much state this one had to read. */
   async #take(input: Input): Promise<void> {
     const { settings } = this.#parts
     const { operator } = this.#parts.stage
@@ -167,7 +168,7 @@ export class Instance {
     const isCold = readsMuch && operator?.shape.kind !== 'join'
     this.#batchSize = isCold
       ? Math.min(state.maxBatch, Math.max(minColdBatch, coldBatch.growth * events.length))
-      : this.#batchSize >> 1
+      : Math.floor(this.#batchSize / 2)
   }
 
   /** Takes a batch of events. It waits only for messages that are already in the topic. */
@@ -176,16 +177,20 @@ export class Instance {
     const untilMs = this.#nowMs + 4 * this.#parts.settings.commitEveryMs
     for (let count = batches[0]?.length ?? 0; count < this.#batchSize && this.#nowMs < untilMs; ) {
       this.#changed = createDeferred()
-      if (input.isReady) count += batches[batches.push(await input.take()) - 1]?.length ?? 0
-      else if (!input.isSource || lowest(input.progress, 'readMs') === endOfTime) break
+      if (input.isReady) {
+        const events = await input.take()
+        batches.push(events)
+        count += events.length
+      } else if (!input.isSource || lowest(input.progress, 'readMs') === endOfTime) break
       else await this.#wait(untilMs)
     }
     return batches.length === 1 ? (batches[0] ?? []) : batches.flat()
   }
 
-  #advance(): void {
+  /** Combines the inputs' progress in event time, and passes it to the operator. Side 1 is a lookup's table. */
+  #advanceTime(): void {
     const { world, stage } = this.#parts
-    const progress = this.#joint.of(
+    const progress = this.#jointProgress.of(
       this.#inputs.flatMap((input) => input.progress),
       world.clock.wallMs(),
     )
@@ -214,16 +219,16 @@ export class Instance {
     return this.#inputs.some(isExpectedSoon) ? undefined : next
   }
 
-  async #wait(untilMs = this.#hasUncommitted ? this.#commitAtMs : Number.POSITIVE_INFINITY): Promise<void> {
+  async #wait(untilMs = this.#hasUncommitted ? this.#commitAtMs : Infinity): Promise<void> {
     const beganMs = this.#nowMs
-    const tendMs = this.#tendAtMs > beganMs ? this.#tendAtMs - beganMs : tendEveryMs
-    const waitMs = Math.min(tendMs, untilMs - beganMs)
+    const upkeepMs = this.#upkeepAtMs > beganMs ? this.#upkeepAtMs - beganMs : upkeepEveryMs
+    const waitMs = Math.min(upkeepMs, untilMs - beganMs)
     // A job keeps its process alive, also on `memory:`.
     const { timers } = forUpkeep(this.#parts.world, untilMs - beganMs)
     const timer = timers.after(Math.max(0, waitMs), () => this.wake(), true)
     await this.#changed.promise
     timer.cancel()
-    this.#since.idleMs += this.#nowMs - beganMs
+    this.#metricsWindow.idleMs += this.#nowMs - beganMs
   }
 
   async #fireAndCommit(): Promise<void> {
@@ -260,7 +265,7 @@ export class Instance {
       frontier,
       runs,
       sentBytes,
-      figures: this.#measure(),
+      figures: this.#updateMetrics(),
     }
     await commits.commit(appends, checkpoint, operations)
     this.#planCommit(this.#nowMs - beganMs)
@@ -278,24 +283,24 @@ export class Instance {
     const { world, settings } = this.#parts
     const everyMs = settings.commitEveryMs
     const isShared =
-      everyMs >= Math.max(tendEveryMs, 10 * tookMs) &&
+      everyMs >= Math.max(upkeepEveryMs, 10 * tookMs) &&
       everyMs <= maxSharedCommitMs &&
       this.#inputs.every(({ isSource }) => isSource)
     this.#commitAtMs = this.#nowMs + (isShared ? untilTickMs(world.clock, everyMs) : everyMs)
     // Nobody would learn of a source's silence before the next commit anyway.
-    if (isShared) this.#tendAtMs = this.#commitAtMs
+    if (isShared) this.#upkeepAtMs = this.#commitAtMs
   }
 
-  #measure(): InstanceMetrics {
+  #updateMetrics(): InstanceMetrics {
     const { saved, world } = this.#parts
     const { eventsIn } = this.#work
     const { late, bad, dropped } = this.#lostEvents
-    const elapsedMs = this.#nowMs - this.#since.atMs
+    const elapsedMs = this.#nowMs - this.#metricsWindow.atMs
     let { eventsPerSecond, busy } = this.#metrics
     if (elapsedMs >= metricsWindowMs) {
-      eventsPerSecond = Math.round(((eventsIn - this.#since.eventsIn) * 1_000) / elapsedMs)
-      busy = Math.round(100 * Math.max(0, 1 - this.#since.idleMs / elapsedMs)) / 100
-      this.#since = { atMs: this.#nowMs, eventsIn, idleMs: 0 }
+      eventsPerSecond = Math.round(((eventsIn - this.#metricsWindow.eventsIn) * 1_000) / elapsedMs)
+      busy = Math.round(100 * Math.max(0, 1 - this.#metricsWindow.idleMs / elapsedMs)) / 100
+      this.#metricsWindow = { atMs: this.#nowMs, eventsIn, idleMs: 0 }
     }
     this.#metrics = {
       eventsIn: saved.figures.eventsIn + eventsIn,

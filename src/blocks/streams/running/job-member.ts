@@ -1,7 +1,6 @@
 // One process's membership in a stream job, for the life of one lease. There is no coordinator. The job's instances
 // (one for each partition of each stage) are dealt out to the members in the order of their joining. Each member
-// gives up those that are not its own, and claims its own once they are free. State is in shared storage, so it need
-// not move.
+// gives up those that are not its own, and claims its own once they are free. State stays in shared storage.
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { Backoff } from '../../../core/base/backoff.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
@@ -10,7 +9,15 @@ import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/e
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import {
+  deleteKey,
+  isPresent,
+  kvsOf,
+  putJson,
+  recordIn,
+  writtenAt,
+} from '../../../core/block/key-operations.ts'
+import type { Compare } from '../../../core/contracts/store.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { followRange } from '../../../core/block/range-follower.ts'
@@ -93,6 +100,7 @@ export class JobMember {
     if (!leaving.aborted && signal.reason !== 'over') throw signal.reason
   }
 
+  /** Leaves if the job has ended or changed, or no longer lists this member. Otherwise it updates the rank. */
   #onView(view: JobView): void {
     const { keys, jobRevision } = this.#parts
     const { members } = view
@@ -127,7 +135,7 @@ export class JobMember {
     while (!signal.aborted) {
       const changed = this.#changed.promise
       const owner = this.#view.kvs.get(key)
-      const unchanged = writtenAt(key, owner?.modRevision ?? 0)
+      const unchanged = this.#view.unchanged(key)
       const isOwnedHere = owner?.lease === lease.id
       try {
         if (isWanted() && (owner === undefined || isOwnedHere)) await this.#claim(id, unchanged, isWanted)
@@ -146,11 +154,7 @@ export class JobMember {
   }
 
   /** Claims and runs an instance. Each claim has a new token, which also fences this member's earlier commits. */
-  async #claim(
-    id: InstanceId,
-    unchanged: ReturnType<typeof writtenAt>,
-    isWanted: () => boolean,
-  ): Promise<void> {
+  async #claim(id: InstanceId, unchanged: Compare, isWanted: () => boolean): Promise<void> {
     const { store, keys, lease, program, stages } = this.#parts
     const claim = {
       compare: [unchanged, isPresent(this.#key)],
@@ -159,13 +163,10 @@ export class JobMember {
         { op: 'range', key: keys.checkpoint(id) } as const,
       ],
     }
-    const {
-      succeeded,
-      revision: token,
-      replies,
-    } = await store.txn(claim, { signal: this.#membership.signal })
-    if (!succeeded) return
-    const kv = replies[1]?.op === 'range' ? replies[1].kvs[0] : undefined
+    const reply = await store.txn(claim, { signal: this.#membership.signal })
+    if (!reply.succeeded) return
+    const token = reply.revision
+    const [kv] = kvsOf(reply, 1)
     const { job } = this.#view
     const stage = stages.find(({ record }) => record === id.stage) as Stage
     await withStorage(storageOf(this.#parts, job, id), async (storage) => {
@@ -200,6 +201,7 @@ export class JobMember {
       : refusal('stale-token', 'another process has taken over this stream job instance')
   }
 
+  /** Stores a permanent failure for operators, and ends this membership with it. */
   async #fail(id: InstanceId, error: unknown): Promise<void> {
     const { store, world, keys } = this.#parts
     const instance = instanceName(id)

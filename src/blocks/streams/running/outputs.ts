@@ -1,14 +1,12 @@
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { NewRecord, TopicSettings } from '../../../core/contracts/log.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import type { Outgoing } from '../../topics/message-format.ts'
 import type { Changes, Target } from '../../topics/transaction-draft.ts'
 import { type AwaitCalls, chained, type WaitingStep } from '../graph.ts'
-import { type Checkpoint, type JobView, shuffleTopic } from '../jobs/job-records.ts'
+import { type Checkpoint, shuffleTopic } from '../jobs/job-records.ts'
 import type { Outlet } from '../jobs/plan.ts'
 import type { Emit, KeyedEvent, StreamEvent } from '../stream-event.ts'
-import type { JobSettings } from '../stream-options.ts'
-import { type LostEvents, UserFailure } from './bad-events.ts'
+import { type LossParts, type LostEvents, UserFailure } from './bad-events.ts'
 import type { Progress } from './progress.ts'
 import { ShuffleWriter } from './shuffle.ts'
 
@@ -17,16 +15,13 @@ export interface FoundTopic extends Target {
   readonly settings: TopicSettings
 }
 
-export interface OutputParts {
-  readonly world: World
-  readonly settings: JobSettings
+export interface OutputParts extends Pick<LossParts, 'world' | 'settings' | 'view'> {
   readonly lostEvents: LostEvents
   readonly awaitCalls: AwaitCalls
   readonly outlets: readonly Outlet[]
   readonly partition: number
   readonly topics: ReadonlyMap<object, FoundTopic>
   readonly sentBytes: Checkpoint['sentBytes']
-  view(): JobView
 }
 
 /** An instance waits while an instance of the next stage has this many of its bytes unread. */
@@ -81,7 +76,7 @@ export class Outputs {
   }
 
   /** True under backpressure: an instance of the next stage is too far behind. */
-  get isHeld(): boolean {
+  get isBackpressured(): boolean {
     const { partition: sender } = this.#parts
     const view = this.#parts.view()
     return [...this.#shuffles].some(([{ sentBytes }, { stage, input }]) =>
@@ -93,6 +88,7 @@ export class Outputs {
     )
   }
 
+  /** Returns the buffered output as the appends of a commit, and empties the buffers. */
   async take(progress: Progress): Promise<Pick<Changes, 'appends'> & Pick<Checkpoint, 'sentBytes'>> {
     await this.settle(progress.watermarkMs)
     const writers = [...this.#shuffles.keys()]
@@ -105,6 +101,7 @@ export class Outputs {
     return { appends, sentBytes }
   }
 
+  /** Returns the function that sends an operator's results, or its late events, through the steps to each outlet. */
   #port(port: Outlet['port']): Emit {
     const { world, lostEvents, awaitCalls } = this.#parts
     const reject = (event: StreamEvent, error: unknown): void => lostEvents.reject(event, error)
@@ -116,7 +113,7 @@ export class Outputs {
     return emits.length === 1 ? (emits[0] as Emit) : (event) => emits.forEach((emit) => emit(event))
   }
 
-  /** A dead letter that its topic refuses has nowhere to go, and ends the job. */
+  /** Buffers events for a user's topic. For dead letters (`isLastResort`), a refusal by the topic ends the job. */
   #sink(handle: object, isLastResort = false): Emit {
     const { name, format, settings } = this.#parts.topics.get(handle) as FoundTopic
     const partitions = this.#sinks.get(name) ?? []

@@ -27,7 +27,7 @@ export function isSameProgress(a: Progress, b: Progress): boolean {
 }
 
 export function lowest(all: readonly Progress[], field: keyof Progress): number {
-  let min = Number.POSITIVE_INFINITY
+  let min = Infinity
   for (const each of all) min = Math.min(min, each[field])
   return min
 }
@@ -46,6 +46,7 @@ export class JointProgress {
     this.#watermarkMs = watermarkMs
   }
 
+  /** Returns the joint progress of these inputs. An input with a `quietMs` is idle. */
   of(all: readonly Progress[], wallMs: number): Progress {
     const active = all.filter(({ quietMs }) => quietMs === 0)
     const idle = all.filter(({ quietMs }) => quietMs > 0)
@@ -54,25 +55,19 @@ export class JointProgress {
     let watermarkMs = Math.max(this.#watermarkMs, lowest(all, 'watermarkMs'))
     if (idle.length === 0) this.#proposals = []
     else if (active.length > 0 && activeMs > watermarkMs) this.#propose(activeMs, wallMs)
-    while ((this.#proposals[0]?.atMs ?? Number.POSITIVE_INFINITY) < quietMs)
+    // Adopt the proposals that were made before every idle input last found itself empty.
+    while ((this.#proposals[0]?.atMs ?? Infinity) < quietMs)
       watermarkMs = Math.max(watermarkMs, Math.min(activeMs, this.#proposals.shift()?.watermarkMs ?? 0))
     this.#watermarkMs = watermarkMs
-    const aheadMs =
-      active.length === 0
-        ? lowest(idle, 'aheadMs')
-        : Math.min(lowest(active, 'aheadMs'), this.#idleAheadMs(active, idle))
+    // While events flow, idle inputs do not make windows fire early, since they are skipped a moment later.
+    const areAllAhead = active.every((each) => each.aheadMs > each.watermarkMs)
+    const aheadMs = Math.min(lowest(active, 'aheadMs'), lowest(idle, areAllAhead ? 'aheadMs' : 'watermarkMs'))
     return {
       watermarkMs,
       readMs: Math.max(watermarkMs, lowest(all, 'readMs')),
       aheadMs: Math.max(watermarkMs, aheadMs),
       quietMs: active.length === 0 ? quietMs : 0,
     }
-  }
-
-  /** While events flow, idle inputs do not make windows fire early, since they are skipped a moment later. */
-  #idleAheadMs(active: readonly Progress[], idle: readonly Progress[]): number {
-    const areAllAhead = active.every(({ aheadMs, watermarkMs }) => aheadMs > watermarkMs)
-    return lowest(idle, areAllAhead ? 'aheadMs' : 'watermarkMs')
   }
 
   #propose(watermarkMs: number, atMs: number): void {

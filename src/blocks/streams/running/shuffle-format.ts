@@ -39,7 +39,7 @@ export class RecordWriter {
     return 3 * this.#keyChars + this.#rest.length + this.#data.length
   }
 
-  /** Throws for data that cannot be sent, and leaves the record unchanged. */
+  /** Appends an event. Throws for data that cannot be sent, and then leaves the record unchanged. */
   add({ key, data, timeMs, clockMs, origin, count }: KeyedEvent): void {
     const inSequence = this.#packer.pack(data, maxEventBytes)
     const packed = inSequence ?? packValue(data)
@@ -149,6 +149,7 @@ function readEvents(reader: BinaryReader): KeyedEvent[] {
   return events
 }
 
+/** Zigzag encoding: 0, -1, 1, -2 become 0, 1, 2, 3. */
 function writeDelta(writer: BinaryWriter, delta: number): void {
   writer.uint(delta < 0 ? -2 * delta - 1 : 2 * delta)
 }

@@ -3,7 +3,7 @@ import { keyToBytes } from '../../topics/binary-keys.ts'
 import { partitionOfKey } from '../../topics/murmur2.ts'
 import type { Changes } from '../../topics/transaction-draft.ts'
 import type { Combining } from '../graph.ts'
-import { added } from '../operators/totals.ts'
+import { addToTotal } from '../operators/totals.ts'
 import type { KeyedEvent } from '../stream-event.ts'
 import { isSameProgress, type Progress, progressAt } from './progress.ts'
 import { progressRecord, RecordWriter } from './shuffle-format.ts'
@@ -38,7 +38,7 @@ export class ShuffleWriter {
     this.#records = sentBytes.map(() => [])
   }
 
-  /** Returns the bytes that the event takes. */
+  /** Buffers an event, or adds it to the total of its key and pane. Returns the added bytes. */
   add(event: KeyedEvent): number {
     if (this.#combining === undefined) return this.#write(event)
     const { paneMs, aggregate } = this.#combining
@@ -49,7 +49,7 @@ export class ShuffleWriter {
     let totals = this.#totals.get(startMs)
     if (totals === undefined) this.#totals.set(startMs, (totals = new Map()))
     const total = totals.get(key)
-    const data = added(aggregate, total?.data, event)
+    const data = addToTotal(aggregate, total?.data, event)
     if (total === undefined) {
       totals.set(key, { key, data, timeMs, clockMs, origin, count: 1 })
       return totalBytes

@@ -23,7 +23,7 @@ export interface SourceParts extends InputParts {
   readonly awaitCalls: AwaitCalls
   /** The batch limit of the steps that come after this input's own. */
   maxBatch(): number
-  /** See `isTimeNeeded`. */
+  /** True if a window, timer or held event of the job is waiting for time to advance. */
   isTimeNeeded(wallMs: number): boolean
   /** For a batch run: the offset at which to stop. */
   readonly end: number | undefined
@@ -90,10 +90,11 @@ export class SourceInput implements Input {
     return this.#reader.isReady
   }
 
+  /** How far event time has come: at its end after a batch run's last offset, and at 0 during a preload. */
   get progress(): readonly Progress[] {
     const { end, saved } = this.#parts
     const { position, isCaughtUp } = this.#reader
-    if (position >= (end ?? Number.POSITIVE_INFINITY)) return [progressAt(endOfTime)]
+    if (position >= (end ?? Infinity)) return [progressAt(endOfTime)]
     if (position < (saved.loadUntil ?? 0)) return [progressAt(0)]
     const { watermarkMs, aheadMs, quietMs } = this.#time
     if (!isCaughtUp || end !== undefined) return [progressAt(watermarkMs)]
@@ -113,7 +114,7 @@ export class SourceInput implements Input {
   }
 
   /** Advances time in a silent partition. The log must confirm the silence, since an outage looks the same. */
-  async tend(): Promise<void> {
+  async upkeep(): Promise<void> {
     const { world, log, of, end } = this.#parts
     const nowMs = world.clock.monotonicMs()
     const silentMs = nowMs - this.#lastMessageMs
@@ -149,6 +150,7 @@ export class SourceInput implements Input {
     this.#reader.stop()
   }
 
+  /** Turns a message into an event. Its `clockMs` is its time, the watermark if that is later, or 0 in a preload. */
   #enter(message: TopicMessage<unknown>): void {
     const { settings, saved, lostEvents } = this.#parts
     const { key, data } = message

@@ -13,7 +13,7 @@ const silentMs = 2_000
 // the same events are late in every run.
 export class SourceTime {
   watermarkMs: number
-  /** See `Progress`. */
+  /** During a silence: the time up to which windows may fire early, and when the partition was last found empty. */
   aheadMs = 0
   quietMs = 0
   /** When the current run of messages with wrong times began, by storage time. */
@@ -31,10 +31,11 @@ export class SourceTime {
 
   /** After this long without a message, `silence` has something to do. */
   get silenceTimeoutMs(): number {
-    const { idleMs = Number.POSITIVE_INFINITY } = this.#settings
+    const { idleMs = Infinity } = this.#settings
     return this.futureMs === undefined ? idleMs : Math.min(idleMs, silentMs)
   }
 
+  /** Notes an event, and moves the watermark. Its time is trusted up to `maxAheadMs` after its message was stored. */
   event(timeMs: number, storedMs: number): void {
     const { maxAheadMs, maxDelayMs } = this.#settings
     const trustedMs = Math.min(timeMs, storedMs + maxAheadMs)
@@ -47,7 +48,7 @@ export class SourceTime {
       this.watermarkMs = Math.max(this.watermarkMs, trustedMs - maxDelayMs)
   }
 
-  /** Call it once the log has confirmed, after `wallMs`, that everything is read. */
+  /** Advances time after `forMs` without a message. The log must have confirmed, after `wallMs`, that all is read. */
   silence(forMs: number, wallMs: number): void {
     const { idleMs, maxDelayMs, time } = this.#settings
     this.aheadMs = Math.max(0, (this.futureMs ?? 0) - maxDelayMs)

@@ -8,7 +8,7 @@ import type { InstanceTime, Operator } from '../operators/operator.ts'
 import type { Cell, DueEntry, KeyedState } from '../state/keyed-state.ts'
 import { after, isBefore, type Position } from '../state/state-keys.ts'
 import { isStorable } from '../state/value-codec.ts'
-import { endOfTime, type KeyedEvent, madeAt, type StreamEvent } from '../stream-event.ts'
+import { endOfTime, type KeyedEvent, timedEvent, type StreamEvent } from '../stream-event.ts'
 import { Agenda } from './agenda.ts'
 import type { LostEvents } from './bad-events.ts'
 import { HeldEvents } from './held-events.ts'
@@ -91,13 +91,15 @@ export class StageWork implements InstanceTime {
     return this.isBehind ? progressAt(this.#parts.state.passedMs) : this.#progress
   }
 
-  /** `tableMs` is the progress of a lookup's table. With `isSorted`, no event waits for another of the same clock. */
+  /** Notes new progress, and works out which held events are due. `tableMs` is the progress of a lookup's table. */
   advance(progress: Progress, tableMs: number, isSorted: boolean): void {
     const { aheadMs, readMs } = progress
     this.#progress = progress
+    // With `isSorted`, no event need wait for another of the same clock, so one more millisecond is due.
     if (this.#operator?.waitsForTable === true) this.#releaseMs = Math.max(progress.watermarkMs, tableMs)
     else this.#releaseMs = Math.max(aheadMs + (isSorted ? 1 : 0), this.#parts.isOrdered ? 0 : readMs)
     const { state } = this.#parts
+    // An operator that fires nothing can simply forget the timed entries that the watermark has passed.
     if (this.#operator?.fire !== undefined || state.passedMs >= progress.watermarkMs || this.canRelease)
       return
     state.passed = { timeMs: progress.watermarkMs, key: '' }
@@ -121,15 +123,15 @@ export class StageWork implements InstanceTime {
       this.eventsIn += event.count ?? 1
       if (event.timeMs > this.latestMs) this.latestMs = event.timeMs
       // An instance of a class would come back from a checkpoint as a plain object, so it does not wait.
-      if (operator.holds?.(event, side) === true && (!mustBeStorable || isStorable(event.data)))
+      if (operator.mustWait?.(event, side) === true && (!mustBeStorable || isStorable(event.data)))
         this.held.add(event)
       else taken.push(event)
     }
-    if (taken.length > 0) await this.#take(operator, taken, side)
+    if (taken.length > 0) await this.#process(operator, taken, side)
     if (events.length < releasedAtOnce || taken.length === events.length) return
     // Held events are released in small batches, but their state is best fetched at once.
     for (const event of events as readonly KeyedEvent[])
-      if (event.clockMs >= watermarkMs) operator.needs(event, [])
+      if (event.clockMs >= watermarkMs) operator.requestCells(event, [])
     await this.#parts.state.load()
   }
 
@@ -138,9 +140,9 @@ export class StageWork implements InstanceTime {
     const operator = this.#operator as Operator
     const events = await this.held.next(this.#releaseMs, releasedAtOnce)
     const untilMs = Math.min(this.watermarkMs, events.at(-1)?.clockMs ?? 0)
-    if (operator.fire === undefined) return this.held.drop(await this.#take(operator, events, 0))
+    if (operator.fire === undefined) return this.held.drop(await this.#process(operator, events, 0))
     await this.#withAgenda(untilMs, undefined, async (agenda) =>
-      this.held.drop(await this.#take(operator, events, 0, agenda)),
+      this.held.drop(await this.#process(operator, events, 0, agenda)),
     )
   }
 
@@ -154,7 +156,7 @@ export class StageWork implements InstanceTime {
     else await this.#withAgenda(watermarkMs, undefined, (agenda) => this.#fireBefore(agenda, watermarkMs))
   }
 
-  /** See `Checkpoint`. Finding it takes a scan, so a busy instance leaves it unknown. */
+  /** The event time of the next window, timer or held event. That takes a scan, so a busy instance omits it. */
   async nextDueMs(): Promise<number | undefined> {
     if (this.#operator?.fire === undefined) return Math.min(endOfTime, this.held.earliestMs)
     if (this.#firstTimed === 'changed') {
@@ -178,8 +180,8 @@ export class StageWork implements InstanceTime {
     return aheadMs > watermarkMs && this.#operator?.fire !== undefined && this.#aheadFrom.timeMs < aheadMs
   }
 
-  /** Returns how many events were processed: all, unless too many entries had to fire before the next one. */
-  async #take(
+  /** Passes events to the operator. Returns their number: all, unless too many entries had to fire between them. */
+  async #process(
     operator: Operator,
     events: readonly KeyedEvent[],
     side: number,
@@ -187,9 +189,9 @@ export class StageWork implements InstanceTime {
   ): Promise<number> {
     const { state } = this.#parts
     const cells: (Cell | undefined)[] = []
-    const firsts = events.map((event) => {
+    const firstCells = events.map((event) => {
       const first = cells.length
-      operator.needs(event, cells)
+      operator.requestCells(event, cells)
       return first
     })
     if (!state.isLoaded) await state.load()
@@ -202,7 +204,7 @@ export class StageWork implements InstanceTime {
         if (state.passedMs < untilMs && !(await this.#fireBefore(agenda, untilMs))) return i
       }
       try {
-        const taking = operator.take(event, side, cells, firsts[i] as number)
+        const taking = operator.take(event, side, cells, firstCells[i] as number)
         if (taking !== undefined) await taking
       } catch (error) {
         this.#reject(event, error)
@@ -211,6 +213,7 @@ export class StageWork implements InstanceTime {
     return events.length
   }
 
+  /** Runs `work` with the timed entries that are due before `untilMs`, including those that it adds itself. */
   async #withAgenda(
     untilMs: number,
     from: Position | undefined,
@@ -218,15 +221,15 @@ export class StageWork implements InstanceTime {
   ): Promise<void> {
     const { state } = this.#parts
     const due = await state.due(untilMs, firedAtOnce, from)
-    for (const entry of due.entries) this.#ownCellOf(entry)
+    for (const entry of due.entries) this.#cellForFire(entry)
     if (!state.isLoaded) await state.load()
     const agenda = new Agenda(due)
-    state.added = agenda.news
+    state.added = agenda.newEntries
     await work(agenda)
     state.added = undefined
   }
 
-  /** Resolves with whether everything before the time has fired. It stops early in a long chain of timers. */
+  /** Fires the entries before a time. Resolves with false if it stopped early, as in a long chain of timers. */
   async #fireBefore(agenda: Agenda, timeMs: number): Promise<boolean> {
     const { state } = this.#parts
     const wanted = { timeMs, key: '' }
@@ -241,7 +244,7 @@ export class StageWork implements InstanceTime {
     return until === wanted
   }
 
-  /** Entries that fire early are deleted one by one, since events may still come for their times. */
+  /** Fires entries ahead of the watermark. Each is deleted, since events may still come for their times. */
   async #fireAhead(): Promise<void> {
     const { aheadMs } = this.#progress
     this.firedAheadMs = Math.max(this.firedAheadMs, aheadMs)
@@ -265,12 +268,13 @@ export class StageWork implements InstanceTime {
     const cached = state.cached(timeMs, key)?.value
     if (cached !== undefined) entry.value = cached
     if (isAhead) state.replace(timeMs, key, undefined)
-    const own = this.#ownCellOf(entry)
+    const own = this.#cellForFire(entry)
     return state.isLoaded ? this.#call(entry, own) : state.load().then(() => this.#call(entry, own))
   }
 
   #call(entry: DueEntry, own: Cell | undefined): void | Promise<void> {
-    const reject = (error: unknown): void => this.#reject(madeAt(entry.key, entry.timeMs, entry.value), error)
+    const reject = (error: unknown): void =>
+      this.#reject(timedEvent(entry.key, entry.timeMs, entry.value), error)
     try {
       return this.#operator?.fire?.(entry, own as Cell)?.catch(reject)
     } catch (error) {
@@ -278,9 +282,9 @@ export class StageWork implements InstanceTime {
     }
   }
 
-  #ownCellOf(entry: DueEntry): Cell | undefined {
+  #cellForFire(entry: DueEntry): Cell | undefined {
     const operator = this.#operator
-    return operator?.isPassive?.(entry.key) === true ? undefined : operator?.ownCell?.(entry)
+    return operator?.isPassive?.(entry.key) === true ? undefined : operator?.cellForFire?.(entry)
   }
 
   /** An outage that the user's function has met is not the event's fault, so the instance restarts instead. */

@@ -2,7 +2,7 @@ import { prefixRange } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { pause, pollUntil, settledWithin } from '../../../core/contracts/waiting.ts'
 import { TopicService } from '../../topics/topic-service.ts'
-import { type Checkpoint, instancesOf, JobKeys, JobView } from '../jobs/job-records.ts'
+import { type Checkpoint, jobKeys, type JobRecord, JobView } from '../jobs/job-records.ts'
 import { timeOf } from '../state/state-keys.ts'
 import type { StreamJob } from '../stream-job.ts'
 import { StreamService } from '../stream-service.ts'
@@ -55,7 +55,7 @@ function drawPlan({ random: randomOf, configuration }: WorkloadStage) {
 // The simulation of streams. Every user publishes clicks and prices, and joins and leaves one job. In some runs the
 // job is stopped at a savepoint, and another continues from there.
 class StreamWorkload extends Workload {
-  readonly leavesNothingUnder = jobs.flatMap((name) => [new JobKeys(name).members, new JobKeys(name).pause])
+  readonly leavesNothingUnder = jobs.flatMap((name) => [jobKeys(name).members, jobKeys(name).pause])
   readonly counts = { memberships: 0, expulsions: 0, upgrades: 0, events: 0, lateEvents: 0, results: 0 }
   readonly #plan = drawPlan(this.stage)
   #violation: InvariantViolation | undefined
@@ -105,7 +105,7 @@ class StreamWorkload extends Workload {
     const program = this.#program(user)
     await insisted(user, () => this.#join(program))
     const hasAll = (view: JobView): boolean =>
-      instancesOf(view.job.stages).every(
+      view.instances.every(
         (id) => view.record<{ program: string }>(view.keys.owner(id))?.program === program.name,
       )
     while (!hasAll(this.#view(this.#jobName))) await pause(user.world, 20)
@@ -116,19 +116,19 @@ class StreamWorkload extends Workload {
   }
 
   get #jobName(): (typeof jobs)[number] {
-    const [first, second] = jobs.map((name) => this.#view(name)).map((view) => view.kvs.has(view.keys.job))
-    return second === true || (first === true && this.#view('first').job.isStopped === true)
-      ? 'second'
-      : 'first'
+    const [first, second] = jobs
+      .map((name) => this.#view(name))
+      .map((view) => view.record<JobRecord>(view.keys.job))
+    return second !== undefined || first?.isStopped === true ? 'second' : 'first'
   }
 
   get #checkpoints(): (Checkpoint | undefined)[] {
     const view = this.#view(this.#jobName)
-    return view.kvs.has(view.keys.job) ? instancesOf(view.job.stages).map((id) => view.checkpointOf(id)) : []
+    return view.kvs.has(view.keys.job) ? view.instances.map((id) => view.checkpointOf(id)) : []
   }
 
   #view(name: string): JobView {
-    const keys = new JobKeys(name)
+    const keys = jobKeys(name)
     return new JobView(keys, new Map(this.stage.log.model.range(keys.all).kvs.map((kv) => [kv.key, kv])))
   }
 
@@ -205,7 +205,7 @@ class StreamWorkload extends Workload {
       const stored = await this.#storedRuns(user)
       const view = this.#view(this.#jobName)
       const { id, stages } = view.job
-      const named = instancesOf(stages).flatMap((instance) => {
+      const named = view.instances.flatMap((instance) => {
         const storage = `${id}-${stages.indexOf(instance.stage)}-${instance.partition}`
         return view.checkpointOf(instance)?.runs.map(({ name }) => `${storage}/${name}`) ?? []
       })

@@ -22,6 +22,7 @@ export class KeyStorage implements StateStorage {
     this.#prefix = prefix
   }
 
+  /** Writes the pieces in batches. A small run that comes whole waits for the checkpoint's transaction instead. */
   async write(run: string, position: number, pieces: readonly Uint8Array[]): Promise<void> {
     let then: Operation[] = []
     let from = position
@@ -70,7 +71,8 @@ export class KeyStorage implements StateStorage {
   joinCheckpoint(obsolete: readonly string[]): { operations: Operation[]; left: string[] } {
     const unwritten = this.#unwritten ?? new Map<string, Operation[]>()
     this.#unwritten = new Map()
-    const [removals, left]: [Operation[], string[]] = [[], []]
+    const removals: Operation[] = []
+    const left: string[] = []
     for (const run of obsolete) {
       if (!this.#small.delete(run)) left.push(run)
       else if (!unwritten.delete(run)) removals.push(this.#removal(run))

@@ -6,9 +6,9 @@ import { FolderStorage } from './folder-storage.ts'
 import { type Cell, KeyedState, valueAt } from './keyed-state.ts'
 import type { RunInfo } from './run-format.ts'
 import { RunStack } from './run-stack.ts'
-import { after, isTimed, keyOf, plain, prefixOf, timedKey, timeOf } from './state-keys.ts'
+import { after, isTimed, keyOf, untimed, prefixOf, timedKey, timeOf } from './state-keys.ts'
 
-const plainKey = (key: string): string => prefixOf(plain) + key
+const plainKey = (key: string): string => prefixOf(untimed) + key
 
 /** The state of one instance, with what its owner does. */
 class Owner {
@@ -31,7 +31,7 @@ class Owner {
   }
 
   async cells(keys: readonly string[]): Promise<Cell[]> {
-    const cells = keys.map((key) => this.state.want(isTimed(key) ? timeOf(key) : plain, keyOf(key)))
+    const cells = keys.map((key) => this.state.request(isTimed(key) ? timeOf(key) : untimed, keyOf(key)))
     await this.state.load()
     return cells
   }

@@ -108,15 +108,15 @@ export class KeyedState implements Expiry {
     return timeMs === passed.timeMs ? key < passed.key : timeMs < passed.timeMs
   }
 
-  /** Requests a cell, valid from the next `load` until the next checkpoint. `timeMs` may be `plain` or `held`. */
-  want(timeMs: number, key: string): Cell {
+  /** Requests a cell, valid from the next `load` until the next checkpoint. `timeMs` may be `untimed` or `held`. */
+  request(timeMs: number, key: string): Cell {
     const bucket = this.#bucketOf(timeMs)
     return bucket.cells.get(key) ?? this.#admit(bucket, key, timeMs < this.#completeFromMs)
   }
 
-  /** Like `want`, for an entry that is only read. Returns `undefined` if it is known to be absent. */
+  /** Like `request`, for an entry that is only read. Returns `undefined` if it is known to be absent. */
   probe(timeMs: number, key: string): Cell | undefined {
-    return timeMs < this.#completeFromMs ? this.want(timeMs, key) : this.cached(timeMs, key)
+    return timeMs < this.#completeFromMs ? this.request(timeMs, key) : this.cached(timeMs, key)
   }
 
   /** The entry's cell, if it is in the young generation. */
@@ -152,12 +152,12 @@ export class KeyedState implements Expiry {
   }
 
   async cell(timeMs: number, key: string): Promise<Cell> {
-    const cell = this.want(timeMs, key)
+    const cell = this.request(timeMs, key)
     await this.load()
     return cell
   }
 
-  /** Call it also after changing a value in place. */
+  /** Sets a cell's value for the next checkpoint. Call it also after changing a value in place. */
   set(cell: Cell, value: unknown, expiresMs = 0): void {
     const { bucket } = cell
     if (this.added !== undefined && cell.value === undefined && bucket.timeMs >= 0)
@@ -170,7 +170,7 @@ export class KeyedState implements Expiry {
   }
 
   /** Sets a timer, which is a timed entry without content. */
-  mark(timeMs: number, key: string): void {
+  setTimer(timeMs: number, key: string): void {
     if (this.cached(timeMs, key)?.value === undefined) this.replace(timeMs, key, true)
   }
 
@@ -213,7 +213,7 @@ export class KeyedState implements Expiry {
     return await this.#runs.forCheckpoint(this, isAtomic)
   }
 
-  /** Leaves out the entries that have a cell in the young generation. */
+  /** Scans the runs for due entries. It leaves out those that have a cell in the young generation. */
   async #storedDue(from: Position, untilMs: number, max: number): Promise<Due> {
     const entries: DueEntry[] = []
     const first = timedKey(from.timeMs, from.key)
@@ -280,6 +280,7 @@ export class KeyedState implements Expiry {
     return bucket
   }
 
+  /** Adds the old generation's cell to the young one, or a new cell, which `load` fills if it may be stored. */
   #admit(bucket: Bucket, key: string, mayBeStored: boolean): Cell {
     let cell = this.#old.get(bucket.timeMs)?.cells.get(key)
     if (cell === undefined) {
@@ -306,10 +307,10 @@ export class KeyedState implements Expiry {
 /** The run has no timed entry from this time on. */
 function timedEndOf({ firstKey, lastKey }: Run): number {
   if (!isTimed(firstKey)) return 0
-  return isTimed(lastKey) ? timeOf(lastKey) + 1 : Number.POSITIVE_INFINITY
+  return isTimed(lastKey) ? timeOf(lastKey) + 1 : Infinity
 }
 
-/** Orders buckets as they are stored: times first, then `held`, then `plain`. */
+/** Orders buckets as they are stored: times ascending, then `held` (-2), then `untimed` (-1). */
 function storedOrder({ timeMs: a }: Bucket, { timeMs: b }: Bucket): number {
   return a < 0 === b < 0 ? a - b : b - a
 }

@@ -60,10 +60,11 @@ export async function scanRuns(
   for (let lowest = cursors[0]; lowest !== undefined; lowest = cursors[0]) {
     const shouldContinue = visit(lowest.entry)
     if (shouldContinue !== true && !(await shouldContinue)) return
+    // Skip this key's older entries. The cursors stay sorted by key, and then by age.
     for (let older = cursors[1]; older?.entry.compare(lowest.entry) === 0; older = cursors[1])
-      if (older.advance() || (await older.fill())) sink(cursors, 1)
+      if (older.advance() || (await older.fill())) resort(cursors, 1)
       else cursors.splice(1, 1)
-    if (lowest.advance() || (await lowest.fill())) sink(cursors, 0)
+    if (lowest.advance() || (await lowest.fill())) resort(cursors, 0)
     else cursors.shift()
   }
 }
@@ -73,7 +74,7 @@ function order(a: Cursor, b: Cursor): number {
 }
 
 /** Puts a cursor that has advanced back in order. */
-function sink(cursors: Cursor[], from: number): void {
+function resort(cursors: Cursor[], from: number): void {
   const cursor = cursors[from] as Cursor
   let at = from
   for (; at + 1 < cursors.length && order(cursors[at + 1] as Cursor, cursor) < 0; at++)

@@ -1,6 +1,5 @@
 // The state of one instance of a stream job, as a log-structured merge tree (O'Neil and others, 1996): a stack of
-// immutable sorted runs, newest first. A run that a checkpoint names is kept until a later one is committed without
-// it.
+// immutable sorted runs, newest first. A run that a checkpoint names is kept until a later checkpoint drops it.
 import type { Operation } from '../../../core/contracts/store.ts'
 import { Run, type Wanted } from './run.ts'
 import type { BlockReader, RunInfo } from './run-format.ts'
@@ -40,7 +39,7 @@ export class RunStack {
   #failure: { readonly error: unknown } | undefined
   #isClosed = false
 
-  /** Pass the token 0 if you only read. */
+  /** Opens the runs that a checkpoint names. Pass the token 0 if you only read. */
   static async open(storage: StateStorage, infos: readonly RunInfo[], token: number): Promise<RunStack> {
     return new RunStack(storage, await Promise.all(infos.map((info) => Run.open(storage, info))), token)
   }
@@ -79,7 +78,7 @@ export class RunStack {
     if (run !== undefined) this.#runs.unshift(run)
   }
 
-  /** With `isAtomic`, a checkpoint is one transaction that can carry `operations`. Rejects if a merge has failed. */
+  /** Lists the runs for a checkpoint. With `isAtomic`, that can carry `operations`. Rejects if a merge has failed. */
   async forCheckpoint({ frontier }: Expiry, isAtomic = false): Promise<CheckpointRuns> {
     while (this.#runs.length > maxRuns && this.#merging.size > 0) await Promise.race(this.#merging.values())
     if (this.#failure !== undefined) throw this.#failure.error
@@ -96,7 +95,7 @@ export class RunStack {
     return { runs: this.#runs.map(({ info }) => info), operations, committed }
   }
 
-  /** Starts to merge the newest runs once they are together as large as the next. Calls `done` however that ends. */
+  /** Starts to merge the newest runs, up to one that is over 1.25 times their size. Calls `done` however that ends. */
   mergeWhenDue(expiry: Expiry, done: () => void): void {
     const beingMerged = new Set([...this.#merging.keys()].flat())
     const chosen: Run[] = []

@@ -39,7 +39,7 @@ export class RunWriter {
     return this.#bytes - this.#writtenBytes >= maxGatheredBytes
   }
 
-  /** An `undefined` value deletes the key. Returns the entry's size. */
+  /** Appends an entry, and returns its size. An `undefined` value deletes the key. See `run-format.ts`. */
   add(key: string, value: unknown, expiresMs: number): number {
     const packed = value === undefined ? undefined : packValue(value)
     const valueBytes = packed?.byteLength ?? 0

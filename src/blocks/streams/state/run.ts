@@ -55,9 +55,11 @@ export class Run {
     for (const item of wanted) {
       const block = mayBeInFilter(filter, item.hash) && item.key <= lastKey ? this.blockOf(item.key) : -1
       if (block < 0) absent.push(item)
-      else if (byBlock.get(block)?.push(item) === undefined) byBlock.set(block, [item])
+      else if (byBlock.has(block)) byBlock.get(block)?.push(item)
+      else byBlock.set(block, [item])
     }
     const spans = this.#spansOf([...byBlock.keys()].sort((a, b) => a - b)).values()
+    // Several of these run at once, and take spans from the one iterator.
     const read = async (): Promise<void> => {
       for (const span of spans) {
         const blockAt = await this.#read(span[0] as number, (span.at(-1) as number) + 1)

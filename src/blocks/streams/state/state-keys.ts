@@ -3,7 +3,7 @@
 const timeDigits = 10
 
 /** These replace the time for a key's own entry, and for a chunk of events that are held back. */
-export const plain = -1
+export const untimed = -1
 export const held = -2
 
 /** The position of an entry, or between two entries. */
@@ -23,7 +23,7 @@ export function after({ timeMs, key }: Position): Position {
 
 /** The prefix of the stored keys of a time. */
 export function prefixOf(timeMs: number): string {
-  if (timeMs < 0) return timeMs === plain ? 'k' : 'h'
+  if (timeMs < 0) return timeMs === untimed ? 'k' : 'h'
   return `@${timeMs.toString(36).padStart(timeDigits, '0')}`
 }
 
