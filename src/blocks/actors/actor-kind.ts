@@ -2,7 +2,7 @@ import { isDate } from '../../core/base/any-realm.ts'
 import { type WorkPort, workPortOf } from '../../core/block/owned-work.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { byteStringFromText } from '../../core/base/bytes.ts'
-import type { OptionConflict, Statement } from '../../core/block/stated-options.ts'
+import { mergeStated, type OptionConflict, type Statement } from '../../core/block/stated-options.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkedName, keySegment } from '../../core/block/names.ts'
@@ -12,12 +12,11 @@ import type { NamedSchemas, SchemaResult, StandardSchema } from '../../core/sche
 import { type ActorKeys, actorKeys } from './actor-keys.ts'
 import type { ActorContextMethods, ActorsOptions } from './actor-types.ts'
 import type { ActorTarget } from './effect-types.ts'
-import { RetryPolicy } from './retry-policy.ts'
 import { frozenMethods, isRecord, StateDates } from './state-dates.ts'
 import {
   actorDefaults,
   defaultKeepKeysMs,
-  mergedOptions,
+  saferOptions,
   type StatedOptions,
   statedOptions,
 } from './stated-options.ts'
@@ -126,14 +125,15 @@ export class ActorKind {
     return Math.max(this.#options.keepKeysFor ?? defaultKeepKeysMs, this.hasTimeout ? this.maxCallMs : 0)
   }
 
-  get retry(): RetryPolicy {
-    return new RetryPolicy(this.#options)
+  /** The options that apply now, merged from all hosts. */
+  get merged(): StatedOptions {
+    return this.#options
   }
 
   /** Adopts the options that the hosts have set. Pass the hosts oldest first. */
   follow(hosts: readonly Statement<StatedOptions>[]): void {
-    this.#options = mergedOptions([...hosts, { program: '', options: this.stated }]).options
-    this.conflicts = mergedOptions(hosts).conflicts
+    this.#options = mergeStated([...hosts, { program: '', options: this.stated }], saferOptions).options
+    this.conflicts = mergeStated(hosts, saferOptions).conflicts
   }
 
   initialState(): AnyState {

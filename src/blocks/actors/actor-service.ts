@@ -52,6 +52,7 @@ export const actorRequirements: Requirements = {
 /** Keyed by the store that the user passes in, because several services may be created on the same one. */
 const clientStates = new WeakMap<Store, ClientState>()
 
+/** @internal */
 export function clientStateOf(store: Store): ClientState {
   if (!clientStates.has(store)) clientStates.set(store, {})
   return clientStates.get(store) as ClientState

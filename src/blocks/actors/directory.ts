@@ -32,9 +32,11 @@ export interface View {
   readonly pins?: ReadonlyMap<number, string>
   /** Actors whose method is still running at a former owner of their partition, by id. */
   readonly finishing?: ReadonlyMap<string, Owner>
-  /** Present once the type is spread over several stores. */
+  /** The map of partitions to stores ("homes"). Present once the type is spread over several. */
   readonly homes?: HomesRecord | undefined
+  /** Each partition's owner key, even if its host is gone. */
   readonly ownerKeys?: readonly (KeyValue | undefined)[]
+  /** True while a move between homes, or a backup, holds the type's lock. */
   readonly hasMover?: boolean
   readonly hasRelays?: boolean
   /** All keys of the directory. */
@@ -70,7 +72,7 @@ export async function followViews(
   })
 }
 
-/** `parsed` caches records between calls, since a view is rebuilt at each change although few keys differ. */
+/** Builds a view from the directory's keys. `parsed` caches their records, since few differ between views. */
 export function viewOf(
   keys: ActorKeys,
   partitions: number,
@@ -99,6 +101,7 @@ export function viewOf(
     if (key.startsWith(keys.pins))
       pins.set(Number(key.slice(keys.pins.length)), objectFromBytes<OwnerRecord>(value)?.host ?? '')
     if (!key.startsWith(keys.finishing)) continue
+    // The key ends in PARTITION/TOKEN/HOST/ID.
     const [, token, hostId, ...id] = key.slice(keys.finishing.length).split('/')
     const host = hosts.get(hostId)
     if (host !== undefined) finishing.set(textFromByteString(id.join('/')), { host, token: Number(token) })
@@ -112,12 +115,12 @@ export function viewOf(
   return { hosts: listed, owners, ownerKeys, schema, pins, finishing, homes, hasMover, hasRelays, byKey }
 }
 
-/** During a deploy, only some hosts have a new method. */
-export function hasMethod({ methods }: HostRecord, method: string): boolean {
-  return methods.includes(method)
+/** Whether a host other than `self` is listed, and is not leaving. */
+export function hasOtherHost(view: View | undefined, self: string | undefined): boolean {
+  return view?.hosts.some(({ id, isLeaving }) => id !== self && isLeaving !== true) === true
 }
 
-/** The fencing token of an owner key: the revision at which it was claimed. */
+/** The fencing token of an owner key: the revision of the claim, which created or (without a lease) changed it. */
 export function tokenOf(kv: KeyValue, record = objectFromBytes<OwnerRecord>(kv.value)): number {
   return kv.lease === 0 ? (record?.token ?? kv.modRevision) : kv.createRevision
 }

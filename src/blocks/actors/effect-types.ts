@@ -73,10 +73,7 @@ export interface ActorDeadLetter {
   readonly id: string
   /** The id of the receiving actor for `tell` and `timer`, and otherwise of the sending actor. */
   readonly actor: string
-  /**
-   * The kind of delivery that failed. `tell` is a one-way call to an actor of the same type, and `send` is
-   * one to another type.
-   */
+  /** The kind of delivery that failed. `tell` is a one-way call within an actor type, and `send` is one to another. */
   readonly type: 'tell' | 'timer' | 'send' | 'job' | 'workflow' | 'publish'
   /** The name of the method, actor type, queue, workflow or topic. */
   readonly target: string

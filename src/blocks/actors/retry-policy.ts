@@ -1,4 +1,3 @@
-import type { BackoffRange } from '../../core/base/backoff.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { retryHintFor } from '../../core/retries/judge-failure.ts'
@@ -21,32 +20,22 @@ export interface Verdict extends RetryDecision, Pick<Failures, 'refusedSinceMs'>
   readonly hint?: string
 }
 
-/** Decides whether and when an actor's failed tell, timer or effect is retried. */
-export class RetryPolicy {
-  readonly #attempts: number
-  readonly #backoff: BackoffRange
-
-  constructor({ attempts = actorDefaults.attempts, backoff = defaultBackoff }: StatedOptions) {
-    this.#attempts = attempts
-    this.#backoff = backoff
-  }
-
-  /** A verdict without `delayMs` means that this was the last attempt. A tell's sender may have set `maxAttempts`. */
-  after(
-    world: World,
-    { attempts: earlier = 0, refusedSinceMs }: Failures,
-    error: unknown,
-    maxAttempts = Infinity,
-  ): Verdict {
-    const isTimeout = isAlthingError(error, 'timeout') && error.details?.['methodTimeoutMs'] !== undefined
-    const attempts = Math.min(this.#attempts, maxAttempts, isTimeout ? maxTimeouts : Infinity)
-    const wait = refusalWait(world, refusalIn(error), { maxAttempts: attempts, refusedSinceMs })
-    const decision = decideRetry({ attempts, backoff: this.#backoff }, earlier, wait ?? retryHintFor(error))
-    return {
-      ...decision,
-      ...(decision.delayMs !== undefined && firstFailureHint(decision.attempts)),
-      isRefused: wait !== undefined,
-      refusedSinceMs: wait?.refusedSinceMs ?? refusedSinceMs,
-    }
+/** Decides when a failed tell, timer or effect is retried: never, if `delayMs` is absent. */
+export function retryVerdict(
+  world: World,
+  { attempts: statedAttempts = actorDefaults.attempts, backoff = defaultBackoff }: StatedOptions,
+  { attempts: earlier = 0, refusedSinceMs }: Failures,
+  error: unknown,
+  senderAttempts = Infinity,
+): Verdict {
+  const isTimeout = isAlthingError(error, 'timeout') && error.details?.['methodTimeoutMs'] !== undefined
+  const attempts = Math.min(statedAttempts, senderAttempts, isTimeout ? maxTimeouts : Infinity)
+  const wait = refusalWait(world, refusalIn(error), { maxAttempts: attempts, refusedSinceMs })
+  const decision = decideRetry({ attempts, backoff }, earlier, wait ?? retryHintFor(error))
+  return {
+    ...decision,
+    ...(decision.delayMs !== undefined && firstFailureHint(decision.attempts)),
+    isRefused: wait !== undefined,
+    refusedSinceMs: wait?.refusedSinceMs ?? refusedSinceMs,
   }
 }

@@ -33,6 +33,7 @@ export class StateDates {
     return value
   }
 
+  /** Returns the state with the stored times back in any date that has been changed. */
   asStored(state: State): State {
     if (this.#times === undefined) return state
     for (const field in state) {

@@ -1,12 +1,7 @@
 // The options of an actor type that its processes share. An option that one host sets ("states") applies to all of
 // them, for as long as that host runs.
 import type { BackoffRange } from '../../core/base/backoff.ts'
-import {
-  type MergedOptions,
-  mergeStated,
-  type SaferValues,
-  type Statement,
-} from '../../core/block/stated-options.ts'
+import type { SaferValues } from '../../core/block/stated-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -27,7 +22,11 @@ export const defaultBackoff = { minMs: durationArgument('backoff', actorDefaults
 export const defaultKeepKeysMs = durationArgument('keepKeysFor', actorDefaults.keepKeysFor)
 
 /** While hosts disagree, the safer value wins: nothing is stopped or repeated unless all of them would do so. */
-const safer: SaferValues<StatedOptions> = { timeout: Math.max, keepKeysFor: Math.max, attempts: Math.min }
+export const saferOptions: SaferValues<StatedOptions> = {
+  timeout: Math.max,
+  keepKeysFor: Math.max,
+  attempts: Math.min,
+}
 
 /** Validates the options. Throws `invalid-argument`. */
 export function statedOptions(
@@ -50,9 +49,4 @@ export function statedOptions(
     attempts: attempts === undefined ? undefined : wholeNumber('attempts', attempts, 1, 1_000_000),
     backoff: range === undefined ? undefined : backoffRange(range, defaultBackoff, 'backoff'),
   }
-}
-
-/** Pass `statements` oldest first. */
-export function mergedOptions(statements: readonly Statement<StatedOptions>[]): MergedOptions<StatedOptions> {
-  return mergeStated(statements, safer)
 }

@@ -10,7 +10,7 @@ import { checkedName, randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { type MailRecord, partitionOf, sortable } from './actor-keys.ts'
 import type { storedActor } from './actor-operations.ts'
-import { type Layout, readLayout, spanAfter, withLayout } from './actor-listing.ts'
+import { readLayout, spanAfter, withLayout } from './actor-listing.ts'
 import { builtIn } from './actor-parts.ts'
 import type { ActorTimer } from './collection-types.ts'
 import { viewOf } from './directory.ts'
@@ -32,53 +32,49 @@ export async function readActor(
 ): Promise<StoredActor> {
   checkedName('id', id)
   return await withLayout(access, name, call, async (layout, locator) => {
-    const { store } = await locator.locate(partitionOf(id, layout.partitions))
-    return await readFrom({ directory: access.store, store }, layout, id, call)
+    const { keys, partitions, prefix, parts: names } = layout
+    const partition = partitionOf(id, partitions)
+    const { store } = await locator.locate(partition)
+    const [live, mail, timerReply, collections] = await Promise.all([
+      readWholeRange(access.store, prefixRange(keys.live), call),
+      store.range({ ...prefixRange(keys.of('mail', partition)), limit: maxTellsRead, skipCount: true }, call),
+      store.range({ key: keys.of('timers', partition, id) }, call),
+      readCollections(store, keys.data(partition, id), call),
+    ])
+    const [timers] = timerReply.kvs
+    const view = viewOf(keys, partitions, live.kvs)
+    const owner = view.finishing?.get(id) ?? view.owners[partition]
+    const parts = names.map((part) => ({ name: part, key: `${prefix}${part}/${id}` }))
+    // A call changes its fields together, so they are read together.
+    const then = parts.map(({ key }) => ({ op: 'range', key: byteStringFromText(key) }) as const)
+    const { replies } = await store.txn({ then }, call)
+    const stored = await Promise.all(
+      then.map(async ({ key }, index) => {
+        const reply = replies[index]
+        const { kvs } = reply?.op === 'range' && !reply.more ? reply : await store.range({ key }, call)
+        return kvs[0] === undefined ? null : textFromBytes(kvs[0].value)
+      }),
+    )
+    return {
+      partition,
+      // The host's record also has its secret, which must not be shown.
+      host:
+        owner === undefined
+          ? null
+          : {
+              id: owner.host.id,
+              program: owner.host.program,
+              address: owner.host.address,
+              token: owner.token,
+            },
+      tells: mail.kvs.filter(({ value }) => objectFromBytes<MailRecord>(value)?.id === id).length,
+      parts: parts.map((part, index) => ({ ...part, json: stored[index] ?? null })),
+      collections,
+      timers: ((timers && objectFromBytes<{ timers: ActorTimer[] }>(timers.value)?.timers) ?? []).map(
+        ({ name, method, atMs, everyMs, attempts }) => ({ name, method, atMs, everyMs, attempts }),
+      ),
+    }
   })
-}
-
-async function readFrom(
-  { directory, store }: Record<'directory' | 'store', Store>,
-  layout: Layout,
-  id: string,
-  call: CallOptions,
-): Promise<StoredActor> {
-  const { keys, partitions, prefix, parts: names } = layout
-  const partition = partitionOf(id, partitions)
-  const [live, mail, timerReply, collections] = await Promise.all([
-    readWholeRange(directory, prefixRange(keys.live), call),
-    store.range({ ...prefixRange(keys.of('mail', partition)), limit: maxTellsRead, skipCount: true }, call),
-    store.range({ key: keys.of('timers', partition, id) }, call),
-    readCollections(store, keys.data(partition, id), call),
-  ])
-  const [timers] = timerReply.kvs
-  const view = viewOf(keys, partitions, live.kvs)
-  const owner = view.finishing?.get(id) ?? view.owners[partition]
-  const parts = names.map((part) => ({ name: part, key: `${prefix}${part}/${id}` }))
-  // A call changes its fields together, so they are read together.
-  const then = parts.map(({ key }) => ({ op: 'range', key: byteStringFromText(key) }) as const)
-  const { replies } = await store.txn({ then }, call)
-  const stored = await Promise.all(
-    then.map(async ({ key }, index) => {
-      const reply = replies[index]
-      const { kvs } = reply?.op === 'range' && !reply.more ? reply : await store.range({ key }, call)
-      return kvs[0] === undefined ? null : textFromBytes(kvs[0].value)
-    }),
-  )
-  return {
-    partition,
-    // The host's record also has its secret, which must not be shown.
-    host:
-      owner === undefined
-        ? null
-        : { id: owner.host.id, program: owner.host.program, address: owner.host.address, token: owner.token },
-    tells: mail.kvs.filter(({ value }) => objectFromBytes<MailRecord>(value)?.id === id).length,
-    parts: parts.map((part, index) => ({ ...part, json: stored[index] ?? null })),
-    collections,
-    timers: ((timers && objectFromBytes<{ timers: ActorTimer[] }>(timers.value)?.timers) ?? []).map(
-      ({ name, method, atMs, everyMs, attempts }) => ({ name, method, atMs, everyMs, attempts }),
-    ),
-  }
 }
 
 /** Lists the actor's first hundred lists and maps, by jumping from name to name. */
@@ -134,7 +130,7 @@ async function readData(
   })
 }
 
-/** A list's keys are the positions of its items, which `keepLast` does not change. */
+/** Reads a page of a list or map. A list's keys are its items' positions, which `keepLast` does not change. */
 export async function readEntries(
   access: HomeAccess,
   { collection, type, after, ...page }: CollectionPage,
@@ -154,7 +150,7 @@ export async function readEntries(
 
 function shownJson(value: Uint8Array): string {
   const reference = referenceIn(value)
-  return reference ? `"(an item of ${reference[1]} bytes)"` : textFromBytes(value)
+  return reference ? `"(an item of ${reference.bytes} bytes)"` : textFromBytes(value)
 }
 
 export async function readWork(access: HomeAccess, page: ActorPage, call: CallOptions) {

@@ -26,7 +26,7 @@ export type ReadHello = (
   frame: Uint8Array,
 ) => (Session & { readonly name: Uint8Array; readonly welcome: Uint8Array }) | undefined
 
-/** Absent fields are 0. */
+/** A call as it travels. Absent fields are 0. */
 export type WireRequest = readonly [
   number: number,
   partition: number,
@@ -123,6 +123,7 @@ export class Channel {
     if (plain === undefined) return undefined
     const start = this.#fragment
     this.#fragment = plain[0] === fragmentMarks.more ? plain.subarray(1) : undefined
+    // A first half yields no messages yet, and two first halves in a row are malformed.
     if (this.#fragment !== undefined) return start === undefined ? [] : undefined
     if (start !== undefined) plain = Buffer.concat([start, plain.subarray(1)])
     try {

@@ -68,7 +68,7 @@ export class Catalog {
     if (effects.length > 0) for (const effect of effects) this.#perform(actor, effect, error)
   }
 
-  /** Advances the clock by `ticks` seconds, and deactivates the actors that were unused for over `idleTicks`. */
+  /** Advances the clock by `ticks`, and deactivates the actors that were unused for over `idleTicks`. */
   tick(idleTicks: number, ticks = 1): void {
     this.#tick += ticks
     this.#collectIdle(this.#tick - idleTicks - 1)

@@ -1,6 +1,5 @@
 // Detects actors that await each other, by edge chasing (Chandy, Misra and Haas). A method that blocks others sends a
-// probe along each call that it awaits. If a probe comes back through a call that the method blocks, that call closes
-// a cycle.
+// probe along each call that it awaits. A probe that comes back through a call that the method blocks shows a cycle.
 import { callSites } from '../../../core/base/call-sites.ts'
 import type { Activation } from '../activation/activation.ts'
 import type { Attempt, Attempts } from '../activation/attempts.ts'

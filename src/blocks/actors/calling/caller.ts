@@ -14,7 +14,7 @@ import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 import { partitionOf } from '../actor-keys.ts'
 import { actorLimits, type ActorParts, builtIn, longCallMark, shownMethod } from '../actor-parts.ts'
 import type { TellRetry } from '../delivery/delivery-queue.ts'
-import { followViews, hasMethod, type LiveHost, type View } from '../directory.ts'
+import { followViews, type LiveHost, type View } from '../directory.ts'
 import { addressOptions } from '../handshake.ts'
 import { homeOf } from '../homes/home-map.ts'
 import type { Silo } from '../hosting/silo.ts'
@@ -155,7 +155,7 @@ export class Caller {
 
   /** True if some host has this method, so that a rolling deploy will bring it to every actor. */
   isDeploying(method: string): boolean {
-    return this.view?.hosts.some((host) => hasMethod(host, method)) === true
+    return this.view?.hosts.some((host) => host.methods.includes(method)) === true
   }
 
   /** The name under which a method's calls are counted. */
@@ -344,7 +344,7 @@ export class Caller {
       const address = host.tlsAddress ?? host.address
       return `its host at ${address} cannot be reached (${trouble}); ${unreachableAdvice(address, addressOptions)}`
     }
-    if (host !== undefined && !hasMethod(host, call.method) && !call.isOut)
+    if (host !== undefined && !host.methods.includes(call.method) && !call.isOut)
       return 'its host runs older code, and the actor has not moved to a newer host yet'
     if (!call.isOut && this.view.homes !== undefined)
       return `its home '${homeOf(this.view.homes, partition)}' does not answer, or the actor is moving`

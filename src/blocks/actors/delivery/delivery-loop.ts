@@ -1,6 +1,7 @@
 // Delivers one kind of "letter" for a host's partitions: tells (`mail`), due timers (`due`) or effects (`outbox`). A
 // letter is a key that is deleted together with its result, so it survives any crash. New letters come straight from
 // the commit or the watch. A backlog stays in the store, and is read in passes over the partition's keys.
+import { retryVerdict } from '../retry-policy.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
@@ -399,7 +400,7 @@ export class DeliveryLoop {
     const { kind, world } = this.#silo
     if (queue.isHeld(letter) || !queue.partition.isOpen) return this.#postpone(queue, letter, retryMs)
     const failures = queue.attempts.get(letter.kv.key) ?? {}
-    const verdict = kind.retry.after(world, failures, error, letter.maxAttempts)
+    const verdict = retryVerdict(world, kind.merged, failures, error, letter.maxAttempts)
     const { attempts, delayMs } = verdict
     const failure = `'${shownMethod(letter.target)}' failed: ${errorText(error).slice(0, 200)}`
     queue.attempts.set(letter.kv.key, { ...verdict, failure })

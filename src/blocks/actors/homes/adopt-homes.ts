@@ -18,7 +18,7 @@ export async function adoptHomes(access: HomeAccess, type: string, force: boolea
   if (homes === undefined) throw refusal('not-found', `the actor type '${type}' has no homes`)
   const locator = new Locator(access, keys, homes)
   const plans: { name: string; store: Store; repairs: Operation[] }[] = []
-  for (const name of homes.names.filter((each) => each !== mainHome)) {
+  for (const name of homes.names.filter((home) => home !== mainHome)) {
     const store = await connectHome(access, name)
     const repairs = await identityRepairs(access, layout, name, force)
     const { wrong } = await compareFences(locator, store, name)
@@ -26,8 +26,10 @@ export async function adoptHomes(access: HomeAccess, type: string, force: boolea
       throw diverged(
         `the home '${name}' disagrees with the main store about ${counted(wrong.length, 'partition')}, which moved between their backups. Restore both from one backup, or pass --force to give up the data that is not where the main store expects it`,
       )
-    for (const each of wrong)
-      repairs.push(homes.of[each] === name ? putJson(keys.fence(each), 0) : deleteKey(keys.fence(each)))
+    for (const partition of wrong) {
+      const fence = keys.fence(partition)
+      repairs.push(homes.of[partition] === name ? putJson(fence, 0) : deleteKey(fence))
+    }
     // Reset the movers' stamp: one from a later epoch would stop every move.
     if (homes.move === undefined) repairs.push(putJson(keys.stamp, 0))
     plans.push({ name, store, repairs })
@@ -41,6 +43,7 @@ export async function adoptHomes(access: HomeAccess, type: string, force: boolea
   }
 }
 
+/** Checks that a home has its identity key. With `force`, returns the write that replaces a missing one. */
 async function identityRepairs(
   access: HomeAccess,
   layout: Layout,

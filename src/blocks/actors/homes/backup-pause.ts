@@ -48,6 +48,7 @@ async function withoutMoves(
   throw refusal('timeout', message)
 }
 
+/** Runs `work` while every home refuses relayed tells, then checks that the pause has held throughout. */
 async function withoutTells(access: HomeAccess, work: Work): Promise<void> {
   const layouts = await readLayouts(access.store)
   const isSpread = [...layouts.values()].some(({ homes }) => homes !== undefined)
@@ -71,7 +72,7 @@ async function withoutTells(access: HomeAccess, work: Work): Promise<void> {
           'unavailable',
           `tells to the home '${name}' resumed before the backup had ended; try again`,
         )
-    if (mapsOf(layouts, isSpread) !== mapsOf(await readLayouts(access.store), isSpread))
+    if (homeMapsJson(layouts, isSpread) !== homeMapsJson(await readLayouts(access.store), isSpread))
       throw refusal('unavailable', 'an actor type was added or moved during the backup; try again')
     // From now on the snapshots can be restored only together, on any engine.
     await Promise.all(pairings.map((pairing) => pairing.exclude()))
@@ -80,7 +81,7 @@ async function withoutTells(access: HomeAccess, work: Work): Promise<void> {
   }
 }
 
-function mapsOf(layouts: ReadonlyMap<string, Layout>, withUnspread: boolean): string {
+function homeMapsJson(layouts: ReadonlyMap<string, Layout>, withUnspread: boolean): string {
   const maps = [...layouts].map(([type, { homes }]) => ({ type, homes }))
   return JSON.stringify(maps.filter(({ homes }) => withUnspread || homes !== undefined))
 }

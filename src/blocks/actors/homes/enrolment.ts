@@ -2,7 +2,7 @@
 // writes its identity, and waits until every host can reach it. Only then may a partition move.
 import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
-import { isAbsent, kvsOf, putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
+import { isAbsent, isAsRead, kvsOf, putJson, readKeys } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { hasKeys, readWholeRange } from '../../../core/block/range-pages.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -13,14 +13,14 @@ import type { Layout } from '../actor-listing.ts'
 import { tokenOf, viewOf } from '../directory.ts'
 import { type HomesRecord, type IdentityRecord, mainHome, type ReachRecord } from './home-map.ts'
 import { assertIdentity, connectHome, Locator } from './locator.ts'
-import { briefly } from './mover-link.ts'
+import { retryBriefly } from './mover-link.ts'
 import type { Mover } from './mover.ts'
 
 /** Hosts retry a home every second or so. An error that lasts this long ends the wait. */
 const reachTimeoutMs = 10_000
 const batchSize = 64
 
-/** Lists the homes in the directory, and waits until every host can use them. */
+/** Checks and marks each wanted store, lists it in the directory, and waits until every host can use it. */
 export async function enrol(
   mover: Mover,
   wanted: readonly string[],
@@ -30,14 +30,14 @@ export async function enrol(
   const layout = await mover.layout()
   const stores = new Map<string, Store>()
   for (const name of wanted)
-    if (name !== mainHome) stores.set(name, await briefly(mover, () => checkedHome(mover, layout, name)))
-  const before = layout.homes ?? (await begin(mover, layout))
+    if (name !== mainHome) stores.set(name, await retryBriefly(mover, () => checkedHome(mover, layout, name)))
+  const before = layout.homes ?? (await startSpreading(mover, layout))
   for (const [name, store] of stores) {
     const then = [
       putJson(keys.identity, { id: before.id, name } satisfies IdentityRecord),
       putJson(keys.stamp, 0),
     ]
-    const reply = await briefly(mover, () =>
+    const reply = await retryBriefly(mover, () =>
       store.txn({ compare: [isAbsent(keys.identity)], then, else: [{ op: 'range', key: keys.identity }] }),
     )
     if (!reply.succeeded) assertIdentity(kvsOf(reply)[0], name, before.id)
@@ -46,11 +46,12 @@ export async function enrol(
   const used = [...new Set([...(before.used ?? []), ...stores.keys()])]
   const homes = await mover.save(before, { ...before, epoch: before.epoch + 1, names, used })
   const locator = new Locator(mover.parts, keys, homes)
-  for (const [name, store] of stores) await briefly(mover, () => locator.pairing(name, store).renew())
+  for (const [name, store] of stores) await retryBriefly(mover, () => locator.pairing(name, store).renew())
   await untilHostsCanReach(mover, homes, [mainHome, ...wanted], onWait)
   return homes.isReady ? homes : await mover.save(homes, { ...homes, isReady: true })
 }
 
+/** Opens a store, and checks that it either is this home already or is fit to become it. */
 async function checkedHome({ parts, keys }: Mover, layout: Layout, name: string): Promise<Store> {
   const store = await connectHome(parts, name)
   const [identity] = await readKeys(store, [keys.identity])
@@ -81,8 +82,8 @@ export async function assertFit(main: Store, store: Store, layout: Layout, name:
   if (has < needs) throw unfit(`its values are limited to ${has} bytes, and the main store's to ${needs}`)
 }
 
-/** Records the main store as the type's first home. */
-async function begin(mover: Mover, { partitions }: Layout): Promise<HomesRecord> {
+/** Records the main store as the first home of all partitions, with a fence key for each. */
+async function startSpreading(mover: Mover, { partitions }: Layout): Promise<HomesRecord> {
   const { keys, parts, world } = mover
   // A move follows its source by revision, and those of different shards are not ordered.
   if (parts.store.capabilities.sharded === true)
@@ -94,11 +95,12 @@ async function begin(mover: Mover, { partitions }: Layout): Promise<HomesRecord>
   const puts = [keys.stamp, ...of.map((_, partition) => keys.fence(partition))].map((key) => putJson(key, 0))
   while (puts.length > 0) {
     const then = puts.splice(0, batchSize)
-    await briefly(mover, () => parts.store.txn({ compare: [isAbsent(keys.homes)], then }))
+    await retryBriefly(mover, () => parts.store.txn({ compare: [isAbsent(keys.homes)], then }))
   }
   return await mover.save(undefined, { id: randomId(world), epoch: 0, names: [mainHome], of, isReady: false })
 }
 
+/** Waits until each host reports `true` for each home. A host that cannot connect reports its error instead. */
 async function untilHostsCanReach(
   mover: Mover,
   homes: HomesRecord,
@@ -148,9 +150,9 @@ async function makeOwnersPermanent(
   })
   for (let at = 0; at < leased.length; at += batchSize) {
     const batch = leased.slice(at, at + batchSize)
-    await briefly(mover, () =>
+    await retryBriefly(mover, () =>
       mover.parts.store.txn({
-        compare: batch.map((key) => writtenAt(key, found.get(key)?.modRevision ?? 0)),
+        compare: batch.map((key) => isAsRead(key, found.get(key))),
         then: batch.map((key) => putJson(key, recordOf(found.get(key)))),
       }),
     )
@@ -159,5 +161,5 @@ async function makeOwnersPermanent(
 }
 
 async function readUnder(mover: Mover, prefix: string): Promise<readonly KeyValue[]> {
-  return (await briefly(mover, () => readWholeRange(mover.parts.store, prefixRange(prefix)))).kvs
+  return (await retryBriefly(mover, () => readWholeRange(mover.parts.store, prefixRange(prefix)))).kvs
 }

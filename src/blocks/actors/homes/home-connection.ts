@@ -14,7 +14,7 @@ const curableCodes = new Set([
   'not-found',
   'closed',
 ])
-const lookupGapMs = 1_000
+const reconnectGapMs = 1_000
 
 /** A connection to a home (one of a type's stores). It reopens after a failure, in case the URL or login changed. */
 export class HomeConnection {
@@ -25,8 +25,8 @@ export class HomeConnection {
   readonly #reopen: () => Promise<Store>
   readonly #watches = new Set<Watch>()
   #current: Store
-  #lookup: Promise<unknown> | undefined
-  #nextLookupMs = -Infinity
+  #reconnecting: Promise<unknown> | undefined
+  #nextReconnectMs = -Infinity
 
   /** `reopen` must check that the store answers, and holds this home. */
   constructor(world: World, name: string, first: Store, reopen: () => Promise<Store>) {
@@ -61,7 +61,7 @@ export class HomeConnection {
   async *#follow(store: HomeStore, watch: Watch): AsyncGenerator<WatchBatch> {
     const logger = store.homeLogger
     const listeners = logger && failureListeners(logger)
-    const check = (): void => void this.#lookUp()
+    const check = (): void => void this.#reconnectIfDue()
     listeners?.add(check)
     this.#watches.add(watch)
     try {
@@ -75,21 +75,22 @@ export class HomeConnection {
     if (store !== this.#current) throw this.#replaced({})
   }
 
-  /** Rethrows an error. If the connection has been replaced meanwhile, it becomes `unavailable`, so callers retry. */
+  /** Handles a failed call: reconnects if that may help, and reports the old connection's errors as `unavailable`. */
   async #fail(store: HomeStore, thrown: unknown): Promise<never> {
     const { code, message, retryable, outcome } = asAlthingError(thrown)
     if (!curableCodes.has(code)) throw thrown
-    const lookup = store === this.#current ? this.#lookUp() : undefined
+    const reconnecting = store === this.#current ? this.#reconnectIfDue() : undefined
     if (retryable || code === 'timeout') throw thrown
-    const problem = await lookup
+    const reconnectError = await reconnecting
     // Neither a dropped database nor an old password is the caller's fault.
     if (code === 'not-found' || code === 'unauthenticated')
       throw new AlthingError('unavailable', `the home '${this.#name}' is down: ${message}`, {
         cause: thrown,
         outcome,
       })
+    // The connection was closed for the sake of a new one, and not because this process is closing.
     const isRetired =
-      code === 'closed' && store.homeLogger !== undefined && !isAlthingError(problem, 'closed')
+      code === 'closed' && store.homeLogger !== undefined && !isAlthingError(reconnectError, 'closed')
     throw isRetired || store !== this.#current ? this.#replaced({ cause: thrown, outcome }) : thrown
   }
 
@@ -98,11 +99,11 @@ export class HomeConnection {
   }
 
   /** Reconnects, at most once a second. Resolves with the error if the home is still unusable. */
-  #lookUp(): Promise<unknown> | undefined {
-    if (this.#world.clock.monotonicMs() < this.#nextLookupMs) return this.#lookup
-    this.#nextLookupMs = Infinity
-    this.#lookup = detached(() => this.#reconnect())
-    return this.#lookup
+  #reconnectIfDue(): Promise<unknown> | undefined {
+    if (this.#world.clock.monotonicMs() < this.#nextReconnectMs) return this.#reconnecting
+    this.#nextReconnectMs = Infinity
+    this.#reconnecting = detached(() => this.#reconnect())
+    return this.#reconnecting
   }
 
   async #reconnect(): Promise<unknown> {
@@ -116,7 +117,7 @@ export class HomeConnection {
       noteFailure(logger, `cannot use the home '${this.#name}'`, error, { home: this.#name })
       return error
     } finally {
-      this.#nextLookupMs = clock.monotonicMs() + lookupGapMs
+      this.#nextReconnectMs = clock.monotonicMs() + reconnectGapMs
     }
   }
 }

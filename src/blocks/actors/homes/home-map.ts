@@ -60,17 +60,20 @@ export function planHomes(of: readonly string[], wanted: readonly string[]): Mov
   const homes = wanted
     .map((name) => ({ name, own: partitionsIn(name) }))
     .sort((a, b) => b.own.length - a.own.length)
+  // The fullest homes rank first, and get the remainder of the division.
   const shareOf = (rank: number): number => Math.ceil((of.length - rank) / homes.length)
-  const staying = new Set(homes.flatMap(({ own }, rank) => own.slice(0, shareOf(rank))))
+  const staying = new Set(homes.flatMap(({ own: held }, rank) => held.slice(0, shareOf(rank))))
   const leaving = [...of.keys()].filter((partition) => !staying.has(partition))
-  const size = Math.min(maxPartitionsPerMove, Math.ceil(of.length / movesPerType))
+  const moveSize = Math.min(maxPartitionsPerMove, Math.ceil(of.length / movesPerType))
   const moves: { from: string; to: string; partitions: number[] }[] = []
-  for (const [rank, { name: to, own }] of homes.entries())
-    for (const partition of leaving.splice(0, Math.max(0, shareOf(rank) - own.length))) {
+  for (const [rank, { name: to, own: held }] of homes.entries())
+    for (const partition of leaving.splice(0, Math.max(0, shareOf(rank) - held.length))) {
       const from = of[partition] as string
-      const open = moves.find((each) => each.from === from && each.to === to && each.partitions.length < size)
-      if (open === undefined) moves.push({ from, to, partitions: [partition] })
-      else open.partitions.push(partition)
+      const unfilled = moves.find(
+        (each) => each.from === from && each.to === to && each.partitions.length < moveSize,
+      )
+      if (unfilled === undefined) moves.push({ from, to, partitions: [partition] })
+      else unfilled.partitions.push(partition)
     }
   return moves
 }

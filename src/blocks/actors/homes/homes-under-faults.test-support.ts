@@ -17,7 +17,7 @@ import { ActorService } from '../actor-service.ts'
 import type { ActorContext } from '../actor-types.ts'
 import { idsOf } from '../actors.test-support.ts'
 import { type HomedApp, startHomes } from './homes.test-support.ts'
-import { PartitionKeys } from './partition-keys.ts'
+import { partitionKeys } from './partition-keys.ts'
 
 export interface Size {
   readonly hosts: number
@@ -288,7 +288,7 @@ class Run {
     for (const name of ['main', ...this.#names]) {
       const own = homes?.of.flatMap((home, partition) => (home === name ? partition : [])) ?? []
       const stored = await keysUnder(await app.openHome(name), keys.root)
-      const live = new PartitionKeys(layout, own)
+      const live = partitionKeys(layout, own)
       expect(stored.filter((key) => key.includes('/fence/'))).toEqual(
         own.map((each) => keys.fence(each)).sort(),
       )

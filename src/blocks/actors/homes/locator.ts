@@ -56,6 +56,7 @@ export class Locator {
     this.#readMs = Infinity
   }
 
+  /** Reads the map again, unless it is younger than `ageMs`. */
   async refresh(ageMs = refreshGapMs): Promise<void> {
     const { store, world } = this.#access
     if (world.clock.monotonicMs() - this.#readMs < ageMs) return
@@ -82,6 +83,7 @@ export class Locator {
     return opening
   }
 
+  /** The keys by which the main store and a home detect that one of them was restored or cloned alone. */
   pairing(name: string, home: Store): Pairing {
     const { store, world } = this.#access
     const key = this.keys.pair(name)
@@ -111,14 +113,15 @@ export class Locator {
   ): Promise<TxnReply> {
     const { world } = this.#access
     const timeoutMs = call.timeoutMs ?? defaultTimeoutMs
-    const late = () =>
+    const timedOut = () =>
       refusal('timeout', `the home of the actor's partition was unreachable or moving for ${timeoutMs} ms`)
-    const limit = new WaitLimit().endWith(call.signal).endAfter(world, timeoutMs, late)
+    const limit = new WaitLimit().endWith(call.signal).endAfter(world, timeoutMs, timedOut)
     const waitFor = <T>(work: Promise<T>) => untilAborted(work, limit.signal, ({ reason }) => reason)
     try {
       for (let delayMs = 0; ; delayMs = refreshGapMs) {
         const { store, guard } = await waitFor(this.locate(partition))
         const { compare = [], then } = typeof request === 'function' ? await request(store) : request
+        // If the caller has comparisons too, only the guard's key can show which of them failed.
         const probe = compare.length === 0 ? undefined : ([{ op: 'range', key: guard.key }] as const)
         const reply = await store.txn({ compare: [guard, ...compare], then, else: probe }, call)
         if (reply.succeeded || (probe !== undefined && passes(guard, kvsOf(reply)[0]))) return reply
@@ -163,7 +166,7 @@ export function assertIdentity(kv: KeyValue | undefined, name: string, id: strin
   throw refusal('conflict', message, { home: name })
 }
 
-/** Whether the guard of a {@link Location} holds, given the stored value of its key. */
+/** Whether a {@link Location}'s guard holds, given its key's value. The operator `>` means "is present". */
 export function passes(guard: Compare, kv: KeyValue | undefined): boolean {
   return (guard.op === '>') === (kv !== undefined)
 }

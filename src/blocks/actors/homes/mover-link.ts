@@ -1,6 +1,7 @@
 // The connection of a `Mover` to one of the stores ("homes") between which it moves actors. Each write raises the
 // home's stamp key, which holds the move's epoch and a count. So neither a former mover nor a delayed request can
 // change anything after a later write.
+import { inChunks } from '../../../core/messages/in-chunks.ts'
 import { bytesFromText, equalBytes } from '../../../core/base/bytes.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { isPresent, kvsOf } from '../../../core/block/key-operations.ts'
@@ -26,7 +27,7 @@ const outageMs = 5_000
 const operationOverheadBytes = 64
 
 /** Retries a call that is safe to repeat, through a short outage. */
-export async function briefly<T>({ world, signal }: MoverContext, call: () => Promise<T>): Promise<T> {
+export async function retryBriefly<T>({ world, signal }: MoverContext, call: () => Promise<T>): Promise<T> {
   signal.throwIfAborted()
   const timeout = new AbortController()
   const timer = world.timers.after(outageMs, () => timeout.abort())
@@ -51,7 +52,7 @@ export class MoverLink {
 
   async *pages(request: RangeRequest): AsyncGenerator<readonly KeyValue[]> {
     for (let { key } = request; ; ) {
-      const { kvs, more } = await briefly(this.#context, () =>
+      const { kvs, more } = await retryBriefly(this.#context, () =>
         this.store.range({ ...request, key, limit: 5_000, skipCount: true }),
       )
       yield kvs
@@ -60,29 +61,18 @@ export class MoverLink {
     }
   }
 
-  /** Applies the operations in as many transactions as they need. */
+  /** Applies the operations in as many transactions as they need, leaving room in each for the stamp. */
   async write(operations: readonly Operation[]): Promise<void> {
     const { txnOperationsMax, txnBytesMax } = limitsOf(this.store.capabilities)
-    let batch = [] as Operation[]
-    let bytes = 0
-    for (const operation of operations) {
-      const isTooLarge = batch.length > 0 && bytes + sizeOf(operation) > txnBytesMax / 2
-      if (batch.length === txnOperationsMax - 1 || isTooLarge) {
-        await this.txn(batch)
-        batch = []
-        bytes = 0
-      }
-      batch.push(operation)
-      bytes += sizeOf(operation)
-    }
-    if (batch.length > 0) await this.txn(batch)
+    const limits = { maxCount: txnOperationsMax - 1, bytesMax: txnBytesMax / 2 }
+    for (const batch of inChunks(operations, sizeOf, limits)) await this.txn(batch)
   }
 
   /** Returns the revision of the write. With `usesReserve`, a full store accepts it. */
-  async txn(operations: readonly Operation[], usesReserve = false): Promise<number> {
+  async txn(operations: readonly Operation[], { usesReserve = false } = {}): Promise<number> {
     const key = this.#context.keys.stamp
     const value = bytesFromText(`${sortable(this.#epoch)}.${sortable(++this.#count)}`)
-    const reply = await briefly(this.#context, () =>
+    const reply = await retryBriefly(this.#context, () =>
       this.store.txn({
         compare: [{ target: 'value', key, op: '<', value }, ...(usesReserve ? [isPresent(key)] : [])],
         then: [{ op: 'put', key, value }, ...operations],
@@ -90,6 +80,7 @@ export class MoverLink {
       }),
     )
     if (reply.succeeded) return reply.revision
+    // An earlier try of this write may have been applied, although its reply was lost.
     const [stamp] = kvsOf(reply)
     if (stamp !== undefined && equalBytes(stamp.value, value)) return stamp.modRevision
     throw superseded()

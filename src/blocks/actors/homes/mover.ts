@@ -18,9 +18,9 @@ import { type ActorKeys, actorKeys } from '../actor-keys.ts'
 import { type Layout, readLayout } from '../actor-listing.ts'
 import type { HomesRecord, Move } from './home-map.ts'
 import { type HomeAccess, Locator } from './locator.ts'
-import { briefly, type MoverContext, MoverLink, superseded } from './mover-link.ts'
+import { retryBriefly, type MoverContext, MoverLink, superseded } from './mover-link.ts'
 import { PartitionCopy, purge } from './partition-copy.ts'
-import { PartitionKeys } from './partition-keys.ts'
+import { partitionKeys } from './partition-keys.ts'
 
 export interface MoverParts extends HomeAccess {
   readonly keeper: LeaseKeeper
@@ -56,26 +56,26 @@ export class Mover implements MoverContext {
     const key = actorKeys(name).mover
     if ((await parts.store.range({ key }, { signal })).count > 0) return false
     const lease = await parts.keeper.keep(lockTtlMs, { signal })
-    const over = new AbortController()
-    lease.onLost(() => over.abort(superseded()))
+    const released = new AbortController()
+    lease.onLost(() => released.abort(superseded()))
     try {
       const { succeeded } = await parts.store.txn({
         compare: [isAbsent(key)],
         then: [putJson(key, {}, lease.id)],
       })
       if (!succeeded) return false
-      const mover = new Mover(parts, name, lease, anySignal([signal, over.signal]))
+      const mover = new Mover(parts, name, lease, anySignal([signal, released.signal]))
       await mover.#settle()
       await work?.(mover)
       return true
     } finally {
-      over.abort()
+      released.abort()
       await lease.release().catch(() => {})
     }
   }
 
   layout(): Promise<Layout> {
-    return briefly(this, () => readLayout(this.parts.store, this.name))
+    return retryBriefly(this, () => readLayout(this.parts.store, this.name))
   }
 
   /** Replaces the map of homes. Throws if another mover has taken over. */
@@ -87,7 +87,7 @@ export class Mover implements MoverContext {
       before === undefined ? isAbsent(key) : { target: 'value', key, op: '=', value: jsonBytes(before) },
     ]
     const reads = [key, mover].map((key) => ({ op: 'range', key }) as const)
-    const reply = await briefly(this, () =>
+    const reply = await retryBriefly(this, () =>
       this.parts.store.txn({ compare, then: [{ op: 'put', key, value }], else: reads }),
     )
     const [stored] = kvsOf(reply)
@@ -98,6 +98,7 @@ export class Mover implements MoverContext {
     throw superseded()
   }
 
+  /** Copies the partitions and switches the map. `copied` reports progress. A failure rolls the move back. */
   async move(move: Move, copied: (keys: number) => void): Promise<void> {
     const layout = await this.layout()
     const before = layout.homes as HomesRecord
@@ -122,18 +123,19 @@ export class Mover implements MoverContext {
     await this.#settle()
   }
 
+  /** Finishes or rolls back the recorded move, according to the map. In the map, `of` lists each partition's home. */
   async #settle(): Promise<void> {
     const layout = await this.layout()
     if (layout.homes?.move === undefined) return
     const { from, to, partitions } = layout.homes.move
     const homes = await this.save(layout.homes, { ...layout.homes, epoch: layout.homes.epoch + 1 })
     const hasMoved = homes.of[partitions[0] as number] === to
-    const keys = new PartitionKeys(layout, partitions)
+    const keys = partitionKeys(layout, partitions)
     const serving = await this.#link(homes, hasMoved ? to : from)
     // This write stops former movers, so no fence comes or goes after it.
     await serving.txn([deleteKey(keys.marker)])
     const fences = partitions.map((each) => this.keys.fence(each))
-    const found = await briefly(this, () => readKeys(serving.store, fences))
+    const found = await retryBriefly(this, () => readKeys(serving.store, fences))
     await serving.write(fences.filter((_, index) => found[index] === undefined).map((key) => putJson(key, 0)))
     try {
       await purge(await this.#link(homes, hasMoved ? from : to), keys)
@@ -149,7 +151,7 @@ export class Mover implements MoverContext {
   }
 
   async #link(homes: HomesRecord, name: string): Promise<MoverLink> {
-    const store = await briefly(this, () => new Locator(this.parts, this.keys, homes).open(name))
+    const store = await retryBriefly(this, () => new Locator(this.parts, this.keys, homes).open(name))
     return new MoverLink(this, store, homes.epoch)
   }
 }

@@ -6,8 +6,8 @@ import { ifError, isAlthingError, refusal } from '../../../core/contracts/errors
 import type { KeyValue, LeaseId, Operation, Watch } from '../../../core/contracts/store.ts'
 import { pollUntil } from '../../../core/contracts/waiting.ts'
 import type { Layout } from '../actor-listing.ts'
-import { briefly, type MoverContext, type MoverLink } from './mover-link.ts'
-import { PartitionKeys } from './partition-keys.ts'
+import { retryBriefly, type MoverContext, type MoverLink } from './mover-link.ts'
+import { type PartitionKeys, partitionKeys } from './partition-keys.ts'
 
 export interface CopyOptions {
   readonly layout: Layout
@@ -20,6 +20,7 @@ export interface CopyOptions {
 /** Writes are stopped once a round of catching up has at most `keys` changes, gains nothing, or is the last. */
 const catchUp = { keys: 256, rounds: 8 }
 const maxPendingBytes = 256 * 1024 * 1024
+const flushBytes = maxPendingBytes / 8
 const watchTimeoutMs = 10_000
 
 export class PartitionCopy {
@@ -37,7 +38,7 @@ export class PartitionCopy {
   constructor(context: MoverContext, options: CopyOptions) {
     this.#context = context
     this.#options = options
-    this.#keys = new PartitionKeys(options.layout, options.partitions)
+    this.#keys = partitionKeys(options.layout, options.partitions)
   }
 
   /** Resolves when both homes hold the same data, and neither serves it. */
@@ -51,13 +52,12 @@ export class PartitionCopy {
       for (const span of this.#keys.spans)
         for await (const kvs of source.pages(span)) {
           await this.#write(kvs.filter(({ key }) => this.#keys.has(key)).map((kv) => [kv.key, kv]))
-          if (this.#changes.size > catchUp.keys || this.#pendingBytes > maxPendingBytes / 8)
-            await this.#flush()
+          if (this.#changes.size > catchUp.keys || this.#pendingBytes > flushBytes) await this.#flush()
         }
-      for (let [round, before] = [0, Infinity]; round < catchUp.rounds; round++) {
+      for (let round = 0, previousCount = Infinity; round < catchUp.rounds; round++) {
         const count = await this.#catchUp([])
-        if (count <= catchUp.keys || count >= before) break
-        before = count
+        if (count <= catchUp.keys || count >= previousCount) break
+        previousCount = count
       }
       await this.#catchUp(partitions.map((partition) => deleteKey(layout.keys.fence(partition))))
     } finally {
@@ -65,7 +65,7 @@ export class PartitionCopy {
     }
   }
 
-  /** Collects the source's changes during the copy. Fails the copy if the watch or the backlog falls too far behind. */
+  /** Collects the source's changes during the copy. Fails the copy if the watch or the backlog falls behind. */
   async #follow(watch: Watch): Promise<void> {
     this.#watches.set(watch, 0)
     try {
@@ -85,10 +85,13 @@ export class PartitionCopy {
     }
   }
 
-  /** Writes to the source, and copies all changes up to that write. The stamp and the marker reach both watches. */
+  /** Writes to the source, and copies all changes up to that write. Returns their number. */
   async #catchUp(operations: readonly Operation[]): Promise<number> {
     const { world, signal } = this.#context
-    const revision = await this.#options.source.txn([putJson(this.#keys.marker, true), ...operations], true)
+    // Both watches see this write: one its marker key, and the other the stamp key that every `txn` writes.
+    const revision = await this.#options.source.txn([putJson(this.#keys.marker, true), ...operations], {
+      usesReserve: true,
+    })
     const hasCaughtUp = (): boolean =>
       this.#failure !== undefined || Math.min(...this.#watches.values()) >= revision
     if (!(await pollUntil(world, hasCaughtUp, { everyMs: 2, timeoutMs: watchTimeoutMs, signal })))
@@ -127,13 +130,13 @@ export class PartitionCopy {
     if (changes.length > 0) this.#options.copied(changes.length)
   }
 
-  /** Only a renewal reveals one lease's TTL. These leases set a minimum retention, so extending them is harmless. */
+  /** Copies a lease to the target. Only a renewal reveals its TTL, and extending these leases is harmless. */
   async #leaseFor(lease: LeaseId): Promise<LeaseId | undefined> {
     if (this.#leases.has(lease)) return this.#leases.get(lease)
     const { source, target } = this.#options
     const copy = async (): Promise<LeaseId> => {
-      const { ttlMs } = await briefly(this.#context, () => source.store.keepLeaseAlive(lease))
-      return (await briefly(this.#context, () => target.store.grantLease({ ttlMs }))).lease
+      const { ttlMs } = await retryBriefly(this.#context, () => source.store.keepLeaseAlive(lease))
+      return (await retryBriefly(this.#context, () => target.store.grantLease({ ttlMs }))).lease
     }
     this.#leases.set(lease, await copy().catch(ifError('lease-not-found')))
     return this.#leases.get(lease)

@@ -23,10 +23,12 @@ import type { Silo } from './silo.ts'
 interface Peer {
   readonly connection: Connection
   readonly readHello: ReadHello
+  /** The name of the actor type. */
   readonly kind: string
   heardMs: number
   isGone?: boolean
   name?: string
+  /** Set once the handshake has succeeded. */
   channel?: Channel
 }
 
@@ -101,8 +103,10 @@ export class HostPort {
     const requests = channel.read(frame)
     if (requests === undefined || !requests.every(isRequest)) return this.#drop(peer)
     if (requests.length === 0) channel.ping()
-    for (const request of requests)
-      this.#silo.partitions.receive(new RemoteRequest(peer, channel, request, nowMs), request[1], request[2])
+    for (const request of requests) {
+      const { 1: partition, 2: token } = request
+      this.#silo.partitions.receive(new RemoteRequest(peer, channel, request, nowMs), partition, token)
+    }
   }
 
   #onHello(peer: Peer, frame: Uint8Array): void {

@@ -1,6 +1,5 @@
 // Hosts one type's actors in this process until it is closed. It listens for callers, and joins the directory under a
-// lease. Everything that depends on that lease is in a `Silo`. After the loss of a lease, it joins again as a new
-// host.
+// lease. Everything that depends on that lease is in a `Silo`. If the lease is lost, it rejoins as a new host.
 import { outlastingTtlMs } from '../../../core/block/outages.ts'
 import { anySignal, withAnySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
@@ -80,10 +79,10 @@ export class Host implements ActorHost, LocalHost {
   /** Fires when running methods must be abandoned. */
   readonly #cutoff = new AbortController()
   #cutoffTimer: Timer | undefined
-  #keyId: string | undefined
+  #peerKeyId: string | undefined
   #listener: HostListener | undefined
   #loopbackListener: Listener | undefined
-  #isSealed = true
+  #leavesLoopback = true
   #term: Term | undefined
   #viewError: unknown
   #serving: Promise<void> | undefined
@@ -140,12 +139,12 @@ export class Host implements ActorHost, LocalHost {
   }
 
   close(): Promise<void> {
-    return (
-      this.#closed ?? this.#closeWithin(this.#parts.kind.hasTimeout ? Infinity : 5 * this.#settings.ttlMs)
-    )
+    // Methods without a timeout may never end, so they get five lease TTLs.
+    const graceMs = this.#parts.kind.hasTimeout ? Infinity : 5 * this.#settings.ttlMs
+    return this.#closed ?? this.#closeWithin(graceMs)
   }
 
-  /** For `althing.close()`, which has no grace period. */
+  /** Closes, and gives methods only one lease TTL. For `althing.close()`, which has no grace period. */
   closeSoon(): Promise<void> {
     return this.#closeWithin(this.#settings.ttlMs)
   }
@@ -174,6 +173,7 @@ export class Host implements ActorHost, LocalHost {
     return this.#closed
   }
 
+  /** Listens, checks the type's stores, joins the directory, and waits until the free partitions are claimed. */
   async #start(throwIfEnded: () => void, signal?: AbortSignal): Promise<void> {
     const { world } = this.#parts
     const until = (condition: () => boolean) =>
@@ -191,9 +191,9 @@ export class Host implements ActorHost, LocalHost {
     // A host with the wrong settings must not be listed, or others would hand actors to it.
     await until(() => this.#caller.view !== undefined)
     const checks = this.#checkHomes()
-    const untilChecked = (some: readonly HomeCheck[], ms: number) => {
-      if (some.length === 0) return undefined
-      const checked = Promise.all(some.map(({ result }) => result))
+    const untilChecked = (awaited: readonly HomeCheck[], ms: number) => {
+      if (awaited.length === 0) return undefined
+      const checked = Promise.all(awaited.map(({ result }) => result))
       return Promise.race([checked, untilAborted(settledWithin(world, checked, ms), signal)])
     }
     // A slow home delays only the return of `host()`, and not the actors of the other homes.
@@ -217,13 +217,14 @@ export class Host implements ActorHost, LocalHost {
     }))
   }
 
+  /** Binds the port, and works out the address that other processes dial. */
   async #listen(): Promise<void> {
     const { world, store } = this.#parts
     const { network } = world
     const { listen: given, advertise } = this.#settings
     const open = (address: string): Promise<HostListener> =>
       listenAsHost(network, address, {
-        keyId: () => this.#keyId,
+        keyId: () => this.#peerKeyId,
         accept: (connection) => this.#accept(connection),
       })
     const isLocal = advertise !== undefined && isLoopback(advertise)
@@ -233,7 +234,7 @@ export class Host implements ActorHost, LocalHost {
     const bound = parseAddress(this.#listener.address)
     const { host, port } = advertise === undefined ? bound : parseAddress(advertise)
     this.address = formatAddress(host, port === 0 ? bound.port : port)
-    this.#isSealed = ![listen, this.address].every(isLoopback)
+    this.#leavesLoopback = ![listen, this.address].every(isLoopback)
     // Callers without peer keys check this process's certificate against the address that they dial.
     const isCertifiedOnLoopbackOnly =
       network.hasCertificateFor?.('127.0.0.1') === true && !network.hasCertificateFor(host)
@@ -250,6 +251,7 @@ export class Host implements ActorHost, LocalHost {
     return untilOlderProcessesLeave(this.#parts, this.#parts.kind.keys.hosts, signal)
   }
 
+  /** Takes a lease, creates its `Silo`, and lists this host in the directory under a new secret. */
   async #join(): Promise<void> {
     const { world, keeper, kind, program } = this.#parts
     const { signal } = this.#closing
@@ -263,7 +265,7 @@ export class Host implements ActorHost, LocalHost {
       program,
       althing: version,
       secret: randomId(world, 32),
-      isSealed: this.#isSealed,
+      isSealed: this.#leavesLoopback,
       acceptsMonitors: true,
       stackId: isEphemeral ? world.network.stackId?.() : undefined,
       methods: [...kind.methods.keys(), ...Object.values(builtIn)],
@@ -271,7 +273,7 @@ export class Host implements ActorHost, LocalHost {
       stated: kind.stated,
     }
     const peerKey = hostKey(record)
-    this.#keyId = peerKey.id
+    this.#peerKeyId = peerKey.id
     this.#listener?.peerKeys.set(peerKey.id, peerKey)
     const silo = new Silo(this.#parts, lease, this.#settings)
     this.#term = { silo, record, port: new HostPort(silo, record) }
@@ -320,8 +322,8 @@ export class Host implements ActorHost, LocalHost {
   async #endTerm(): Promise<void> {
     const term = this.#term
     this.#term = undefined
-    if (this.#keyId !== undefined) this.#listener?.peerKeys.delete(this.#keyId)
-    this.#keyId = undefined
+    if (this.#peerKeyId !== undefined) this.#listener?.peerKeys.delete(this.#peerKeyId)
+    this.#peerKeyId = undefined
     term?.silo.end('the host was closed')
     term?.port.close()
     // If the store cannot be reached, the lease ends by itself.

@@ -1,3 +1,4 @@
+import { hasOtherHost } from '../directory.ts'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { type Attempt, quickMs } from '../activation/attempts.ts'
@@ -10,7 +11,7 @@ import type { Silo } from './silo.ts'
 export class Shutdown {
   /** `open` admits all calls until the earlier methods have ended. `restricted` admits only calls by methods. */
   #phase: 'open' | 'restricted' | 'closed' = 'open'
-  #phaseMs = Infinity
+  #phaseStartMs = Infinity
   #awaited: readonly Attempt[]
   readonly #silo: Silo
   readonly #inMethod = new AsyncLocalStorage<true>()
@@ -24,8 +25,9 @@ export class Shutdown {
   async run(cutoff: AbortSignal, announce: () => Promise<unknown>): Promise<void> {
     const silo = this.#silo
     const { attempts, partitions, nowMs: startMs } = silo
+    // Polled: advances the shutdown, and returns true once no method is worth waiting for.
     const isDone = (): boolean => {
-      const hasSuccessor = silo.view.hosts.some(({ id, isLeaving }) => id !== silo.id && isLeaving !== true)
+      const hasSuccessor = hasOtherHost(silo.view, silo.id)
       this.#advance(hasSuccessor)
       if (hasSuccessor && attempts.running.size > 0 && silo.nowMs - startMs >= briefMs)
         void silo.rebalancer.release(partitions.all, announce)
@@ -60,18 +62,19 @@ export class Shutdown {
     this.#inMethod.disable()
   }
 
+  /** Goes to the next phase when this one's methods have ended, or straight to `closed` with a successor. */
   #advance(hasSuccessor: boolean): void {
     const { running } = this.#silo.attempts
     if (this.#phase === 'closed' || (!hasSuccessor && this.#awaited.some((each) => running.has(each)))) return
     this.#phase = this.#phase === 'open' && !hasSuccessor && running.size > 0 ? 'restricted' : 'closed'
-    this.#phaseMs = this.#silo.nowMs
+    this.#phaseStartMs = this.#silo.nowMs
     this.#awaited = [...running]
     if (this.#phase === 'closed') this.#silo.partitions.closeAll()
   }
 
-  /** True if a method that is always quick now is not. It is then waiting for a call to a closed partition. */
+  /** True if a method that is usually quick has not ended. It is then waiting for a call to a closed partition. */
   #isStuck({ actor, request }: Attempt): boolean {
     const isQuick = this.#silo.attempts.isQuick.get(request?.method ?? '') === true
-    return isQuick && !actor.isStraggler && this.#silo.nowMs - this.#phaseMs > quickMs
+    return isQuick && !actor.isStraggler && this.#silo.nowMs - this.#phaseStartMs > quickMs
   }
 }

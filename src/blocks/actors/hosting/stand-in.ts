@@ -1,3 +1,4 @@
+import { hasOtherHost } from '../directory.ts'
 import type { ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { pollUntil } from '../../../core/contracts/waiting.ts'
@@ -17,8 +18,6 @@ export async function standIn(
   const isNeeded = (): boolean => budget.isInUse && !caller.ending.aborted
   const until = (condition: () => boolean) =>
     pollUntil(world, () => !isNeeded() || condition(), { everyMs: 20, timeoutMs: Infinity })
-  const hasOtherHost = ({ silo }: Host): boolean =>
-    caller.view?.hosts.some(({ id, isLeaving }) => id !== silo?.id && isLeaving !== true) === true
   for (;;) {
     await until(() => caller.isStranded)
     if (!isNeeded()) return
@@ -26,7 +25,7 @@ export async function standIn(
       const host = await start()
       // Two processes may both start one. A random delay keeps them from both giving way at the same moment.
       const earliestMs = world.clock.monotonicMs() + 1_000 * (1 + world.random.float())
-      await until(() => world.clock.monotonicMs() >= earliestMs && hasOtherHost(host))
+      await until(() => world.clock.monotonicMs() >= earliestMs && hasOtherHost(caller.view, host.silo?.id))
       await host.drain(budget)
     } catch (error) {
       if (isNeeded())

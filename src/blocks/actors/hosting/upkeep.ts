@@ -27,7 +27,7 @@ export function startUpkeep(silo: Silo): void {
   })
   // The margin makes a new generation of the stores' pairing due at every second check.
   void every(silo, generationMs / 2 + 500, () => silo.homes.checkPairings())
-  void every(silo, receiptStepMs, (periods) => silo.writer.ageReceipts(periods), false)
+  void every(silo, receiptStepMs, (periods) => silo.writer.ageReceipts(periods), { isAligned: false })
   publishMetrics(silo)
   reportConflicts(silo)
 }
@@ -56,6 +56,7 @@ function reportConflicts(silo: Silo): void {
   })
 }
 
+/** Stores how many actors are loaded. After a failed write, `published` is -1, so the next round writes again. */
 function publishMetrics(silo: Silo): void {
   let published = 0
   let rounds = 0
@@ -78,12 +79,12 @@ function publishMetrics(silo: Silo): void {
   })
 }
 
-/** Repeats `work`. Aligned work shares its wake-ups, but after a stall its next pause can be short. */
+/** Repeats `work`. Aligned work runs at multiples of `ms` to share wake-ups, so a pause can be shorter than `ms`. */
 async function every(
   silo: Silo,
   ms: number,
   work: (periods: number) => unknown,
-  isAligned = ms % 1_000 === 0,
+  { isAligned = ms % 1_000 === 0 } = {},
 ) {
   const { clock } = silo.world
   const period = (): number => Math.floor(clock.monotonicMs() / ms)

@@ -1,5 +1,6 @@
 // The methods that every actor has: firing a timer, receiving the ending of a job or workflow, and destroying. They
 // run like a user's methods: one at a time, and committed in the same way.
+import { retryVerdict } from '../retry-policy.ts'
 import { createHash } from 'node:crypto'
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
@@ -58,6 +59,7 @@ async function receiveEnding(turn: Turn, notice: Notice): Promise<unknown> {
   return await method(turn, await kind.ownedPort(notice.kind, notice.name).endingOf(notice))
 }
 
+/** Runs the actor's earliest timer if it is due, and removes it or schedules its next repeat. */
 async function fireTimer(turn: Turn, firing: Firing): Promise<unknown> {
   const draft = Turn.draft(turn)
   const timers = StoredTimers.of(draft)
@@ -87,7 +89,7 @@ export async function timerFailed(turn: Turn, timer: ActorTimer, error: unknown)
   const nowMs = silo.world.clock.wallMs()
   timers.replace(name, nextRepeat(timer, nowMs))
   if (isCancellation(error)) return
-  const verdict = silo.kind.retry.after(silo.world, timer, error)
+  const verdict = retryVerdict(silo.world, silo.kind.merged, timer, error)
   const { attempts, delayMs, refusedSinceMs } = verdict
   silo.logFailure("an actor's timer failed", error, { id: actor.id, timer: name }, verdict)
   if (delayMs !== undefined) {
@@ -122,6 +124,7 @@ async function skipTime(turn: Turn, ms: number): Promise<number | undefined> {
   return ms - waitMs
 }
 
+/** The first repeat after `nowMs` on the timer's original schedule, or `undefined` if it does not repeat. */
 function nextRepeat(timer: ActorTimer, nowMs: number): ActorTimer | undefined {
   const { everyMs, postponedMs = 0 } = timer
   const atMs = timer.atMs - postponedMs

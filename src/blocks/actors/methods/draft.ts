@@ -1,6 +1,5 @@
 // One method's view of the data that is not loaded with its actor: lists, maps, timers and started work. It reads and
-// caches their small records, and collects the changes that depend on them. Only a method that uses such data has
-// one.
+// caches their small records, and collects the changes that depend on them. It is created at the first use.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
@@ -26,6 +25,7 @@ export interface DraftOwner {
 
 type ValueLimit = Pick<StoreLimits, 'valueBytesMax'>
 
+/** Bits for the constant keys that an actor needs to write only once: its listing, and its version. */
 const marks = { listed: 1, versioned: 2 }
 const maxReadBytes = 64 * 1024 * 1024
 const cacheLimits = { maxCount: 32, maxBytes: 4_096 }
@@ -104,7 +104,7 @@ export class Draft {
 
   /** Returns a record as it was before this method. */
   async record(key: string): Promise<unknown> {
-    if (!this.#has(key)) {
+    if (!this.#isLoaded(key)) {
       const [kv] = await this.read({ key })
       if (!this.#loaded.has(key)) this.#loaded.set(key, kv && decode(kv.value))
     }
@@ -116,6 +116,7 @@ export class Draft {
     this.owner.changes()
     const span = { key: request.key, end: request.end ?? `${request.key}\0` }
     const redoCount = this.actor.extras?.redoCount ?? 0
+    // Find the newest unstored write that touches the range. Earlier ones end before it.
     let unstored = this.actor.lastWrite
     while (unstored?.touches(span) === false) unstored = unstored.previous
     await unstored?.ended
@@ -140,7 +141,7 @@ export class Draft {
 
   /** Starts reading the records that `apply` needs, if any are missing. */
   load(): Promise<unknown> | undefined {
-    const missing = [...this.pending].filter(({ recordKey }) => !this.#has(recordKey))
+    const missing = [...this.pending].filter(({ recordKey }) => !this.#isLoaded(recordKey))
     return missing.length === 0
       ? undefined
       : Promise.all(missing.map(({ recordKey }) => this.record(recordKey)))
@@ -162,7 +163,7 @@ export class Draft {
     }
   }
 
-  /** For a read-only method: keeps the records as they were before another method's commit. */
+  /** For a read-only method: keeps seeing the records as they were before `writer`, another method, committed. */
   stayBefore(writer: Draft): void {
     for (const [key, record] of writer.#loaded) if (!this.#loaded.has(key)) this.#loaded.set(key, record)
   }
@@ -174,7 +175,8 @@ export class Draft {
     return isNew
   }
 
-  #has(key: string): boolean {
+  /** Whether a record is available without a read. It copies the record from the actor's cache if it is there. */
+  #isLoaded(key: string): boolean {
     if (this.#loaded.has(key)) return true
     const record = this.actor.extras?.records?.get(key)
     if (record !== undefined) this.#loaded.set(key, record ?? undefined)

@@ -10,10 +10,11 @@ export const maxLargeBytes = 32 * 1024 * 1024
 
 const mark = '!'
 
-/** Parses a reference. Returns `undefined` for an ordinary item. */
-export function referenceIn(value: Uint8Array): readonly [count: number, bytes: number] | undefined {
+/** Parses a reference: the number of parts, and the item's size. Returns `undefined` for an ordinary item. */
+export function referenceIn(value: Uint8Array): { count: number; bytes: number } | undefined {
   if (value[0] !== mark.charCodeAt(0)) return undefined
-  return JSON.parse(textFromBytes(value).slice(1)) as [number, number]
+  const [count, bytes] = JSON.parse(textFromBytes(value).slice(1)) as [number, number]
+  return { count, bytes }
 }
 
 /** Adds the parts to `write`, under keys that begin with `root`. Returns the reference. */
@@ -33,7 +34,7 @@ export function putParts({ silo }: Draft, write: Write, root: string, value: Uin
 export async function joinParts(
   draft: Draft,
   root: string,
-  [count, bytes]: readonly [number, number],
+  { count, bytes }: { count: number; bytes: number },
 ): Promise<Uint8Array | undefined> {
   const kvs = await draft.read({ key: root, end: root + sortable(count) })
   const whole = Buffer.concat(kvs.map(({ value }) => value))

@@ -41,7 +41,7 @@ export function addWork(draft: Draft, start: string, entry: WorkEntry): void {
   )
 }
 
-/** Returns false if the ending must be ignored: it is a repeat or stale, or the starting actor was destroyed. */
+/** Records that work has ended. Returns false to ignore a repeat, a stale ending, or one of a destroyed actor. */
 export async function recordEnding(
   draft: Draft,
   { kind, name, id, key, state, owner, mark, atMs, token = 0 }: Notice,

@@ -14,7 +14,7 @@ const pageSize = 60
 /** How long to wait for tells from other stores. One that is down must not hold up the destroy. */
 const transitMs = 2_000
 
-/** If the destroy is itself a stored tell, at `requestKey`, tells that others have sent after it are kept. */
+/** Deletes the actor's stored tells. If the destroy is itself one, at `requestKey`, later tells from others stay. */
 export async function discardPendingTells(draft: Draft, requestKey: string | undefined): Promise<void> {
   const { actor, silo } = draft
   const { key: start, end } = prefixRange(silo.kind.keys.of('mail', actor.partition.index))
@@ -29,9 +29,10 @@ export async function discardPendingTells(draft: Draft, requestKey: string | und
     for (const kv of kvs) {
       const { id, method, from } = objectFromBytes<MailRecord>(kv.value) ?? {}
       if (id !== actor.id || method === builtIn.destroy) continue
-      const { key: last = '', modRevision = Infinity } = request ?? {}
+      const { key: destroyKey = '', modRevision = Infinity } = request ?? {}
       // A move or a migration gives many keys one revision.
-      const isEarlier = kv.modRevision < modRevision || (kv.modRevision === modRevision && kv.key < last)
+      const isEarlier =
+        kv.modRevision < modRevision || (kv.modRevision === modRevision && kv.key < destroyKey)
       if (from === id || isEarlier || relayed.has(orderOf(kv.key))) write.put(kv.key, undefined)
     }
     if (write.values.size > 0) {

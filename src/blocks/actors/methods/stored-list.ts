@@ -19,7 +19,7 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
   #largeBytes = 0
   #pushed: Uint8Array[] = []
   /** How many of the last stored items remain after this method's `keepLast`. */
-  #kept = Infinity
+  #keptCount = Infinity
 
   constructor(draft: Draft, name: string) {
     this.#draft = draft
@@ -47,7 +47,7 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
     wholeNumber('count', count, 0, Number.MAX_SAFE_INTEGER)
     this.#change()
     this.#pushed = this.#pushed.slice(Math.max(0, this.#pushed.length - count))
-    this.#kept = Math.min(this.#kept, count - this.#pushed.length)
+    this.#keptCount = Math.min(this.#keptCount, count - this.#pushed.length)
   }
 
   clear(): void {
@@ -79,15 +79,17 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
     return [...(await this.#joinLargeItems(stored)), ...unstored].map((value) => decode<Item>(value))
   }
 
+  /** Turns this method's changes into keys: deletes the dropped items, puts the new ones, and updates the bounds. */
   apply(record: unknown, write: Write): void {
-    const [before, next, large = -1] = (record ?? [0, 0]) as Bounds
-    const first = Math.max(before, next - this.#kept)
+    const [oldFirst, next, oldLastLarge = -1] = (record ?? [0, 0]) as Bounds
+    const first = Math.max(oldFirst, next - this.#keptCount)
     // Writes without ranges can be merged, which keeps a capped list fast.
-    if (first === before + 1) write.put(this.#keyAt(before), undefined)
-    else if (first > before) write.clear({ key: this.#keyAt(before), end: this.#keyAt(first) })
-    if (first > before && large >= before) write.clear({ key: this.#partsAt(0), end: this.#partsAt(first) })
+    if (first === oldFirst + 1) write.put(this.#keyAt(oldFirst), undefined)
+    else if (first > oldFirst) write.clear({ key: this.#keyAt(oldFirst), end: this.#keyAt(first) })
+    if (first > oldFirst && oldLastLarge >= oldFirst)
+      write.clear({ key: this.#partsAt(0), end: this.#partsAt(first) })
     let position = next
-    let lastLarge = large
+    let lastLarge = oldLastLarge
     for (const value of this.#pushed) {
       const isLarge = this.#isLarge(value)
       if (isLarge) lastLarge = position
@@ -99,14 +101,12 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
   }
 
   async #joinLargeItems(kvs: readonly KeyValue[]): Promise<Uint8Array[]> {
-    checkReadBytes(kvs.reduce((sum, { value }) => sum + (referenceIn(value)?.[1] ?? value.length), 0))
+    checkReadBytes(kvs.reduce((sum, { value }) => sum + (referenceIn(value)?.bytes ?? value.length), 0))
     const values: Uint8Array[] = []
     for (const { key, value } of kvs) {
       const reference = referenceIn(value)
-      const position = reference && Number.parseInt(key.slice(this.recordKey.length), 36)
-      const whole = reference
-        ? await joinParts(this.#draft, this.#partsAt(position as number), reference)
-        : value
+      const position = Number.parseInt(key.slice(this.recordKey.length), 36)
+      const whole = reference ? await joinParts(this.#draft, this.#partsAt(position), reference) : value
       if (whole !== undefined) values.push(whole)
     }
     return values
@@ -123,7 +123,7 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
   async #snapshot() {
     if (this.#draft.owner.changes()?.clears(this.recordKey) === true) return { first: 0, next: 0, pushed: [] }
     const pushed = [...this.#pushed]
-    const kept = this.#kept
+    const kept = this.#keptCount
     const [first, next] = ((await this.#draft.record(this.recordKey)) ?? [0, 0]) as Bounds
     return { first: Math.max(first, next - kept), next, pushed }
   }

@@ -55,11 +55,12 @@ export class StoredMap<Value> implements ActorMap<Value> {
     const changes = [...(write?.values ?? [])].filter(([key]) => span.key <= key && key < span.end)
     const isEmpty = span.key >= span.end || write?.clears(this.#root) === true
     const order = reverse ? 'descending' : 'ascending'
+    const direction = reverse ? -1 : 1
     // Each change of this method may hide one stored entry.
     const stored = isEmpty ? [] : await this.#draft.read({ ...span, order, limit: limit + changes.length })
     return [...new Map([...stored.map(({ key, value }) => [key, value] as const), ...changes])]
       .filter((entry): entry is [string, Uint8Array] => entry[1] !== undefined)
-      .sort(([a], [b]) => (a < b === reverse ? 1 : -1))
+      .sort(([a], [b]) => (a < b ? -direction : direction))
       .slice(0, limit)
       .map(([key, value]) => [textFromByteString(key.slice(this.#root.length)), decode<Value>(value)])
   }

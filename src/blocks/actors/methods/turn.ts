@@ -63,7 +63,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     return turn.#write
   }
 
-  /** Call it when the method has returned. If it returns a promise, await that before `complete`. */
+  /** Reads what `complete` needs, once the method has returned. Await the promise, if there is one. */
   static load(turn: Turn): Promise<unknown> | undefined {
     turn.#isOver = true
     return turn.#draft?.load()
@@ -164,12 +164,13 @@ export class Turn implements ActorContext<AnyState, unknown> {
     checkedName('id', id)
     silo.kind.assertInput(method, input)
     const json = messageJson('input', checkLoss<MailRecord>('input', { id, method, input }))
-    const extras = { from: this.id, isRetried: true, ...this.#trace() }
+    const extras = { from: this.id, isRetried: true, ...this.#traceFields() }
+    // Merge the two JSON objects as text, so that the input is serialized only once.
     const full = `${json.slice(0, -1)},${JSON.stringify(extras).slice(1)}`
     // If the tell is too large with its sender and trace, store it without them.
     const fits = Buffer.byteLength(full) <= silo.limits.valueBytesMax
     const value = checkedValue('the tell() message', fits ? full : json, silo.limits)
-    const write = this.#open('the tell() message')
+    const write = this.#openWrite('the tell() message')
     write.put(silo.kind.keys.of('mail', silo.partitionOf(id), silo.nextOrder(this.#actor)), value)
   }
 
@@ -182,7 +183,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     checkedName('id', id)
     kind.assertInput(method, input)
     const from = `${name}\t${this.id}`
-    const record: MailRecord = { id, method, input, isRetried: true, from, ...this.#trace() }
+    const record: MailRecord = { id, method, input, isRetried: true, from, ...this.#traceFields() }
     this.#addEffect('send', kind.name, record, {})
   }
 
@@ -227,6 +228,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     this.#mode = 'destroyed'
   }
 
+  /** Adds a job or a workflow start to the outbox. With `onEnd`, it also tracks the work until it ends. */
   #start(
     type: 'job' | 'workflow',
     name: string,
@@ -255,18 +257,18 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const silo = this.#silo
     if (type !== 'send') silo.kind.target(type, target)
     checkLoss('input', input)
-    const traceparent = this.#trace()?.traceparent
+    const traceparent = this.#traceFields()?.traceparent
     const record: EffectRecord = { id: this.id, type, target, input, settings, traceparent, ...fields }
     const what = `the message to '${target}'`
     const hasHeader = type === 'job' || type === 'publish'
     const maxValueBytes = silo.limits.valueBytesMax - (hasHeader ? headerRoom : 0)
     const value = checkedValue(what, messageJson('input', record), { valueBytesMax: maxValueBytes })
     const order = silo.nextOrder(this.#actor)
-    this.#open(what).put(silo.kind.keys.of('outbox', this.#actor.partition.index, order), value)
+    this.#openWrite(what).put(silo.kind.keys.of('outbox', this.#actor.partition.index, order), value)
     return order
   }
 
-  #trace(): Pick<MailRecord, 'traceparent' | 'hops'> | undefined {
+  #traceFields(): Pick<MailRecord, 'traceparent' | 'hops'> | undefined {
     const traceparent = this.#hops < maxTracedHops ? currentTraceparent() : undefined
     return traceparent === undefined ? undefined : { traceparent, hops: this.#hops + 1 }
   }
@@ -274,10 +276,10 @@ export class Turn implements ActorContext<AnyState, unknown> {
   /** Like `#open`, for the actor's own data, which cannot change after `destroy`. */
   #change(what: string): Write {
     if (this.#mode === 'destroyed') throw refusal('closed', `${what} cannot be stored after self.destroy()`)
-    return this.#open(what)
+    return this.#openWrite(what)
   }
 
-  #open(what: string): Write {
+  #openWrite(what: string): Write {
     if (this.#lost?.fired !== undefined) throw this.#lost.fired.reason
     if (this.#isOver)
       throw refusal(

@@ -72,7 +72,7 @@ export class Monitors {
         )
         failures = 0
         if (end !== 'turned-away') gapMs = redialMs.min
-        if (end === 'gone' || (end === 'closed' && (await this.#isRefused(host, signal)))) {
+        if (end === 'gone' || (end === 'closed' && (await this.#refusesNewConnections(host, signal)))) {
           await insist(world, signal, () => store.revokeLease(host.lease))
           return world.logger.log('info', 'an actor host died; moving its actors to other hosts', fields)
         }
@@ -90,6 +90,7 @@ export class Monitors {
     }
   }
 
+  /** Keeps a monitor's connection open, and resolves with how it ended. `closed` is a clean close by the host. */
   #hold(
     connection: Connection,
     host: LiveHost,
@@ -117,6 +118,7 @@ export class Monitors {
     })
   }
 
+  /** True if the host ran on this machine (the same network stack), and its port can now be bound. */
   async #isPortFree({ stackId, address, tlsAddress = address }: LiveHost): Promise<boolean> {
     const { network } = this.#parts.world
     if (stackId === undefined || stackId !== network.stackId?.()) return false
@@ -126,7 +128,7 @@ export class Monitors {
     return listener !== undefined
   }
 
-  async #isRefused(host: LiveHost, signal: AbortSignal): Promise<boolean> {
+  async #refusesNewConnections(host: LiveHost, signal: AbortSignal): Promise<boolean> {
     const { world } = this.#parts
     for (let left = probe.count; left > 0 && !signal.aborted; left--) {
       try {

@@ -1,5 +1,8 @@
 // Takes over the partitions that the directory gives to this host, and routes each call by its partition's phase. A
 // "straggler" is an actor that stays on a partition's former owner until its method ends.
+import type { RangeRequest } from '../../../core/contracts/store.ts'
+import { TimeSlices } from './time-slices.ts'
+import { recallReceipts } from '../receipts/receipt-reader.ts'
 import { asBuffer } from '../../../core/base/bytes.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
@@ -8,7 +11,6 @@ import type { View } from '../directory.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { Summarizer } from '../receipts/receipt-summary.ts'
 import { partitionMask, readRecord } from '../receipts/receipts.ts'
-import { recallPartitions } from '../receipts/takeover.ts'
 import { nextOwnership, type OwnershipEffect, type OwnershipEvent } from './ownership-phases.ts'
 import { Partition } from './partition.ts'
 
@@ -18,7 +20,7 @@ export class OwnedPartitions {
   readonly #silo: Silo
   readonly #owned: (Partition | undefined)[] = []
   /** The last token of each partition that was taken. The view may show it for a while after its release. */
-  readonly #tokens = new Map<number, number>()
+  readonly #lastTokens = new Map<number, number>()
   /** Stragglers that their former host has passed on, while their last receipt is read. */
   readonly #arriving = new Set<string>()
   #heldCount = 0
@@ -32,6 +34,7 @@ export class OwnedPartitions {
     return this.#owned.filter((each) => each !== undefined)
   }
 
+  /** Delivers a call, has it resent, or holds it: a possible repeat waits until the former receipts are read. */
   receive(request: Request, index: number, token: number): void {
     const { dispatcher } = this.#silo
     const partition = this.#owned[index]
@@ -59,7 +62,7 @@ export class OwnedPartitions {
     }
     const gained: Partition[] = []
     for (const [index, owner] of view.owners.entries())
-      if (owner?.host.id === silo.id && this.#tokens.get(index) !== owner.token)
+      if (owner?.host.id === silo.id && this.#lastTokens.get(index) !== owner.token)
         gained.push(new Partition(silo, index, owner.token))
     if (gained.length > 0) this.#takeOver(gained, view)
   }
@@ -111,7 +114,7 @@ export class OwnedPartitions {
     if (this.#isClosed) this.apply(gained, 'close')
     for (const partition of gained) {
       this.#owned[partition.index] = partition
-      this.#tokens.set(partition.index, partition.token)
+      this.#lastTokens.set(partition.index, partition.token)
       partition.store.follow(view)
       silo.deliveries.open(partition)
       void silo.deliveries.outbox.sweep(partition)
@@ -140,4 +143,30 @@ export class OwnedPartitions {
     partition.elsewhere.delete(id)
     silo.deliveries.open(partition)
   }
+}
+
+// Reads the receipts (results of recent calls) that former owners have left for these partitions. It reports each
+// partition as soon as its own store has answered.
+async function recallPartitions(
+  silo: Silo,
+  partitions: readonly Partition[],
+  onRecalled: (partition: Partition) => void,
+): Promise<void> {
+  const { store, world, kind, view, signal } = silo
+  const wanted = new Map(partitions.map(({ index, receipts }) => [index, receipts]))
+  const mask = partitionMask(partitions, view.owners.length)
+  const slices = new TimeSlices(world)
+  const range = (request: RangeRequest) =>
+    silo.insist(() => store.range({ ...request, skipCount: true }, { signal }))
+  const shared = silo.homes.beforeMoves(
+    recallReceipts({ root: kind.keys.receipts, wanted, mask, slices, range }),
+  )
+  const recallOwn = ({ index, receipts, store }: Partition, root: string): Promise<void> =>
+    recallReceipts({ root, wanted: new Map([[index, receipts]]), slices, range: (page) => store.range(page) })
+  await Promise.all(
+    partitions.map(async (partition) => {
+      await Promise.all([shared, ...partition.store.ownReceipts.map((root) => recallOwn(partition, root))])
+      onRecalled(partition)
+    }),
+  )
 }

@@ -1,13 +1,6 @@
 // Claims and frees partitions, by writing the directory's owner keys. These keys are on their host's lease until the
 // actor type is spread over several stores, and permanent from then on.
-import {
-  deleteKey,
-  isAbsent,
-  isPresent,
-  putJson,
-  readKeys,
-  writtenAt,
-} from '../../../core/block/key-operations.ts'
+import { deleteKey, isAsRead, isPresent, putJson, readKeys } from '../../../core/block/key-operations.ts'
 import type { Compare, Operation } from '../../../core/contracts/store.ts'
 import type { OwnerRecord } from '../actor-keys.ts'
 import { tokenOf } from '../directory.ts'
@@ -22,10 +15,7 @@ export async function claimPartitions(silo: Silo, indexes: readonly number[]): P
   const record: OwnerRecord = { host: silo.id, instance: silo.settings.instance }
   const guards = isSpread ? [isPresent(keys.hosts + silo.id)] : []
   const batch = indexes.slice(0, silo.limits.txnOperationsMax - guards.length)
-  const isFree = (index: number): Compare =>
-    isSpread
-      ? writtenAt(keys.owner(index), ownerKeys?.[index]?.modRevision ?? 0)
-      : isAbsent(keys.owner(index))
+  const isFree = (index: number) => isAsRead(keys.owner(index), isSpread ? ownerKeys?.[index] : undefined)
   await silo.store.txn({
     compare: [...guards, ...batch.map(isFree)],
     then: batch.map((each) => putJson(keys.owner(each), record, isSpread ? undefined : silo.lease.id)),
@@ -56,6 +46,6 @@ export async function writeAsOwner(
   for (;;) {
     const kvs = await silo.insist(() => readKeys(silo.store, keys))
     if (kvs.some((kv, index) => kv === undefined || tokenOf(kv) !== partitions[index]?.token)) return false
-    if (await write(keys.map((key, index) => writtenAt(key, kvs[index]?.modRevision ?? 0)))) return true
+    if (await write(keys.map((key, index) => isAsRead(key, kvs[index])))) return true
   }
 }

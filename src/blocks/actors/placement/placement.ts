@@ -14,6 +14,7 @@ export function planMoves(view: View, self: string): Moves {
   const { owners } = view
   const hosts = view.hosts.filter(({ isLeaving }) => isLeaving !== true)
   const owned = new Map(hosts.map(({ id }) => [id, [] as number[]]))
+  // A pin names the host that a partition must move to. Those moves come first.
   const pins = new Map([...(view.pins ?? [])].filter(([, id]) => owned.has(id)))
   const pinned = [...pins.keys()]
   const forced = {
@@ -28,6 +29,7 @@ export function planMoves(view: View, self: string): Moves {
     else owned.get(owner.host.id)?.push(partition)
   }
   let releasesLeft = free.length > 0 ? 0 : Math.ceil(owners.length / stepCount)
+  // Play through the older hosts' moves first, to see what they leave for this one.
   for (const [rank, { id }] of hosts.entries()) {
     const share = Math.floor(owners.length / hosts.length) + (rank < owners.length % hosts.length ? 1 : 0)
     const current = owned.get(id) ?? []

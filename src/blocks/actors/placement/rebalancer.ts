@@ -1,7 +1,7 @@
 import { putJson } from '../../../core/block/key-operations.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
 import type { OwnerRecord } from '../actor-keys.ts'
-import { hasMethod, type LiveHost } from '../directory.ts'
+import type { LiveHost } from '../directory.ts'
 import type { Silo } from '../hosting/silo.ts'
 import { handOver } from './handover.ts'
 import { claimPartitions } from './owner-keys.ts'
@@ -46,7 +46,8 @@ export class Rebalancer {
 
   /** True if this host lacks the method, and the partition will move to a host that has it. */
   movesFor(partition: Partition, method: string): boolean {
-    return !this.#silo.kind.methods.has(method) && this.pin(partition, (host) => hasMethod(host, method))
+    if (this.#silo.kind.methods.has(method)) return false
+    return this.pin(partition, (host) => host.methods.includes(method))
   }
 
   /** Moves the partition to a host with newer code, if any. The pin ends with this host, so a deploy leaves none. */
@@ -64,7 +65,7 @@ export class Rebalancer {
     return true
   }
 
-  /** A claim counts only once the view shows it, so its outcome need not be known. */
+  /** Follows the plan, one step at a time. A claim counts only once the view shows it, so its reply is not needed. */
   async #run(): Promise<void> {
     const silo = this.#silo
     const span = { name: 'althing.actors.handOver', subject: silo.kind.name }
@@ -73,7 +74,7 @@ export class Rebalancer {
       const { view } = silo
       const { claim, release } = planMoves(view, silo.id)
       if (claim.length + release.length === 0) break
-      const awake = silo.catalog.size
+      const loadedBefore = silo.catalog.size
       const leaving = silo.partitions.all.filter(({ index }) => release.includes(index))
       try {
         if (claim.length > 0) await claimPartitions(silo, claim)
@@ -84,8 +85,8 @@ export class Rebalancer {
       // A host that has just released may have to claim at once, if another one dies.
       const isDue = (): boolean =>
         silo.view !== view && (claim.length > 0 || silo.view.pins?.size !== view.pins?.size || this.hasClaims)
-      const sleptMs = claim.length > 0 ? 0 : (awake - silo.catalog.size) * stepMs.perActor
-      await silo.until(isDue, Math.min(stepMs.max, Math.max(stepMs.min, sleptMs)))
+      const reloadMs = claim.length > 0 ? 0 : (loadedBefore - silo.catalog.size) * stepMs.perActor
+      await silo.until(isDue, Math.min(stepMs.max, Math.max(stepMs.min, reloadMs)))
     }
     this.#isRunning = false
   }

@@ -13,7 +13,7 @@ import type {
 import type { Draft } from '../methods/draft.ts'
 import { TimeSlices } from '../placement/time-slices.ts'
 import { keptIndexOf } from './kept-keys.ts'
-import { ReceiptReader } from './receipt-reader.ts'
+import { readReceipts } from './receipt-reader.ts'
 import { erasedResult, isErasable, partitionMask } from './receipts.ts'
 
 /** A store that may hold such results: the main store, or the partition's own. */
@@ -25,7 +25,7 @@ interface Place {
 
 const pageSize = 32
 
-/** The actor must be busy, with all its writes stored. */
+/** Erases them in each store that may hold any. The actor must be busy, with all its writes stored. */
 export async function eraseResults(draft: Draft): Promise<void> {
   const { actor, silo } = draft
   const { store, receipts } = actor.partition
@@ -41,10 +41,12 @@ export async function eraseResults(draft: Draft): Promise<void> {
 }
 
 async function eraseIn(place: Place, { actor, silo, owner }: Draft): Promise<void> {
+  // A receipt record has lines of `PARTITION\tNAME\tRESULT`. A keyed call's name is `ID\vMETHOD\vKEY`.
   const eraseLine = (line: string): string => {
     const [partition, name = '', result = ''] = line.split('\t')
     return isErasable(actor.id, name, result) ? `${partition}\t${name}\t${erasedResult}` : line
   }
+  // `readReceipts` finds the partition's records. This erases the results in each page as it is read.
   const range = async (request: RangeRequest) => {
     const page = await read(place, request)
     // Throws if the actor has moved, since newer results must stay.
@@ -57,7 +59,7 @@ async function eraseIn(place: Place, { actor, silo, owner }: Draft): Promise<voi
   const mask = partitionMask([actor.partition], silo.view.owners.length)
   const slices = new TimeSlices(silo.world)
   for (const root of place.receipts)
-    await new ReceiptReader({ root, wanted: new Map(), mask, slices, range }).read(prefixRange(root))
+    await readReceipts({ root, wanted: new Map(), mask, slices, range }, prefixRange(root))
   const index = prefixRange(place.results + keptIndexOf(actor.id))
   const eraseKept = async ({ key }: KeyValue): Promise<void> => {
     const [kv] = (await read(place, { key: place.results + key.slice(index.key.length) })).kvs

@@ -33,7 +33,7 @@ export const summaryLimits = {
 /** Sorts before the keys of records. */
 export const summaryMark = '-'
 
-/** Bits for each name, and the least bytes for each. Together they give about one false match in a million. */
+/** Bits set for each name, and the least filter bytes for each. They give about one false match in a million. */
 const probes = 12
 const minBytesPerName = 3
 /** One summary grows for `max`, or until it is full. `min` bounds the number of unexpired summaries. */
@@ -86,6 +86,7 @@ export class Summarizer {
     if (!probe(this.#bits, fingerprintOf(name), true)) this.#count++
   }
 
+  /** Returns the summary as it is now. It starts a new filter if this one is old enough. */
   #take(nowMs: number): Entry | undefined {
     if (this.#first === undefined) return undefined
     const key = this.#root + summaryMark + this.#run + sortable(this.#first.number)
@@ -102,7 +103,7 @@ export class Summarizer {
   }
 }
 
-/** `undefined` if it is malformed. Its records are then read like any others. */
+/** Parses a summary. Returns `undefined` if it is malformed, and its records are then read like any others. */
 export function readSummary(root: string, { key, value }: Entry): Summary | undefined {
   const [last = '', filter = '', ...rest] = asBuffer(value).toString('latin1').split(' ')
   const bits = Buffer.from(filter, 'base64')
@@ -119,7 +120,7 @@ export function fingerprintOf(name: string): Fingerprint {
   return [textHash(term), textHash(term, 1) | 1]
 }
 
-/** Calls without a key are numbered, and seldom repeated. So a hundred in a row share one entry. */
+/** The filter's entry for a name. Calls without a key (no `\v`) are numbered, and 100 in a row share an entry. */
 function termOf(name: string): string {
   return name.includes('\v') ? name : name.slice(0, -2)
 }

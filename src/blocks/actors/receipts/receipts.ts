@@ -20,7 +20,7 @@ export interface Unread {
   settled(): Promise<void>
 }
 
-/** The results of one partition's recent calls, as JSON. */
+/** The results of one partition's recent calls, as JSON, in one table for each step of time, newest first. */
 export class Receipts {
   readonly #steps = [new TextTable()]
   readonly #seed: number
@@ -70,6 +70,7 @@ export class Receipts {
     return this.#unread.findLast((each) => each.mayHave(fingerprint))
   }
 
+  /** Starts a new table for each step, and forgets the oldest. */
   age(steps = 1): void {
     if (steps > 1) this.age(Math.min(steps - 1, stepCount))
     if (--this.#unreadSteps === 0) this.#unread = []
@@ -82,7 +83,7 @@ export function receiptName(request: Request): string {
   return request.key === undefined ? request.serial() : `${request.id}\v${request.method}\v${request.key}`
 }
 
-/** Whether this is the result of a keyed call to one of the actor's own methods. */
+/** Whether this is the result of a keyed call to a user's method. The names of built-in methods begin with `\b`. */
 export function isErasable(id: string, name: string, result: string): boolean {
   return result !== '' && name.startsWith(`${id}\v`) && !name.startsWith(`${id}\v\b`)
 }

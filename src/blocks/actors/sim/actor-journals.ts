@@ -1,12 +1,11 @@
-// The invariants of the actor simulation. Each actor keeps a journal of its changes, which are numbered. The store's
-// committed log shows what the journals truly were.
+// The invariants of the actor simulation. Each simulated change has a unique number, which its actor appends to the
+// state field `journal` and to a list, and counts in the field `head`. The store's committed log shows the truth.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import type { WatchEvent } from '../../../core/contracts/store.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { isParked } from './slow-tell.ts'
 
-/** Two state fields, which every change writes together. */
 export interface JournalState {
   /** The numbers of the changes, in their order. */
   readonly journal: readonly number[]
@@ -19,7 +18,7 @@ export interface JournalHead {
   readonly token: number
 }
 
-/** The journal as a method saw it, or left it. */
+/** The length and the last change (or 0) of the journal, as a method saw it or left it. */
 export interface JournalView {
   readonly length: number
   readonly last: number
@@ -32,16 +31,17 @@ export class ActorJournals {
   readonly #log: CommittedLog
   readonly #journals = new Map<string, readonly number[]>()
   readonly #heads = new Map<string, JournalHead>()
+  /** The changes that are in some journal. */
   readonly #stored = new Set<number>()
   readonly #forbidden = new Set<number>()
   /** For each change sent as a tell: the change that sends it. */
   readonly #causes = new Map<number, number>()
-  /** The changes from tells in the revision that is being read. */
-  readonly #told: [told: number, cause: number][] = []
+  /** The changes from tells in the current revision. Their causes may be stored later in that same revision. */
+  readonly #toldInRevision: [told: number, cause: number][] = []
   /** The items of each actor's list, which must mirror its journal. */
   readonly #lists = new Map<string, number[]>()
   /** For each change: the tell to the same actor that its caller had awaited before. */
-  readonly #awaited = new Map<number, number>()
+  readonly #awaitedTells = new Map<number, number>()
   #hasParked = false
   #commandsRead = 0
 
@@ -49,14 +49,14 @@ export class ActorJournals {
     this.#log = log
   }
 
-  /** Changes that a stored change has sent as tells, and that are not stored yet. */
+  /** The changes that a stored change has sent as tells (one-way calls), and that are not stored yet. */
   get owed(): readonly number[] {
     this.follow()
     const isOwed = ([told, cause]: [number, number]) => this.#stored.has(cause) && !this.#stored.has(told)
     return [...this.#causes].filter(isOwed).map(([told]) => told)
   }
 
-  /** True once a message was blamed for crashes. Later ones overtake it, like any dead letter. */
+  /** True once a tell was blamed for crashes and set aside as a dead letter. Later tells may then overtake it. */
   get hasParked(): boolean {
     this.follow()
     return this.#hasParked
@@ -72,14 +72,14 @@ export class ActorJournals {
     return this.#stored.has(change)
   }
 
-  /** `told` must be stored if `cause` is, and only then. */
-  tells(cause: number, told: number): void {
+  /** Notes that `cause` sends `told` as a tell. So `told` must be stored if `cause` is, and only then. */
+  noteTell(cause: number, told: number): void {
     this.#causes.set(told, cause)
   }
 
   /** Notes that one caller sends `later` after it has awaited the tell of `earlier`. */
-  follows(earlier: number, later: number): void {
-    this.#awaited.set(later, earlier)
+  noteAwaitedTell(earlier: number, later: number): void {
+    this.#awaitedTells.set(later, earlier)
   }
 
   /** Notes that a change must never be stored: its method throws, or its caller learnt that nothing changed. */
@@ -89,11 +89,11 @@ export class ActorJournals {
     if (this.#stored.has(change)) throw failedButStored(change)
   }
 
-  /** Checks a call's answer. `lengthBefore` is the journal's stored length when the call began. */
+  /** Checks the answer of a read, or of the call that made `change`. `lengthBefore` was stored when it began. */
   checkAnswer(id: string, { length, last }: JournalView, lengthBefore: number, change?: number): void {
     this.follow()
     const stored = length === 0 ? 0 : this.#journals.get(id)?.[length - 1]
-    if (stored !== last || (change ?? last) !== last)
+    if (stored !== last || (change !== undefined && change !== last))
       throw new InvariantViolation(
         change === undefined ? 'reads-are-stored' : 'acknowledged-writes',
         `actor ${id} reported ${last} as its state change number ${length}, but the store has ${stored ?? 'none'}`,
@@ -105,34 +105,38 @@ export class ActorJournals {
       )
   }
 
+  /** Applies the log's new commands. After each one, it checks the actors that the command has changed. */
   follow(): void {
     const { commands } = this.#log
     while (this.#commandsRead < commands.length) {
       const events = commands[this.#commandsRead++]?.change?.events ?? []
-      for (const id of new Set(events.flatMap((event) => this.#take(event)))) this.#checkParts(id)
+      for (const id of new Set(events.flatMap((event) => this.#applyPut(event)))) this.#checkAtomicity(id)
     }
   }
 
-  /** Applies an event. Returns the id of the actor that it is about, if any. */
-  #take(event: WatchEvent): string[] {
-    if (event.type === 'put' && event.kv.key.includes('/journals/dead/'))
-      this.#hasParked ||= isParked(textFromBytes(event.kv.value))
-    const owner = event.type === 'put' ? /\/(\w+)\tlist\tjournal\t./.exec(event.kv.key)?.[1] : undefined
-    if (event.type === 'put' && owner !== undefined) {
+  /** Applies a put to the copies kept here. Returns the id of the actor whose journal, head or list it changed. */
+  #applyPut(event: WatchEvent): string[] {
+    if (event.type !== 'put') return []
+    const { key } = event.kv
+    const text = textFromBytes(event.kv.value)
+    if (key.includes('/journals/dead/')) this.#hasParked ||= isParked(text)
+    // A list item's key ends in `/ID\tlist\tjournal\tPOSITION`, with the position in base 36.
+    const [, owner, position = ''] = /\/(\w+)\tlist\tjournal\t(.+)/.exec(key) ?? []
+    if (owner !== undefined) {
       const list = this.#lists.get(owner) ?? []
-      list[Number.parseInt(event.kv.key.slice(-11), 36)] = Number(textFromBytes(event.kv.value))
+      list[Number.parseInt(position, 36)] = Number(text)
       this.#lists.set(owner, list)
       return [owner]
     }
-    if (event.type !== 'put' || !event.kv.key.startsWith(journalPrefix)) return []
-    const [part, id = ''] = event.kv.key.slice(journalPrefix.length).split('/')
-    const value: unknown = JSON.parse(textFromBytes(event.kv.value))
-    if (part === 'head') this.#takeHead(id, value as JournalHead)
-    else this.#takeJournal(id, value as readonly number[])
+    if (!key.startsWith(journalPrefix)) return []
+    const [field, id = ''] = key.slice(journalPrefix.length).split('/')
+    const value: unknown = JSON.parse(text)
+    if (field === 'head') this.#applyHead(id, value as JournalHead)
+    else this.#applyJournal(id, value as readonly number[])
     return [id]
   }
 
-  #takeHead(id: string, head: JournalHead): void {
+  #applyHead(id: string, head: JournalHead): void {
     const before = this.#heads.get(id)?.token ?? 0
     if (head.token < before)
       throw new InvariantViolation(
@@ -142,7 +146,8 @@ export class ActorJournals {
     this.#heads.set(id, head)
   }
 
-  #takeJournal(id: string, journal: readonly number[]): void {
+  /** Checks that a new journal extends the old one, and only by changes that may be stored now. */
+  #applyJournal(id: string, journal: readonly number[]): void {
     const before = this.#journals.get(id) ?? []
     const lost = before.find((change, place) => journal[place] !== change)
     if (lost !== undefined)
@@ -158,19 +163,19 @@ export class ActorJournals {
           `actor ${id} has applied the state change ${change} twice`,
         )
       if (this.#forbidden.has(change)) throw failedButStored(change)
-      const earlier = this.#awaited.get(change)
+      const earlier = this.#awaitedTells.get(change)
       if (earlier !== undefined && !this.#stored.has(earlier) && !this.#hasParked)
         throw new InvariantViolation(
           'awaited-order',
           `actor ${id} has applied the change ${change} before the tell ${earlier}, which its caller had awaited first`,
         )
       this.#stored.add(change)
-      if (cause !== undefined) this.#told.push([change, cause])
+      if (cause !== undefined) this.#toldInRevision.push([change, cause])
     }
     this.#journals.set(id, journal)
   }
 
-  #checkParts(id: string): void {
+  #checkAtomicity(id: string): void {
     const inJournal = this.#journals.get(id)?.length
     const inHead = this.#heads.get(id)?.length
     if (inJournal !== inHead)
@@ -183,7 +188,7 @@ export class ActorJournals {
         'collections-commit-with-state',
         `the stored list of actor ${id} differs from its state, although both must be saved atomically`,
       )
-    for (const [told, cause] of this.#told.splice(0))
+    for (const [told, cause] of this.#toldInRevision.splice(0))
       if (!this.#stored.has(cause))
         throw new InvariantViolation(
           'told-once-stored',

@@ -67,6 +67,7 @@ class ActorWorkload extends Workload {
   readonly #slowTell = this.stage.random('slow').chance(0.25) ? new SlowTell() : undefined
   #lastNumber = 0
 
+  /** Hosts all actors at the end of a run, until no tell, timer or effect is pending. */
   async take(user: User): Promise<void> {
     const actors = await this.#serveAll(user)
     const endMs = user.nowMs() + maxToldMs
@@ -112,7 +113,7 @@ class ActorWorkload extends Workload {
   }
 
   override look(): void {
-    this.#check(() => this.#journals.follow())
+    this.#reportViolation(() => this.#journals.follow())
   }
 
   override judge(): InvariantViolation | undefined {
@@ -158,10 +159,10 @@ class ActorWorkload extends Workload {
           this.#viewOf(user, self)
           if (user.random.chance(0.01)) this.#strikeSoon(user)
           if (change.addsJob) self.addJob(queue, change.number)
-          if (change.waitMs === 0) return applied(self, journal, change)
+          if (change.waitMs === 0) return applyChange(self, journal, change)
           const wait = () => pause(user.world, change.waitMs)
           return this.attempt(user, `a method of ${self.id}`, self.signal, wait).then(() =>
-            applied(self, journal, change),
+            applyChange(self, journal, change),
           )
         },
       },
@@ -171,7 +172,7 @@ class ActorWorkload extends Workload {
   /** Checks what the outbox hands over, and sometimes fails after it has taken a job. */
   #queueOf(user: User): ActorQueue<number> {
     const add = async (change: number, { id }: { id?: string } = {}): Promise<void> => {
-      if (this.#check(() => this.#journals.isStored(change)) === false)
+      if (this.#reportViolation(() => this.#journals.isStored(change)) === false)
         user.observations.violated('effects-follow-commit', `change ${change} added a job, and is not stored`)
       if ((this.#jobs.get(change) ?? id) !== id)
         user.observations.violated('effects-once', `change ${change} added its job under two ids`)
@@ -230,19 +231,18 @@ class ActorWorkload extends Workload {
     id: string,
     method: 'read' | 'peek' | 'tail' = 'read',
   ): Promise<void> {
-    const before = this.#check(() => this.#journals.lengthOf(id)) ?? 0
+    const before = this.#reportViolation(() => this.#journals.lengthOf(id)) ?? 0
     const view = await tried(user, () => actors.call(id, method, undefined, { timeout: 5_000 }))
-    if (view !== undefined) this.#check(() => this.#journals.checkAnswer(id, view, before))
+    if (view !== undefined) this.#reportViolation(() => this.#journals.checkAnswer(id, view, before))
   }
 
   /** Awaits a tell, and then sends the same actor another change. */
   async #tellAndGoOn(user: User, actors: Journals, id: string): Promise<void> {
-    const plain = (): Change => ({ number: ++this.#lastNumber, waitMs: 0, fails: false, addsJob: false })
-    const earlier = plain()
-    const later = plain()
+    const earlier = this.#plainChange()
+    const later = this.#plainChange()
     if (!(await succeeded(user, () => actors.tell(id, 'change', earlier)))) return
     this.counts.awaitedTells++
-    this.#journals.follows(earlier.number, later.number)
+    this.#journals.noteAwaitedTell(earlier.number, later.number)
     if (user.random.chance(0.3)) await tried(user, () => actors.tell(id, 'change', later))
     else await tried(user, () => actors.call(id, 'change', later, { timeout: 5_000 }))
   }
@@ -258,13 +258,14 @@ class ActorWorkload extends Workload {
       actors.call(id, 'change', change, options).catch((error: unknown) => {
         const { code, outcome } = asAlthingError(error)
         this.counts[code === 'conflict' ? 'thrown' : 'unanswered']++
-        if (outcome === 'none' && key === undefined) this.#check(() => this.#journals.forbid(change.number))
+        if (outcome === 'none' && key === undefined)
+          this.#reportViolation(() => this.#journals.forbid(change.number))
         throw error
       })
     for (;;) {
       const view = await tried(user, call, change.fails ? ['conflict'] : [])
       if (view !== undefined) {
-        this.#check(() => this.#journals.checkAnswer(id, view, 0, change.number))
+        this.#reportViolation(() => this.#journals.checkAnswer(id, view, 0, change.number))
         this.rounds++
       }
       if (key === undefined || !random.chance(0.4)) return
@@ -276,6 +277,10 @@ class ActorWorkload extends Workload {
     }
   }
 
+  #plainChange(): Change {
+    return { number: ++this.#lastNumber, waitMs: 0, fails: false, addsJob: false }
+  }
+
   #drawChange(user: User): Change {
     const { random } = user
     const number = ++this.#lastNumber
@@ -284,13 +289,13 @@ class ActorWorkload extends Workload {
     const change = { number, waitMs, fails: random.chance(0.05), addsJob: random.chance(0.1) }
     if (isSlow) this.counts.slow++
     if (change.addsJob) this.#jobs.set(number, undefined)
-    if (change.fails) this.#check(() => this.#journals.forbid(number))
+    if (change.fails) this.#reportViolation(() => this.#journals.forbid(number))
     if (!random.chance(0.4)) return change
     const told = this.#drawChange(user)
-    if (!told.fails) this.#journals.tells(number, told.number)
+    if (!told.fails) this.#journals.noteTell(number, told.number)
     if (!told.fails && random.chance(0.25)) {
-      const replaced = { number: ++this.#lastNumber, waitMs: 0, fails: false, addsJob: false }
-      this.#check(() => this.#journals.forbid(replaced.number))
+      const replaced = this.#plainChange()
+      this.#reportViolation(() => this.#journals.forbid(replaced.number))
       this.counts.timers++
       // Use the true time: a clock that has jumped ahead would set the timer beyond the end of the run.
       const atMs = epochMs + user.nowMs() + random.pick([0, 50, 1_000])
@@ -319,7 +324,7 @@ class ActorWorkload extends Workload {
     return { length: journal.length, last: journal.at(-1) ?? 0 }
   }
 
-  #check<T>(check: () => T): T | undefined {
+  #reportViolation<T>(check: () => T): T | undefined {
     try {
       return check()
     } catch (error) {
@@ -330,7 +335,7 @@ class ActorWorkload extends Workload {
   }
 }
 
-function applied(
+function applyChange(
   self: Self,
   journal: readonly number[],
   { number, fails, tell, timer }: Change,

@@ -44,8 +44,8 @@ export async function replayParked(
   user: User,
   actors: Pick<Actors<never>, 'deadLetters' | 'replayDeadLetter'>,
 ): Promise<void> {
-  for (const { id, error } of (await tried(user, async () => await actors.deadLetters({ limit: 1_000 }))) ??
-    [])
+  const letters = await tried(user, async () => await actors.deadLetters({ limit: 1_000 }))
+  for (const { id, error } of letters ?? [])
     if (isParked(error)) await tried(user, () => actors.replayDeadLetter(id), ['not-found'])
 }
 

@@ -1,7 +1,7 @@
 import { isAnyTraced, type Operation } from '../../../core/contracts/tracing.ts'
 import type { Request } from '../actor-parts.ts'
 
-/** Runs a batch's `work` in the trace of one of its calls, since a span has one parent. It prefers a sampled trace. */
+/** Runs a batch's `work` in the trace of one of its calls, preferably a sampled one (flag 1). */
 export function inTraceOf<T>(requests: () => readonly Pick<Request, 'operation'>[], work: () => T): T {
   if (!isAnyTraced()) return work()
   let chosen: Operation | undefined

@@ -77,7 +77,7 @@ export class Batcher<Item> {
     return this.#options.world.clock.monotonicMs() < this.#loadedUntilMs
   }
 
-  /** The follower calls this for each item. `release` runs at the next beat, even if a batch overruns it. */
+  /** A following batcher calls this for each item. `release` runs at the next beat, even if a batch overruns it. */
   lead(release: () => void): void {
     this.#followerCount++
     this.#noteArrival()
@@ -126,7 +126,7 @@ export class Batcher<Item> {
     })
   }
 
-  /** A timer that fires early must not get the same beat again. */
+  /** The time until the next beat. Under load it skips a beat that is imminent, since a timer may fire early. */
   #untilNextBeatMs(): number {
     const ms = untilBeatMs(this.#options.world.clock, this.#periodMs)
     return ms < slackMs && this.isLoaded ? ms + this.#periodMs : ms
@@ -161,6 +161,7 @@ export class Batcher<Item> {
     })
   }
 
+  /** Extends the time under load if the linger paid off. After several that did not, lingering rests. */
   #evaluateLinger(endMs: number): void {
     // The maximum, not the sum, because one call can be an item of both batchers.
     const length = Math.max(this.#items.length, this.#followerCount)

@@ -39,8 +39,8 @@ export class Committer {
     this.#resultLeases = new EntryLeases(home.store, silo.world)
   }
 
-  // Resolves with 'stored', with 'displaced' if a partition has lost its fence, with the store's refusal, or with any
-  // other string as the reason to give up the lease.
+  // Sends batch `number` until its outcome is known: 'stored', 'displaced' if a partition has moved to another store,
+  // or the store's refusal. Any other string is the reason to give up the host's lease.
   async commit(writes: readonly Write[], lane: number, number: number): Promise<string | AlthingError> {
     const { store, world, kind } = this.#silo
     const home = this.#home
@@ -62,7 +62,7 @@ export class Committer {
         isSent = true
         const request = this.#transaction(writes, number, { receipts, results })
         let gate = await this.#send(lane, number, request, writes)
-        // The fence may come back, so close the gate (with the negated number) against any copy still on its way.
+        // A partition may move back. So close the gate, with the negated number, against a copy still in flight.
         if (gate !== number && writes.some(({ actor }) => actor.partition.store.canMove))
           gate = await this.#send(lane, -number, {})
         if (Math.abs(gate) !== number) return 'another host has taken over its actors'
@@ -109,7 +109,7 @@ export class Committer {
     return due
   }
 
-  /** Returns the number that the gate holds afterwards. */
+  /** Sends a transaction through the lane's gate. Returns the number that the gate holds afterwards. */
   async #send(
     lane: number,
     number: number,

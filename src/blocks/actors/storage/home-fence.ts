@@ -28,9 +28,9 @@ export class HomeFence {
   readonly #silo: Silo
   readonly #partition: Partition
   readonly #value: Uint8Array
-  #name: string | undefined
+  #homeName: string | undefined
   #search: Promise<void> | undefined
-  #searchMs = 0
+  #searchStartMs = 0
 
   constructor(silo: Silo, partition: Partition) {
     const key = silo.kind.keys.fence(partition.index)
@@ -43,16 +43,16 @@ export class HomeFence {
   }
 
   get isCurrent(): boolean {
-    return this.#search === undefined && this.#name === this.#listedHome
+    return this.#search === undefined && this.#homeName === this.#listedHome
   }
 
   get isStalled(): boolean {
     if (this.#search === undefined) return this.home.isStalled
-    return this.#silo.world.clock.monotonicMs() - this.#searchMs > stallMs
+    return this.#silo.world.clock.monotonicMs() - this.#searchStartMs > stallMs
   }
 
   hasLeft(home: HomeLink): boolean {
-    return home !== this.home || (this.#name ?? mainHome) !== this.#listedHome
+    return home !== this.home || (this.#homeName ?? mainHome) !== this.#listedHome
   }
 
   /** Resolves once the fence has been found and set, or the host has stopped. */
@@ -60,7 +60,7 @@ export class HomeFence {
     return (this.#search ??= detached(() => this.#find()))
   }
 
-  /** Retries through outages and moves. Rejects with `closed` if the host has stopped or released the partition. */
+  /** Runs a transaction under `guard`, through outages and moves. Rejects with `closed` once the partition has left. */
   txn({ compare = [], then }: TxnRequest, guard: Compare): Promise<TxnReply> {
     const { signal } = this.#silo
     const request = { compare: [guard, ...compare], then, else: [{ op: 'range', key: guard.key } as const] }
@@ -71,6 +71,7 @@ export class HomeFence {
         const reply = await this.home.txn(request)
         if (reply.succeeded) return reply
         const [fence] = kvsOf(reply)
+        // If the guard holds, then one of the caller's own comparisons has failed.
         if (fence !== undefined && (guard === this.isServed || this.#isMine(fence))) return reply
         if (this.#partition.phase === 'released' && guard === this.isOwned) break
       }
@@ -97,14 +98,14 @@ export class HomeFence {
   async #find(): Promise<void> {
     const { world, signal, homes } = this.#silo
     const backoff = new Backoff(world.random, { minMs: 5, maxMs: 250 })
-    this.#searchMs = world.clock.monotonicMs()
+    this.#searchStartMs = world.clock.monotonicMs()
     while (!signal.aborted) {
       const name = this.#listedHome
       try {
         const home = homes.linkTo(await homes.locator.open(name))
-        if ((await this.#take(home)) && !signal.aborted) {
+        if ((await this.#takeFence(home)) && !signal.aborted) {
           this.home = home
-          this.#name = name
+          this.#homeName = name
           this.epoch++
           this.#search = undefined
           return this.#silo.deliveries.open(this.#partition)
@@ -116,8 +117,8 @@ export class HomeFence {
     }
   }
 
-  /** Fences out the former owners, and those of their remaining actors that the directory no longer lists. */
-  async #take(home: HomeLink): Promise<boolean> {
+  /** Writes this owner's token to the fence. Deletes the `late` keys of former owners' actors that have ended. */
+  async #takeFence(home: HomeLink): Promise<boolean> {
     const { homes, kind } = this.#silo
     const { index, token, elsewhere } = this.#partition
     const { key } = this.isOwned

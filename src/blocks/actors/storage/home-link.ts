@@ -20,6 +20,7 @@ const forgetMs = 2_000
 /** How many batches may be in flight at once. */
 const maxInFlight = { reads: 4, writes: 2 }
 
+/** Tracks unanswered calls: `sinceMs` is when the wait for an answer began, and `endedMs` when a call last ended. */
 function silence() {
   return { inFlight: 0, sinceMs: Infinity, endedMs: 0 }
 }
@@ -49,12 +50,12 @@ export class HomeLink {
     return isLong(this.#silences.read) || isLong(this.#silences.write)
   }
 
-  /** Call it for each claim, write and tell, before anything depends on it. */
+  /** Raises `revision`. Call it for each claim, write and tell, before anything depends on that. */
   saw(revision: number): void {
     this.revision = Math.max(this.revision, revision)
   }
 
-  /** The transaction must be safe to apply twice, and independent of the others in flight. */
+  /** Sends a transaction, perhaps merged with others. It must be safe to apply twice, and independent of them. */
   txn({ compare = [], then = [], else: otherwise = [] }: TxnRequest): Promise<TxnReply> {
     const reply = createDeferred<TxnReply>()
     const batcher = then.every(({ op }) => op === 'range') ? this.#reads : this.#writes
@@ -125,6 +126,7 @@ export class HomeLink {
     const rest = [...merged.replies]
     return entries.filter(({ then, reply }) => {
       const replies = rest.splice(0, then.length)
+      // The merged reply may have reached the store's size limit, which cuts a range short.
       const isTruncated = replies.some((each, index) => {
         const operation = then[index]
         return (

@@ -47,7 +47,7 @@ export class HostHomes {
     return work
   }
 
-  /** All partitions must follow the view by the end of this turn. */
+  /** Connects to new homes, and repairs an abandoned move. The partitions must see the view in this same turn. */
   viewChanged(view: View): void {
     this.locator.follow(view.homes)
     if (view.homes === undefined) return
@@ -62,7 +62,7 @@ export class HostHomes {
       if (this.#reachability[name] === true) void this.#checkPairing(name)
   }
 
-  /** Shows a clone of the store that its original is still in use. Two hosts do so, in case one has died. */
+  /** Answers a clone of the store that asks whether its original is still in use. Two hosts do, in case one dies. */
   answerClaims(): void {
     const { view, id } = this.#silo
     if (!view.hosts.slice(0, 2).some((host) => host.id === id)) return
@@ -120,6 +120,7 @@ export class HostHomes {
     this.#connecting.delete(name)
   }
 
+  /** Publishes whether this host can use a home (`true`, or the error). One loop writes the latest state. */
   async #report(name: string, state: true | string): Promise<void> {
     const { id, store, kind, lease, signal } = this.#silo
     if (this.#reachability[name] === state) return

@@ -1,6 +1,5 @@
 // The storage of one partition of actors, in whichever store ("home") holds it. Calls retry through outages and
-// moves. Every partition starts in the main store, fenced by its owner key. Once its type is spread, it has a
-// `HomeFence`.
+// moves. Its owner key fences it in the main store, until its type is spread over homes and a `HomeFence` does.
 import { deleteKey, isPresent, kvsOf, writtenAt } from '../../../core/block/key-operations.ts'
 import type {
   Compare,

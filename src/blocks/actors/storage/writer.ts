@@ -83,8 +83,10 @@ export class Writer {
     const { receipts } = write.actor.partition
     const { room } = this
     const { kind } = this.#silo
+    // `mailKey` is set for a stored tell, which the write deletes. `key` is the caller's idempotency key.
     const { mailKey, key } = request
-    let [json, receipt]: [string, string | undefined] = ['', undefined]
+    let json = ''
+    let receipt: string | undefined
     if (mailKey === undefined) json = messageJson('the result', value)
     else write.put(mailKey, undefined)
     if (mailKey !== undefined && key !== undefined) json = tellResult(value)
@@ -111,7 +113,7 @@ export class Writer {
     return { request, isThrown: false, value, json, receipt }
   }
 
-  /** Returns a write's transactions. The first has room for `spareKeys` more. Throws `too-large`. */
+  /** Returns a write's transactions: itself, or a redo log and its steps. The first has room for `spareKeys` more. */
   #split(write: Write, { method, mailKey }: Request, spareKeys: number): [Write, ...Write[]] {
     const { room } = this
     const isSingle = write.splitSpans(room)
@@ -165,7 +167,7 @@ export class Writer {
       }
   }
 
-  /** Queues changes that need no receipt. */
+  /** Queues changes that need no receipt. They join the actor's last write, if that is unsent and has room. */
   add(write: Write): void {
     const { actor } = write
     if (write.parts !== undefined) for (const part of write.parts.splice(0)) this.add(part)
@@ -247,7 +249,8 @@ export class Writer {
     let count = 0
     for (const write of writes) {
       // `room` allows for the key of only one receipt record. Each further group needs an operation.
-      if (groups.size < groups.add(write.receiptGroup).size) sum.operations++
+      if (!groups.has(write.receiptGroup)) sum.operations++
+      groups.add(write.receiptGroup)
       if (count > 0 && !fitsBeside(sum, write, this.room)) break
       count++
       sum.operations += write.operations
@@ -257,6 +260,7 @@ export class Writer {
     return count
   }
 
+  /** Commits a batch, and then answers, reroutes or fails its writes. */
   async #store(committer: Committer, writes: readonly Write[], lane: number): Promise<void> {
     for (const write of writes) write.isSealed = true
     const requests = () => writes.flatMap(({ answers }) => answers)
