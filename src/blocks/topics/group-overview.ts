@@ -7,7 +7,7 @@ import { putJson, recordIn, writtenAt } from '../../core/block/key-operations.ts
 import { storedNames } from '../../core/messages/stored-names.ts'
 import { type GroupView, readGroup } from './group-view.ts'
 import { allPartitions, offsetOf, partitionsAt } from './positions.ts'
-import { GroupKeys, groupsPrefix, type OffsetRecord, type OwnerRecord } from './topic-keys.ts'
+import { type GroupKeys, groupKeys, groupsPrefix, type OffsetRecord, type OwnerRecord } from './topic-keys.ts'
 import type {
   GroupDescription,
   GroupLag,
@@ -42,7 +42,7 @@ export async function describeGroups(open: OpenTopic): Promise<GroupDescription[
   const { store, topic, call } = open
   const views: [string, GroupView][] = []
   for (const name of await storedNames(store, groupsPrefix(topic.name), call))
-    views.push([name, await readGroup(store, new GroupKeys(topic.name, name), call)])
+    views.push([name, await readGroup(store, groupKeys(topic.name, name), call)])
   const partitions = views.length === 0 ? [] : await describePartitions(open)
   return views.map(([name, view]) => {
     const lag = lagOf(view, partitions)

@@ -32,10 +32,7 @@ export class TopicCatalog {
   readonly #followers = new Set<{ readonly name: string; see(partitions: number): void }>()
   /** Caches which handles' options have been applied. Weak, because handles are never closed. */
   readonly #applied = new WeakSet<WantedTopic>()
-  /**
-   * The retention and compaction that handles have stated, by topic and as JSON. Aborting one ends its conflict
-   * report.
-   */
+  /** The retention and compaction that handles state, by topic and as JSON. Aborting one ends its conflict report. */
   readonly #statements = new Map<string, Map<string, AbortController>>()
   readonly #closed = new AbortController()
   #log: Promise<Log> | undefined

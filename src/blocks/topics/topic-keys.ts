@@ -1,5 +1,5 @@
 import type { ProcessRecord } from '../../core/base/version.ts'
-import { type ByteString, type KeySpan, prefixRange } from '../../core/base/bytes.ts'
+import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
 import { keySegment } from '../../core/block/names.ts'
 import type { Anchor } from './anchor.ts'
 import type { Assignment } from './topic-types.ts'
@@ -76,29 +76,19 @@ export function writerKeys(id: string): { readonly alive: ByteString; readonly d
 
 type Kind = 'members' | 'offsets' | 'owners'
 
-export class GroupKeys {
-  readonly topic: string
-  readonly group: string
-  readonly prefix: ByteString
-  readonly plan: ByteString
+export type GroupKeys = ReturnType<typeof groupKeys>
 
-  constructor(topic: string, group: string) {
-    this.topic = topic
-    this.group = group
-    this.prefix = `${groupsPrefix(topic)}${keySegment('group', group)}/`
-    this.plan = `${this.prefix}plan`
-  }
-
-  of(kind: Kind, id: string | number): ByteString {
-    return `${this.prefix}${kind}/${id}`
-  }
-
-  /** The prefix of dead letters or replays. It is outside {@link prefix}, which every member reads in full. */
-  letters(kind: 'dead' | 'replays'): ByteString {
-    return `${topicPrefix(this.topic)}${kind}/${keySegment('group', this.group)}/`
-  }
-
-  range(kind: Kind): KeySpan {
-    return prefixRange(this.of(kind, ''))
+export function groupKeys(topic: string, group: string) {
+  const segment = keySegment('group', group)
+  const prefix = `${groupsPrefix(topic)}${segment}/`
+  return {
+    topic,
+    group,
+    prefix,
+    plan: `${prefix}plan`,
+    of: (kind: Kind, id: string | number) => `${prefix}${kind}/${id}`,
+    range: (kind: Kind) => prefixRange(`${prefix}${kind}/`),
+    /** The prefix of dead letters or replays. It is outside `prefix`, which every member reads in full. */
+    letters: (kind: 'dead' | 'replays') => `${topicPrefix(topic)}${kind}/${segment}/`,
   }
 }

@@ -5,7 +5,7 @@ import { putJson } from '../../core/block/key-operations.ts'
 import type { OperationContext, Operation } from '../../core/block/operation.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { GrowingCluster } from '../../cluster/node/growing-cluster.test-support.ts'
-import { GroupKeys, writerKeys } from './topic-keys.ts'
+import { groupKeys, writerKeys } from './topic-keys.ts'
 import { operations } from './topic-operations.ts'
 import { TopicService } from './topic-service.ts'
 
@@ -37,7 +37,7 @@ const records = (count: number) => Array.from({ length: count }, () => ({ value:
 test('only create makes a topic, and only configure changes it', async () => {
   await simulate(async (app) => {
     const { ask, shown } = operatorAt(app)
-    const { plan } = new GroupKeys('orders', 'of-another-log')
+    const { plan } = groupKeys('orders', 'of-another-log')
     await app.store.txn({ then: [putJson(plan, {})] })
     const given = { group: 'billing', to: 'start', before: 'end', data: '1' }
     for (const called of Object.keys(operations) as Name[])

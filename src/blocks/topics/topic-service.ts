@@ -20,7 +20,7 @@ import { MessageFormat } from './message-format.ts'
 import { Producer } from './producer.ts'
 import { Topic, type TopicParts } from './topic.ts'
 import { TopicCatalog } from './topic-catalog.ts'
-import { GroupKeys } from './topic-keys.ts'
+import { groupKeys } from './topic-keys.ts'
 import {
   checkTopicOptions,
   consumeSettings,
@@ -248,7 +248,7 @@ export class TopicService extends Service {
     this.assertOpen()
     const consumer = new Consumer({
       ...topic,
-      keys: new GroupKeys(topic.name, group),
+      keys: groupKeys(topic.name, group),
       settings: consumeSettings(options),
       signal: options.signal,
       keeper: this.keeper,

@@ -144,10 +144,7 @@ export type TopicPosition =
   | TimePosition
   | { readonly offsets: Readonly<Record<number, number>> }
 
-/**
- * How to handle a message that cannot be decoded or validated: `'fail'` (default) throws `corrupt`, and
- * `'skip'` logs and skips it.
- */
+/** For an undecodable or invalid message, `'fail'` (default) throws `corrupt`, and `'skip'` logs and skips it. */
 export type Unreadable = 'fail' | 'skip'
 
 /** Options for `topic.read`. */
@@ -158,15 +155,9 @@ export interface TopicReadOptions {
   readonly partitions?: readonly number[]
   /** Pass `'end'` to stop after the messages that exist when iteration starts. Default: wait for new messages. */
   readonly until?: 'end'
-  /**
-   * How to handle a message that cannot be decoded or validated: `'fail'` (default) throws `corrupt`, and
-   * `'skip'` logs and skips it.
-   */
+  /** For an undecodable or invalid message, `'fail'` (default) throws `corrupt`, and `'skip'` logs and skips it. */
   readonly unreadable?: Unreadable
-  /**
-   * Stops the iteration when aborted. If `until` is set, the iterator throws `aborted` because the read is
-   * incomplete.
-   */
+  /** Stops the iteration when aborted. With `until`, the iterator throws `aborted`, since the read is incomplete. */
   readonly signal?: AbortSignal
 }
 
@@ -195,10 +186,7 @@ export interface ConsumeOptions {
   readonly ttl?: Duration
   /** How long a rebalance waits for the current message or batch before moving its partition. Default: no limit. */
   readonly handOverTimeout?: Duration
-  /**
-   * How to handle a message that cannot be decoded or validated: `'fail'` (default) throws `corrupt`, and
-   * `'skip'` logs and skips it.
-   */
+  /** For an undecodable or invalid message, `'fail'` (default) throws `corrupt`, and `'skip'` logs and skips it. */
   readonly unreadable?: Unreadable
   /** Drains the consumer: the loop ends after the current message. */
   readonly signal?: AbortSignal

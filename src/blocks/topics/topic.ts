@@ -21,7 +21,7 @@ import type { Producer } from './producer.ts'
 import { PublishCall } from './publish-call.ts'
 import { stageMessages } from './stage-messages.ts'
 import type { TopicCatalog, WantedTopic } from './topic-catalog.ts'
-import { GroupKeys, topicPrefix } from './topic-keys.ts'
+import { groupKeys, topicPrefix } from './topic-keys.ts'
 import {
   checkBoolean,
   checkReadOptions,
@@ -188,7 +188,7 @@ export class Topic<Data = unknown> {
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     const { store, world, format } = this.#parts
     const { retries, consuming } = processSettings(options)
-    const keys = new GroupKeys(this.name, group)
+    const keys = groupKeys(this.name, group)
     const parts = { store, world, format, keys, retries, handler: inHandlerContext(world, handler) }
     return this.#parts.consumer(group, consuming, {
       // Each attempt decodes its message, and a dead letter keeps the bytes.
@@ -261,7 +261,7 @@ export class Topic<Data = unknown> {
 
   /** Returns how far a consumer group is behind. For a group that has never run, all messages count. */
   async lag(group: string, options: CallOptions = {}): Promise<GroupLag> {
-    const keys = new GroupKeys(this.name, group)
+    const keys = groupKeys(this.name, group)
     return await this.#withTopic(options, (open) => overview.groupLag(open, keys))
   }
 
@@ -272,7 +272,7 @@ export class Topic<Data = unknown> {
 
   /** Sets the offsets at which a consumer group resumes. Throws `conflict` while it has members. */
   async resetOffsets(group: string, options: ResetOptions): Promise<OffsetChange[]> {
-    const keys = new GroupKeys(this.name, group)
+    const keys = groupKeys(this.name, group)
     options = callOptions(options, ['to', 'dryRun', ...callNames])
     const { to, dryRun = false, ...call } = options
     checkPosition('to', to)
@@ -285,7 +285,7 @@ export class Topic<Data = unknown> {
    * @throws `conflict` while it has members, or `not-found` if it is unknown.
    */
   async removeGroup(group: string, options: CallOptions = {}): Promise<void> {
-    const keys = new GroupKeys(this.name, group)
+    const keys = groupKeys(this.name, group)
     await this.#withTopic(options, (open) => overview.removeGroup(open, keys))
   }
 
@@ -344,7 +344,7 @@ export class Topic<Data = unknown> {
 
   #letters(group: string): DeadLetters {
     this.#parts.closing.throwIfAborted()
-    return new DeadLetters(this.#parts.store, new GroupKeys(this.name, group))
+    return new DeadLetters(this.#parts.store, groupKeys(this.name, group))
   }
 
   #publishOptions<Options extends CallOptions>(options: Options, known: readonly string[]): Options {

@@ -15,11 +15,11 @@ import { Runner, type Subject } from '../runner.ts'
 import type { TopicAccess } from '../topic-access.ts'
 import { readGroup } from '../group-view.ts'
 import type { Topic } from '../topic.ts'
-import { GroupKeys } from '../topic-keys.ts'
+import { type GroupKeys, groupKeys } from '../topic-keys.ts'
 import type { TopicTransaction } from '../transaction-draft.ts'
 import type { Append, EventCodec, EventTypes, StreamEvent } from './event-types.ts'
 import { OrphanFilter } from './orphans.ts'
-import { ProjectionKeys } from './read-model.ts'
+import { type ProjectionKeys, projectionKeys } from './read-model.ts'
 import type { Streams } from './streams.ts'
 
 /** The key-value state that a projection updates. Each version has its own. */
@@ -75,7 +75,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
   constructor(parts: ProjectionParts<Types>, name: string, options: ProjectionOptions<Types>) {
     assertKnownOptions(options, ['version', 'apply'])
     if (typeof options.apply !== 'function') throw invalidArgument('apply', options.apply, 'a function')
-    this.#keys = new ProjectionKeys(parts.prefix, name)
+    this.#keys = projectionKeys(parts.prefix, name)
     this.name = name
     this.version = wholeNumber('version', options.version ?? 1, 1, 1e6)
     this.group = checkedName('projection', `projection.${name}.${this.version}`)
@@ -136,7 +136,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
   }
 
   get #groupKeys(): GroupKeys {
-    return new GroupKeys(this.#parts.topic.name, this.group)
+    return groupKeys(this.#parts.topic.name, this.group)
   }
 
   async #run(ttl: number, signal: AbortSignal, progressed: () => void, subject: Subject): Promise<void> {

@@ -28,31 +28,23 @@ interface LiveVersion {
   readonly revision: number
 }
 
+export type ProjectionKeys = ReturnType<typeof projectionKeys>
+
 // The store keys of a projection:
 //
 // live                        the version that is read
 // VERSION/positions/STREAM    the version of the stream's last applied event
 // VERSION/state/KEY           the projection's state
-export class ProjectionKeys {
-  readonly live: ByteString
-  readonly #prefix: ByteString
-
-  constructor(prefix: ByteString, name: string) {
-    this.#prefix = `${prefix}projections/${keySegment('projection', name)}/`
-    this.live = `${this.#prefix}live`
-  }
-
-  of(version: number): ByteString {
-    return `${this.#prefix}${version}/`
-  }
-
-  position(version: number, stream: string): ByteString {
-    return `${this.of(version)}positions/${keySegment('stream', stream)}`
-  }
-
-  state(version: number, key: string): string {
-    if (typeof key !== 'string') throw invalidArgument('key', key, 'a string')
-    return `${this.of(version)}state/${key}`
+export function projectionKeys(prefix: ByteString, name: string) {
+  const root = `${prefix}projections/${keySegment('projection', name)}/`
+  return {
+    live: `${root}live`,
+    of: (version: number) => `${root}${version}/`,
+    position: (version: number, id: string) => `${root}${version}/positions/${keySegment('stream', id)}`,
+    state(version: number, key: string): string {
+      if (typeof key !== 'string') throw invalidArgument('key', key, 'a string')
+      return `${root}${version}/state/${key}`
+    },
   }
 }
 
@@ -63,7 +55,7 @@ export class ReadModel<Value = unknown> {
 
   constructor({ store }: TopicAccess, prefix: ByteString, name: string) {
     this.#store = new TypedStore(store)
-    this.#keys = new ProjectionKeys(prefix, name)
+    this.#keys = projectionKeys(prefix, name)
   }
 
   /** Returns the live version, or `undefined` if the projection has never started. */

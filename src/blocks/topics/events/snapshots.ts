@@ -15,10 +15,7 @@ import type { TopicAccess } from '../topic-access.ts'
 export interface SnapshotOptions {
   /** Identifies the reducer. A stream keeps one snapshot per name. */
   readonly name: string
-  /**
-   * The version of your reducer. Increase it whenever the reducer changes, so that older snapshots are
-   * ignored. Default: 1.
-   */
+  /** The version of your reducer. Increase it with each change, so that older snapshots are ignored. Default: 1. */
   readonly version?: number
   /** Saves a snapshot when a load has replayed at least this many events. Default: 100. */
   readonly every?: number

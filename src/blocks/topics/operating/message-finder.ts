@@ -10,7 +10,10 @@ export type MessageView = MessagePage['messages'][number]
 
 export type MessagePage = Described<typeof messagePage>
 
+/** An operator's search for messages. It holds one page and a few reads in memory. */
 export interface MessageSearch {
+  readonly log: Log
+  readonly call: CallOptions
   /** With `'end'`, finds the newest messages. */
   readonly from: Position
   readonly limit: number
@@ -23,85 +26,81 @@ const maxReadBytes = 128 * 1024
 const maxEmptyReads = 32
 const maxParallel = 8
 
-/** Reads messages for an operator without joining a group. It holds one page and a few reads in memory. */
-export class MessageFinder {
-  readonly #log: Log
-  readonly #search: MessageSearch
-  readonly #call: CallOptions
-
-  constructor(log: Log, search: MessageSearch, call: CallOptions) {
-    this.#log = log
-    this.#search = search
-    this.#call = call
+/** Returns one page of messages, without joining a group. Those of several partitions are merged by their times. */
+export async function findMessages(
+  search: MessageSearch,
+  partitions: readonly Partition[],
+): Promise<MessagePage> {
+  const [only] = partitions
+  if (only !== undefined && partitions.length === 1) return await pageOf(search, only)
+  const { from, limit } = search
+  let messages: MessageView[] = []
+  for (let at = 0; at < partitions.length; at += maxParallel) {
+    const pages = await Promise.all(
+      partitions.slice(at, at + maxParallel).map((each) => pageOf(search, each)),
+    )
+    messages = [...messages, ...pages.flatMap((page) => page.messages)].sort((a, b) => a.timeMs - b.timeMs)
+    messages = from === 'end' ? messages.slice(-limit) : messages.slice(0, limit)
   }
+  return { messages }
+}
 
-  /** Returns one page of messages. Those of several partitions are merged by their times. */
-  async find(partitions: readonly Partition[]): Promise<MessagePage> {
-    const [only] = partitions
-    if (only !== undefined && partitions.length === 1) return await this.#page(only)
-    const { from, limit } = this.#search
-    let messages: MessageView[] = []
-    for (let at = 0; at < partitions.length; at += maxParallel) {
-      const pages = await Promise.all(partitions.slice(at, at + maxParallel).map((each) => this.#page(each)))
-      messages = [...messages, ...pages.flatMap((page) => page.messages)].sort((a, b) => a.timeMs - b.timeMs)
-      messages = from === 'end' ? messages.slice(-limit) : messages.slice(0, limit)
+async function pageOf(search: MessageSearch, of: Partition): Promise<MessagePage> {
+  const { log, call, from, limit } = search
+  const { start, highWatermark, open } = await log.state(of, call)
+  const end = open[0]?.offset ?? highWatermark
+  if (from === 'end') return { messages: await newestOf(search, of, start, end) }
+  let firstOffset = start
+  if (from !== 'start') firstOffset = 'offset' in from ? from.offset : await log.offsetAt(of, from.time, call)
+  const { messages, next } = await readBetween(search, of, Math.max(start, firstOffset), end, limit)
+  return { messages, next: next < end ? next : undefined }
+}
+
+/** A log can only be read forwards, so this steps back from the end, further each time a step finds nothing. */
+async function newestOf(
+  search: MessageSearch,
+  of: Partition,
+  start: number,
+  end: number,
+): Promise<readonly MessageView[]> {
+  const { limit } = search
+  let found: readonly MessageView[] = []
+  for (let windowEnd = end, windowSize = limit, steps = 0; steps < maxEmptyReads; steps++) {
+    if (windowEnd <= start || found.length >= limit) break
+    const from = Math.max(start, windowEnd - windowSize)
+    const { messages, next } = await readBetween(search, of, from, windowEnd, limit)
+    if (next < windowEnd) {
+      // The step was too long: there are newer messages than these.
+      windowSize = Math.ceil((windowEnd - from) / 2)
+      continue
     }
-    return { messages }
+    found = [...messages, ...found]
+    windowEnd = from
+    if (messages.length === 0) windowSize *= 4
   }
+  return found.slice(-limit)
+}
 
-  async #page(of: Partition): Promise<MessagePage> {
-    const { from, limit } = this.#search
-    const { start, highWatermark, open } = await this.#log.state(of, this.#call)
-    const end = open[0]?.offset ?? highWatermark
-    if (from === 'end') return { messages: await this.#newest(of, start, end) }
-    let firstOffset = start
-    if (from !== 'start')
-      firstOffset = 'offset' in from ? from.offset : await this.#log.offsetAt(of, from.time, this.#call)
-    const { messages, next } = await this.#read(of, Math.max(start, firstOffset), end, limit)
-    return { messages, next: next < end ? next : undefined }
+async function readBetween(search: MessageSearch, of: Partition, from: number, end: number, limit: number) {
+  const messages: MessageView[] = []
+  let next = from
+  for (let emptyReads = 0; next < end && messages.length < limit && emptyReads < maxEmptyReads; ) {
+    const reply = await readOnce(search, of, next)
+    if (reply.records.length === 0) emptyReads++
+    const wanted = reply.records.filter(({ offset }) => offset < end)
+    const beyondLimit = wanted.splice(limit - messages.length)
+    for (const record of wanted) messages.push(viewOf(of.partition, record, search.bytes))
+    next = beyondLimit[0]?.offset ?? reply.next
   }
+  return { messages, next }
+}
 
-  /** A log can only be read forwards, so this steps back from the end, further each time a step finds nothing. */
-  async #newest(of: Partition, start: number, end: number): Promise<readonly MessageView[]> {
-    const { limit } = this.#search
-    let found: readonly MessageView[] = []
-    for (let windowEnd = end, windowSize = limit, steps = 0; steps < maxEmptyReads; steps++) {
-      if (windowEnd <= start || found.length >= limit) break
-      const from = Math.max(start, windowEnd - windowSize)
-      const { messages, next } = await this.#read(of, from, windowEnd, limit)
-      if (next < windowEnd) {
-        // The step was too long: there are newer messages than these.
-        windowSize = Math.ceil((windowEnd - from) / 2)
-        continue
-      }
-      found = [...messages, ...found]
-      windowEnd = from
-      if (messages.length === 0) windowSize *= 4
-    }
-    return found.slice(-limit)
-  }
-
-  async #read(of: Partition, from: number, end: number, limit: number) {
-    const messages: MessageView[] = []
-    let next = from
-    for (let emptyReads = 0; next < end && messages.length < limit && emptyReads < maxEmptyReads; ) {
-      const reply = await this.#readOnce(of, next)
-      if (reply.records.length === 0) emptyReads++
-      const wanted = reply.records.filter(({ offset }) => offset < end)
-      const beyondLimit = wanted.splice(limit - messages.length)
-      for (const record of wanted) messages.push(viewOf(of.partition, record, this.#search.bytes))
-      next = beyondLimit[0]?.offset ?? reply.next
-    }
-    return { messages, next }
-  }
-
-  async #readOnce(of: Partition, offset: number): Promise<{ records: readonly LogRecord[]; next: number }> {
-    try {
-      return await this.#log.read(of, { offset, bytesMax: maxReadBytes }, this.#call)
-    } catch (error) {
-      if (!isAlthingError(error, 'compacted')) throw error
-      return { records: [], next: (await this.#log.state(of, this.#call)).start }
-    }
+async function readOnce({ log, call }: MessageSearch, of: Partition, offset: number) {
+  try {
+    return await log.read(of, { offset, bytesMax: maxReadBytes }, call)
+  } catch (error) {
+    if (!isAlthingError(error, 'compacted')) throw error
+    return { records: [], next: (await log.state(of, call)).start }
   }
 }
 

@@ -1,5 +1,5 @@
 import { DeadLetters } from '../dead-letters.ts'
-import { GroupKeys, groupsPrefix } from '../topic-keys.ts'
+import { groupKeys, groupsPrefix } from '../topic-keys.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
 import { noSuchName } from '../../../core/contracts/no-such-name.ts'
 import { suggestingName } from '../../../core/block/unknown-name.ts'
@@ -19,7 +19,7 @@ import { TopicCatalog } from '../topic-catalog.ts'
 import { configureTopic, refuseLoss, type Settings } from '../topic-settings.ts'
 import { topicRequirements, TopicService } from '../topic-service.ts'
 import type { OffsetChange, Published } from '../topic-types.ts'
-import { MessageFinder, type MessagePage } from './message-finder.ts'
+import { findMessages, type MessagePage } from './message-finder.ts'
 import { reportTopics, type TopicReport, TopicReporter } from './topic-report.ts'
 import { type Position, positionFrom } from './typed-position.ts'
 
@@ -128,7 +128,7 @@ export class TopicOperator {
     const maxBytes = Math.floor(maxPageBytes / limit)
     if (bytes > maxBytes) throw invalidArgument('bytes', bytes, `at most ${maxBytes} for ${limit} messages`)
     const [from, partitions] = await this.#parsePosition('from', search.from, search)
-    return await new MessageFinder(this.#log, { from, limit, bytes }, this.#call).find(partitions)
+    return await findMessages({ log: this.#log, call: this.#call, from, limit, bytes }, partitions)
   }
 
   async resetOffsets(
@@ -149,7 +149,7 @@ export class TopicOperator {
 
   /** Rejects with `not-found` for a group that has never run. */
   async deadLetters(name: string, group: string): Promise<DeadLetters> {
-    const keys = new GroupKeys(checkTopicName(name), group)
+    const keys = groupKeys(checkTopicName(name), group)
     const groups = await storedNames(this.#context.store, groupsPrefix(name), this.#call)
     if (groups.includes(group)) return new DeadLetters(this.#context.store, keys)
     await this.#settings(name)

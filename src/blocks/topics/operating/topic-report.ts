@@ -10,7 +10,7 @@ import { storedNames } from '../../../core/messages/stored-names.ts'
 import { lagOf, membersOf } from '../group-overview.ts'
 import { type GroupView, readGroup } from '../group-view.ts'
 import { allPartitions } from '../positions.ts'
-import { GroupKeys, groupsPrefix, writerKeys } from '../topic-keys.ts'
+import { groupKeys, groupsPrefix, writerKeys } from '../topic-keys.ts'
 import type { groupReport, partitionReport, topicReport } from '../topic-operations.ts'
 
 export type PartitionReport = Described<typeof partitionReport>
@@ -83,7 +83,7 @@ export class TopicReporter {
     const views: [string, GroupView][] = []
     try {
       for (const group of await storedNames(store, groupsPrefix(name), this.#call))
-        views.push([group, await readGroup(store, new GroupKeys(name, group), this.#call)])
+        views.push([group, await readGroup(store, groupKeys(name, group), this.#call)])
       return { views }
     } catch (error) {
       if (!isAlthingError(error, 'permission-denied')) throw error

@@ -13,72 +13,67 @@ const noBytes = new Uint8Array(0)
 
 // Copies one partition's committed records to another log, keeping their offsets and times. The target's end shows
 // the progress, and it rejects a record that comes twice, so any step may be repeated.
-export class PartitionMover {
-  readonly #from: Log
-  readonly #to: Log
-  readonly #of: Partition
+export interface PartitionMove {
+  readonly from: Log
+  readonly to: Log
+  readonly of: Partition
+}
 
-  constructor(from: Log, to: Log, of: Partition) {
-    this.#from = from
-    this.#to = to
-    this.#of = of
-  }
+/** Whether the target is an earlier state of the source, going by its last record. False for a recreated topic. */
+export async function isCopy({ from, to, of }: PartitionMove, topic: TopicSettings): Promise<boolean> {
+  const { compact = false, retentionMs, retentionBytes } = topic
+  // Read the target first, because both may be the same partition, which grows meanwhile.
+  const target = await to.state(of)
+  const source = await from.state(of)
+  const last = target.highWatermark - 1
+  // A record that either side has deleted proves nothing, but only retention may put the target's start ahead.
+  if (last < source.start) return true
+  if (last >= source.highWatermark) return false
+  const trimsItself = retentionMs !== undefined || retentionBytes !== undefined
+  if (target.start > source.start && !trimsItself) return false
+  if (last < target.start) return true
+  const original = await recordAt(from, of, last)
+  const copy = await recordAt(to, of, last)
+  if (original === undefined) return copy === undefined || compact
+  if (copy === undefined) return compact && original.value === undefined
+  return original.timeMs === copy.timeMs && equalBytes(original.value ?? noBytes, copy.value ?? noBytes)
+}
 
-  /** Whether the target is an earlier state of the source, going by its last record. False for a recreated topic. */
-  async isCopy({ compact = false, retentionMs, retentionBytes }: TopicSettings): Promise<boolean> {
-    // Read the target first, because both may be the same partition, which grows meanwhile.
-    const target = await this.#to.state(this.#of)
-    const source = await this.#from.state(this.#of)
-    const last = target.highWatermark - 1
-    // A record that either side has deleted proves nothing, but only retention may put the target's start ahead.
-    if (last < source.start) return true
-    if (last >= source.highWatermark) return false
-    const trimsItself = retentionMs !== undefined || retentionBytes !== undefined
-    if (target.start > source.start && !trimsItself) return false
-    if (last < target.start) return true
-    const original = await this.#recordAt(this.#from, last)
-    const copy = await this.#recordAt(this.#to, last)
-    if (original === undefined) return copy === undefined || compact
-    if (copy === undefined) return compact && original.value === undefined
-    return original.timeMs === copy.timeMs && equalBytes(original.value ?? noBytes, copy.value ?? noBytes)
-  }
-
-  /** Copies one read's worth from `offset` or the target's end. Returns the next offset: `offset` if none was read. */
-  async step(offset: number): Promise<number> {
-    const { highWatermark } = await this.#to.state(this.#of)
-    try {
-      const { records, next } = await this.#from.read(this.#of, { offset: Math.max(offset, highWatermark) })
-      for (const batch of batchesOf(records)) {
-        const [{ offset: first, timeMs }] = batch
-        await this.#to.append(this.#of, { records: batch, original: { offset: first, timeMs } })
-      }
-      return next
-    } catch (error) {
-      if (isAlthingError(error, 'compacted')) return (await this.#from.state(this.#of)).start
-      // An earlier attempt, or another run, has already written the records.
-      const newEnd = isAlthingError(error, 'conflict') ? (await this.#to.state(this.#of)).highWatermark : 0
-      if (newEnd > highWatermark) return newEnd
-      throw error
+/** Copies one read's worth from `offset` or the target's end. Returns the next offset: `offset` if none was read. */
+export async function copyStep({ from, to, of }: PartitionMove, offset: number): Promise<number> {
+  const { highWatermark } = await to.state(of)
+  try {
+    const { records, next } = await from.read(of, { offset: Math.max(offset, highWatermark) })
+    for (const batch of batchesOf(records)) {
+      const [{ offset: first, timeMs }] = batch
+      await to.append(of, { records: batch, original: { offset: first, timeMs } })
     }
+    return next
+  } catch (error) {
+    if (isAlthingError(error, 'compacted')) return (await from.state(of)).start
+    // An earlier attempt, or another run, has already written the records.
+    const newEnd = isAlthingError(error, 'conflict') ? (await to.state(of)).highWatermark : 0
+    if (newEnd > highWatermark) return newEnd
+    throw error
   }
+}
 
-  /** Makes the target start where the source does. */
-  async trim(start: number): Promise<void> {
-    const target = await this.#to.state(this.#of)
-    if (target.start >= start) return
-    // Only a record can move a partition's end, so append a placeholder, which the trim deletes.
-    if (target.highWatermark < start)
-      await this.#to.append(this.#of, {
-        records: [{ key: noBytes }],
-        original: { offset: start - 1, timeMs: 0 },
-      })
-    await this.#to.trim(this.#of, start)
-  }
+/** Makes the target start where the source does. */
+export async function trimTarget({ to, of }: PartitionMove, start: number): Promise<void> {
+  const target = await to.state(of)
+  if (target.start >= start) return
+  // Only a record can move a partition's end, so append a placeholder, which the trim deletes.
+  if (target.highWatermark < start)
+    await to.append(of, {
+      records: [{ key: noBytes }],
+      original: { offset: start - 1, timeMs: 0 },
+    })
+  await to.trim(of, start)
+}
 
-  async #recordAt(log: Log, offset: number): Promise<LogRecord | undefined> {
-    const [record] = (await log.read(this.#of, { offset, bytesMax: 1 })).records
-    return record?.offset === offset ? record : undefined
-  }
+async function recordAt(log: Log, of: Partition, offset: number): Promise<LogRecord | undefined> {
+  const [record] = (await log.read(of, { offset, bytesMax: 1 })).records
+  return record?.offset === offset ? record : undefined
 }
 
 /** Groups records into appends, each with a single time and consecutive offsets. */

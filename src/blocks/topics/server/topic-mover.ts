@@ -8,10 +8,10 @@ import { readGroup } from '../group-view.ts'
 import { resolveOpenTransactions } from '../open-transactions.ts'
 import { allPartitions } from '../positions.ts'
 import type { OffsetRecord } from '../topic-keys.ts'
-import { GroupKeys, groupsPrefix, topicPrefix, topicsPrefix, writerKeys } from '../topic-keys.ts'
+import { groupKeys, groupsPrefix, topicPrefix, topicsPrefix, writerKeys } from '../topic-keys.ts'
 import { covers } from '../../../server/migration/marker.ts'
 import { checkHandOver, handOver } from './hand-over.ts'
-import { PartitionMover } from './partition-mover.ts'
+import { copyStep, isCopy, trimTarget } from './partition-mover.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
 import type { LogMover, Sealed, TopicMoverOptions, TopicsPass } from '../../../server/migration/log-mover.ts'
 
@@ -62,7 +62,7 @@ export class TopicMover implements LogMover {
       await this.#withRetries(async () => {
         const log = await this.#target(topics)
         for (const group of await storedNames(store, groupsPrefix(topic), {})) {
-          const keys = new GroupKeys(topic, group)
+          const keys = groupKeys(topic, group)
           for (const [partition, committed] of (await readGroup(store, keys, {})).offsets) {
             const { highWatermark: offset } = await log.state({ topic, partition })
             if (committed <= offset) continue
@@ -134,27 +134,25 @@ export class TopicMover implements LogMover {
   /** Ensures that the target has the topic with its settings, and no records other than the source's. */
   async #prepare(from: Log, to: Log, topic: TopicSettings, found: TopicSettings | undefined): Promise<void> {
     const { name } = topic
-    const isCopy = (partition: number): Promise<boolean> =>
-      new PartitionMover(from, to, { topic: name, partition }).isCopy(topic)
+    const isCopied = (partition: number) => isCopy({ from, to, of: { topic: name, partition } }, topic)
     const isUnrelated =
       found !== undefined &&
       (found.partitions !== topic.partitions ||
-        (await Promise.all(allPartitions(topic).map(isCopy))).includes(false))
+        (await Promise.all(allPartitions(topic).map(isCopied))).includes(false))
     if (isUnrelated && !this.#options.replace) throw occupied(name)
     if (isUnrelated) await to.remove(name)
     if (isUnrelated || JSON.stringify(found) !== JSON.stringify(topic)) await to.create(topic)
   }
 
   async #copy(from: Log, to: Log, of: Partition, signal: AbortSignal | undefined) {
-    const mover = new PartitionMover(from, to, of)
     const { start, highWatermark, open } = await this.#withRetries(() => from.state(of))
     if (open[0] !== undefined) await this.#withRetries(() => this.#resolve(from, of, open[0]?.producer ?? ''))
     let offset = start
     for (let before = -1; offset > before && offset < highWatermark && signal?.aborted !== true; ) {
       before = offset
-      offset = await this.#withRetries(() => mover.step(offset))
+      offset = await this.#withRetries(() => copyStep({ from, to, of }, offset))
     }
-    await this.#withRetries(() => mover.trim(start))
+    await this.#withRetries(() => trimTarget({ from, to, of }, start))
     return { of, start, highWatermark, isWhole: offset >= highWatermark }
   }
 

@@ -3,7 +3,7 @@ import { ReadPacer } from './log/read-pacer.ts'
 import { TopicCatalog, logModel } from './log/topic-catalog.ts'
 import { topicMethod } from './topic-calls.ts'
 import { TopicRegistry } from './topic-registry.ts'
-import { type TopicCaller, TopicServer } from './topic-server.ts'
+import { serveTopics, type TopicCaller } from './topic-server.ts'
 import { needRange } from '../../../cluster/access/requirements.ts'
 import type { NodePlugin, PluginNode } from '../../../cluster/node/node-plugin.ts'
 import { auditedOperation } from '../../../cluster/operating/audited-operation.ts'
@@ -32,11 +32,7 @@ export function topicPlugin({ options: { world, log }, address, callsOf, home }:
     },
     start(cluster) {
       catalog = new TopicCatalog(cluster.system)
-      const server = new TopicServer({
-        ...cluster,
-        catalog,
-        seals: () => sealsIn(home().model.get(sealKey)),
-      })
+      const topicNode = { ...cluster, catalog, seals: () => sealsIn(home().model.get(sealKey)) }
       const { leaderCalls, ownCalls } = new TopicRegistry({ ...cluster, catalog })
       return {
         leaderCalls,
@@ -50,7 +46,7 @@ export function topicPlugin({ options: { world, log }, address, callsOf, home }:
             : undefined,
         serve(request, session) {
           session.gate.assertNotDraining()
-          server.serve(request.body, callerOf(request, session, cluster.operators))
+          serveTopics(topicNode, request.body, callerOf(request, session, cluster.operators))
         },
       }
     },

@@ -1,4 +1,4 @@
-import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
+import { asAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
 import type { Partition } from '../../../core/contracts/log.ts'
 import { checkPartition, checkTopicName } from '../../../core/contracts/log-arguments.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -17,7 +17,7 @@ import { topicVerbs } from './topic-calls.ts'
 import { sealedError, type Seals } from '../../../core/contracts/seals.ts'
 import { decodeQuery } from './log/queries.ts'
 
-export interface TopicServerOptions {
+export interface TopicNode {
   readonly world: World
   /** This node's replica of group 1. */
   readonly group: ReplicatedGroup
@@ -38,82 +38,78 @@ export interface TopicCaller {
   readonly done: Callback<unknown>
 }
 
-/** Serves the protocol method `topics` on one node. It never forwards batches, but redirects to the leader. */
-export class TopicServer {
-  readonly #options: TopicServerOptions
-
-  constructor(options: TopicServerOptions) {
-    this.#options = options
+// Serves a request of the protocol method `topics` (see `topicVerbs`) on one node. It first waits until this replica
+// has reached the client's `index`. It never forwards batches, but redirects to the leader.
+export function serveTopics(node: TopicNode, body: unknown, caller: TopicCaller): void {
+  const { group, catalog } = node
+  const [verb, index, name, more, bytes] = Array.isArray(body) ? (body as unknown[]) : []
+  if (!isWhole(index)) throw malformed('topic request')
+  if (verb === topicVerbs.list) {
+    whenCurrent(group, caller.done, () => listTopics(node, caller))
+    return
   }
-
-  /** Handles a request: see `topicVerbs`. It first waits until this replica has reached the client's `index`. */
-  serve(body: unknown, caller: TopicCaller): void {
-    const [verb, index, name, more, bytes] = Array.isArray(body) ? (body as unknown[]) : []
-    if (!isWhole(index)) throw malformed('topic request')
-    if (verb === topicVerbs.list) {
-      whenCurrent(this.#options.group, caller.done, () => this.#list(caller))
-      return
-    }
-    const topic = checkTopicName(name)
-    const operate = (call: string, argument: Plain): void =>
-      caller.whenAllowed(topic, 'write', () => {
-        caller.operate(call, argument).then(
-          (answer) => caller.done(undefined, answer),
-          (error: unknown) => caller.done(asAlthingError(error), undefined),
-        )
-      })
-    if (verb === topicVerbs.create) operate('topic.create', { ...(more as object), name: topic })
-    else if (verb === topicVerbs.remove) operate('topic.remove', topic)
-    else if (verb === topicVerbs.ask && bytes instanceof Uint8Array) {
-      const partition = { topic, partition: more as number }
-      checkPartition(partition)
-      caller.whenAllowed(topic, isCommand(bytes) ? 'write' : 'read', () => {
-        const { group, catalog } = this.#options
-        const ask = (): void => this.#ask(partition, bytes, caller.done)
-        if (group.appliedIndex >= index && catalog.has(topic)) ask()
-        else whenCurrent(group, caller.done, ask)
-      })
-    } else throw malformed('topic request')
-  }
-
-  #list(caller: TopicCaller): void {
-    const { catalog, group } = this.#options
-    const topics = catalog.all
-      .map(({ settings }) => settings)
-      .filter(({ name }) => caller.may(name, 'read') || caller.may(name, 'write'))
-    caller.done(undefined, [group.appliedIndex, topics])
-  }
-
-  #ask(partition: Partition, request: Uint8Array, done: Callback<unknown>): void {
-    const id = this.#options.catalog.groupOf(partition)
-    const replica = this.#options.copies.get(id)
-    if (!(replica instanceof PartitionHost) || replica.group.role !== 'leader')
-      throw this.#redirectError(partition, id, replica)
-    const { log: logSeal, store } = this.#options.seals()
-    if (logSeal !== undefined) {
-      // A migration has sealed the log. If the store has stayed, its consumers' offsets now refer to the new log.
-      const movedAlone = logSeal !== store
-      if (isAppend(request) || (movedAlone && isFromConsumer(request))) throw sealedError(logSeal)
-    }
-    replica.ask(request, (error, answer) => {
-      // A replica that has moved to another node reports `closed`, but this node is still running, so redirect.
-      const isGone = error?.code === 'closed'
-      done(isGone ? withOutcome(this.#redirectError(partition, id, undefined), 'unknown') : error, answer)
+  const topic = checkTopicName(name)
+  const operate = (call: string, argument: Plain): void =>
+    caller.whenAllowed(topic, 'write', () => {
+      caller.operate(call, argument).then(
+        (answer) => caller.done(undefined, answer),
+        (error: unknown) => caller.done(asAlthingError(error), undefined),
+      )
     })
-  }
+  if (verb === topicVerbs.create) operate('topic.create', { ...(more as object), name: topic })
+  else if (verb === topicVerbs.remove) operate('topic.remove', topic)
+  else if (verb === topicVerbs.ask && bytes instanceof Uint8Array) {
+    const partition = { topic, partition: more as number }
+    checkPartition(partition)
+    caller.whenAllowed(topic, isCommand(bytes) ? 'write' : 'read', () => {
+      const ask = (): void => askLeader(node, partition, bytes, caller.done)
+      if (group.appliedIndex >= index && catalog.has(topic)) ask()
+      else whenCurrent(group, caller.done, ask)
+    })
+  } else throw malformed('topic request')
+}
 
-  #redirectError({ topic, partition }: Partition, id: GroupId, replica: GroupCopy | undefined): AlthingError {
-    const { world, groups, book } = this.#options
-    const members = groups.all.get(id)?.members ?? []
-    // Without a known leader, redirect to a random member, because a fixed one might be dead.
-    const leader =
-      replica?.group.leader ?? members[world.random.integer(0, Math.max(0, members.length - 1))] ?? 0
-    const problem =
-      leader === 0
-        ? `partition ${partition} of topic ${topic} has no leader: a quorum of its replicas is needed`
-        : `this node does not lead partition ${partition} of topic ${topic}`
-    return refusal('unavailable', problem, { leader, ask: book.addressOf(leader) })
+function listTopics({ catalog, group }: TopicNode, caller: TopicCaller): void {
+  const topics = catalog.all
+    .map(({ settings }) => settings)
+    .filter(({ name }) => caller.may(name, 'read') || caller.may(name, 'write'))
+  caller.done(undefined, [group.appliedIndex, topics])
+}
+
+function askLeader(
+  node: TopicNode,
+  partition: Partition,
+  request: Uint8Array,
+  done: Callback<unknown>,
+): void {
+  const id = node.catalog.groupOf(partition)
+  const replica = node.copies.get(id)
+  if (!(replica instanceof PartitionHost) || replica.group.role !== 'leader')
+    throw redirectError(node, partition, id, replica)
+  const { log: logSeal, store } = node.seals()
+  if (logSeal !== undefined) {
+    // A migration has sealed the log. If the store has stayed, its consumers' offsets now refer to the new log.
+    const movedAlone = logSeal !== store
+    if (isAppend(request) || (movedAlone && isFromConsumer(request))) throw sealedError(logSeal)
   }
+  replica.ask(request, (error, answer) => {
+    // A replica that has moved to another node reports `closed`, but this node is still running, so redirect.
+    const isGone = error?.code === 'closed'
+    done(isGone ? withOutcome(redirectError(node, partition, id), 'unknown') : error, answer)
+  })
+}
+
+function redirectError(node: TopicNode, { topic, partition }: Partition, id: GroupId, replica?: GroupCopy) {
+  const { world, groups, book } = node
+  const members = groups.all.get(id)?.members ?? []
+  // Without a known leader, redirect to a random member, because a fixed one might be dead.
+  const leader =
+    replica?.group.leader ?? members[world.random.integer(0, Math.max(0, members.length - 1))] ?? 0
+  const problem =
+    leader === 0
+      ? `partition ${partition} of topic ${topic} has no leader: a quorum of its replicas is needed`
+      : `this node does not lead partition ${partition} of topic ${topic}`
+  return refusal('unavailable', problem, { leader, ask: book.addressOf(leader) })
 }
 
 /** Whether the request is a consumer's, which waits or seeks. A repeated migration does neither. */

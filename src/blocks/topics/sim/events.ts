@@ -4,7 +4,7 @@ import { pause } from '../../../core/contracts/waiting.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import type { EventStore, Fold } from '../events/event-store.ts'
 import type { Projection } from '../events/projection.ts'
-import { ProjectionKeys } from '../events/read-model.ts'
+import { projectionKeys } from '../events/read-model.ts'
 import { topicPrefix } from '../topic-keys.ts'
 import { TopicService } from '../topic-service.ts'
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
@@ -77,7 +77,7 @@ class EventWorkload extends Workload {
   }
 
   override judge(): InvariantViolation | undefined {
-    const state = new ProjectionKeys(prefix, 'copy').state(1, '')
+    const state = projectionKeys(prefix, 'copy').state(1, '')
     const { kvs } = this.stage.log.model.range(prefixRange(state))
     const projected = new Map(kvs.map((kv) => [kv.key.slice(state.length), recordIn<string[]>(kv)]))
     const total = kvs.length === 0 ? 0 : Number(projected.get('total'))

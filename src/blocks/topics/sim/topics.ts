@@ -6,7 +6,7 @@ import { pause } from '../../../core/contracts/waiting.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import type { Consumer } from '../consumer.ts'
 import type { Topic } from '../topic.ts'
-import { GroupKeys, type OffsetRecord } from '../topic-keys.ts'
+import { type GroupKeys, groupKeys, type OffsetRecord } from '../topic-keys.ts'
 import { TopicService } from '../topic-service.ts'
 import type { GroupBatch } from '../topic-types.ts'
 import {
@@ -343,7 +343,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
 }
 
 function keysOf(group: string): GroupKeys {
-  return new GroupKeys('orders', group)
+  return groupKeys('orders', group)
 }
 
 export const createWorkload: CreateWorkload = (stage) => new TopicWorkload(stage)

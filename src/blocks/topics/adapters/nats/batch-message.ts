@@ -1,7 +1,6 @@
 // How a topic's partition is stored in a JetStream stream. An append is one message, so it is stored whole or not at
 // all. JetStream numbers messages, not records, so an offset is the sum of the records in all earlier messages. To
-// keep that sum short, each message carries the latest position that its writer knew. Writers never wait for each
-// other.
+// keep that sum short, each message carries the latest position that its writer knew. No writer waits for another.
 import { BinaryReader, BinaryWriter } from '../../../../core/contracts/binary.ts'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import type { AppendRequest } from '../../../../core/contracts/log.ts'
