@@ -125,7 +125,7 @@ function entryOf(kv: KeyValue): Entry {
   return { id: lastSegment(kv.key), kv, header: headerOf<JobHeader>(kv.value) }
 }
 
-/** Returns the revision at which the oldest worker joined. It moves later jobs at once, so their delays run in full. */
+/** Returns the revision at which the oldest worker joined. Later jobs are fresh: none of their delay has passed. */
 async function firstJoinRevision({ store, keys }: QueueLink, call: CallOptions): Promise<number> {
   const { kvs } = await store.range({ ...keys.range('members'), keysOnly: true }, call)
   return byCreation(kvs)[0]?.createRevision ?? Infinity

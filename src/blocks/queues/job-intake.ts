@@ -5,8 +5,7 @@
 // - through the inbox, a range of store keys, if a user's store transaction adds it (`inbox.ts`);
 // - through the keys under `jobs/`, if the process's role may write only those (`restricted-producer.ts`).
 //
-// An `Addition` is an encoded job, plus the store `writes` that must commit with it for its `after` or `onEnd`
-// option.
+// An `Addition` is an encoded job, plus the store `writes` that its `after` or `onEnd` option must commit with it.
 // A user may give a job a custom id. While another job holds that id, the new one is a duplicate and is dropped. A
 // finished job may be replaced, but only in a step of its own.
 import { microtask } from '../../core/base/microtask.ts'

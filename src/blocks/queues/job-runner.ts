@@ -1,5 +1,6 @@
 // Runs one attempt of a claimed job: it checks the job, calls the user's handler, and stores the outcome. A `Claim`
-// is the worker's hold on the job and makes the writes. An `ActiveDelivery` is the job as the handler sees it.
+// is the worker's hold on the job and makes the writes. An `ActiveDelivery` is the job as the handler sees it. A
+// job's `note` is the JSON that is stored beside its payload, with details such as its last failure.
 import { withinScope } from '../../core/block/call-scope.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
@@ -192,7 +193,7 @@ export class JobRunner<Payload> {
     const timeoutError = refusal('timeout', message)
     claim.lost.abort(timeoutError)
     work.catch((error: unknown) => {
-      if (!isAbortOf(delivery.signal, error)) this.#logFailure(delivery, error, false)
+      if (!isAbortOf(delivery.signal, error)) this.#logFailure(delivery, error)
     })
     // Most handlers stop within this turn of the event loop. For others, `#fail` delays the retry to avoid an overlap.
     await settledWithin(world, ended, 0)
@@ -268,7 +269,7 @@ export class JobRunner<Payload> {
     const { change } = decide(claim.job)
     const advice = policy.isDefault ? firstFailureHint(delivery.attempt) : {}
     if (refusalHint === undefined)
-      inTraceOfFailure(claim, () => this.#logFailure(delivery, error, change.state === 'dead', advice))
+      inTraceOfFailure(claim, () => this.#logFailure(delivery, error, change.state, advice))
     else this.#refusals.waits('a job', { queue: keys.name, job: delivery.id, error: failed.message })
     // The handler may have asked to put the whole queue, or the job's key, on hold.
     const { hold, delayMs: forMs = change.delayMs ?? 0 } = retryHintOf(error)
@@ -281,12 +282,12 @@ export class JobRunner<Payload> {
     return undefined
   }
 
-  #logFailure(delivery: Delivery, error: unknown, isDead: boolean, advice: object = {}): void {
+  #logFailure(delivery: Delivery, error: unknown, nextState?: string, advice: object = {}): void {
     const wasStopped = isAbortOf(delivery.signal, error) && !isAlthingError(error, 'timeout')
     if (wasStopped || retryHintOf(error).isUncounted === true) return
     const { world, keys } = this.#link
     const fields = { queue: keys.name, job: delivery.id, attempt: delivery.attempt }
-    if (isDead) logUserError(world, 'error', deadMessage, error, fields)
+    if (nextState === 'dead') logUserError(world, 'error', deadMessage, error, fields)
     else logUserError(world, 'warn', retryMessage, error, { ...fields, ...advice })
   }
 

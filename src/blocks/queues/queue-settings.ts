@@ -1,3 +1,4 @@
+// A queue's options in three forms: as the user gives them, as stated (only those set), and with their defaults.
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { BackoffRange } from '../../core/base/backoff.ts'

@@ -1,3 +1,4 @@
+// Implements `queue.receive`: a worker whose handler passes each job to a caller, and waits for `ack` or `nack`.
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -37,7 +38,6 @@ export interface ReceivedJob<Payload = unknown, Result = unknown> extends Active
 /** A claimed job that no caller asks for goes back to the queue after this time. */
 const keptMs = 1_000
 
-/** Implements `queue.receive`: a worker whose handler passes each job to a caller, and waits for `ack` or `nack`. */
 export class Receiver<Payload> {
   readonly #world: World
   readonly #worker: JobWorker<Payload>

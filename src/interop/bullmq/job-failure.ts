@@ -1,3 +1,4 @@
+// Decides what a failed attempt stores, and whether a retry follows, by BullMQ's rules.
 import { errorText } from '../../core/base/error-text.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
@@ -20,7 +21,6 @@ const maxTextChars = 8_000
 const maxTracesChars = 64_000
 const maxDelayMs = 100 * 365 * 86_400_000
 
-/** Decides what a failed attempt stores, and whether a retry follows, by BullMQ's rules. */
 export async function failureOf(
   world: World,
   job: Job,

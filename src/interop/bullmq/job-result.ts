@@ -1,3 +1,4 @@
+// Implements `job.waitUntilFinished`: it listens for the job's end, and reads the job in case it has ended.
 import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
@@ -24,7 +25,6 @@ export interface FinishedEvents {
 /** How long to wait for the event of a job that has removed itself, which may still be in flight. */
 const lateEventMs = 1_000
 
-/** Implements `job.waitUntilFinished`: it listens for the job's end, and reads the job in case it has ended. */
 export async function resultOf(home: JobHome, { id, name }: Job, events: FinishedEvents, ttl?: number) {
   const data = await home.data()
   const { promise, resolve, reject } = createDeferred<JobEnd>()

@@ -1,3 +1,4 @@
+// Reads and removes the jobs of a real BullMQ queue in its Redis, for `queue-import.ts`.
 import { checkOptions } from '../../engines/redis/options.ts'
 import { loadRedisLibrary, type RedisClient } from '../../engines/redis/library.ts'
 import { redisError } from '../../engines/redis/redis-errors.ts'
@@ -59,7 +60,6 @@ for i = 1, #ids do
 end
 return { #ids, tied, unfit }`
 
-/** Reads and removes the jobs of a real BullMQ queue in its Redis, for `queue-import.ts`. */
 export class RedisQueue {
   readonly #client: RedisClient
   readonly #prefix: string

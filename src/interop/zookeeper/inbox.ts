@@ -1,3 +1,4 @@
+// The queued requests of one ZooKeeper socket. The socket is paused while more than two of the largest wait.
 import type { Socket } from 'node:net'
 import { OverloadDetector, targetMs } from '../../core/admission/overload-detector.ts'
 import type { Place } from '../../core/admission/places.ts'
@@ -28,7 +29,6 @@ export function decodeCall(frame: Buffer, startedMs: number): Call {
 /** The operations that overload may refuse. Others keep a session and its watches alive, or release something. */
 const sheddable = /^(create|get|exists|setData|setACL|multi|sync)/
 
-/** The queued requests of one ZooKeeper socket. The socket is paused while more than two of the largest wait. */
 export class Inbox {
   readonly frames = new FrameSplitter()
   readonly #socket: Socket

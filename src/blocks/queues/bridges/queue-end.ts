@@ -1,3 +1,4 @@
+// An Althing queue as one end of a bridge. A job that the other end refuses becomes a dead letter.
 import { errorText } from '../../../core/base/error-text.ts'
 import { untilFired } from '../../../core/contracts/waiting.ts'
 import { reject, retryAfter } from '../job-errors.ts'
@@ -21,7 +22,6 @@ export interface BridgedQueue {
   process(handler: Handler<unknown>, options: ProcessOptions): { drain(): Promise<void> }
 }
 
-/** An Althing queue as one end of a bridge. A job that the other end refuses becomes a dead letter. */
 export class QueueEnd implements BridgeEnd {
   readonly #queue: BridgedQueue
 

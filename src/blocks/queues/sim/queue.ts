@@ -1,3 +1,5 @@
+// The simulator's workload for queues. Every user adds and runs jobs on three queues: `work` commits an effect with
+// each job, `rated` has a rate limit, and `edits` is debounced. On `succession`, one user takes over another's job.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import type { TxnReply } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -18,8 +20,6 @@ const rate = { max: 3, perMs: 5_000 }
 /** By how much the simulated clocks may differ. */
 const clockErrorMs = 2_500
 
-// The simulator's workload for queues. Every user adds and runs jobs on three queues: `work` commits an effect with
-// each job, `rated` has a rate limit, and `edits` is debounced. On `succession`, one user takes over another's job.
 class QueueWorkload extends Workload {
   readonly leavesNothingUnder = ['work', 'rated', 'edits', 'succession'].flatMap((name) =>
     ['job', 'held', 'members', 'inbox', 'after'].map((kind) => `${new QueueKeys(name).prefix}${kind}/`),

@@ -1,3 +1,4 @@
+// Runs a processor file. It starts a sandbox for each job in flight, and reuses those that survive.
 import type { ForkOptions } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
@@ -21,7 +22,6 @@ export interface SandboxSettings {
 export type SandboxedJob<Data = Any, Result = Any> = JobJson &
   Pick<Job<Data, Result>, (typeof jobMethods)[number] | 'id' | 'name' | 'data' | 'opts'>
 
-/** Runs a processor file. It starts a sandbox for each job in flight, and reuses those that survive. */
 export class SandboxPool {
   readonly #url: string
   readonly #settings: SandboxSettings

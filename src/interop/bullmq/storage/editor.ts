@@ -1,3 +1,4 @@
+// Runs optimistic transactions on one queue's jobs, and retries them on conflict until they commit.
 import { detached } from '../../../core/base/async-context.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
@@ -31,7 +32,6 @@ interface Caller {
 const raceBackoff = { minMs: 2, maxMs: 100 }
 const instantRetries = 3
 
-/** Runs optimistic transactions on one queue's jobs, and retries them on conflict until they commit. */
 export class Editor {
   readonly #link: QueueLink
   readonly #lanes = new Map<string, Caller[]>()

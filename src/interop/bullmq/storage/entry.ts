@@ -1,3 +1,4 @@
+// A stored job, decoded for the BullMQ layer. Within an `Edit`, it also collects the changes to store.
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { keySegment } from '../../../core/block/names.ts'
 import type { JobChange, JobToAdd, StoredJob, StoredState } from '../../../core/contracts/job-store.ts'
@@ -81,7 +82,6 @@ export function eventText(events: readonly BullEvent[]): string {
   return eventsMark + exactJson(events)
 }
 
-/** A stored job, decoded for the BullMQ layer. Within an `Edit`, it also collects the changes to store. */
 export class Entry implements JobPlace {
   readonly queue: string
   /** The job's id. It is empty until the queue assigns one. */

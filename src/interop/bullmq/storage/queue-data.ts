@@ -1,3 +1,4 @@
+// A process's storage handle for one BullMQ queue. Its `Queue`, `Worker` and `Job` objects share it.
 import { isLeftToWorker } from '../../../blocks/queues/left-to-worker.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { keySegment } from '../../../core/block/names.ts'
@@ -23,7 +24,6 @@ import { JobTrims } from './job-trims.ts'
 const handlesByClient = new WeakMap<Althing, Map<string, QueueData>>()
 const maxHandles = 1_000
 
-/** A process's storage handle for one BullMQ queue. Its `Queue`, `Worker` and `Job` objects share it. */
 export class QueueData {
   readonly althing: Althing
   readonly name: string

@@ -1,3 +1,4 @@
+// Writes ZooKeeper's nodes into the tree block of the new store. It leaves that store's ephemeral nodes alone.
 import { equalBytes } from '../../../core/base/bytes.ts'
 import { AlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
 import { readPaths } from '../../../blocks/tree/tree-commit.ts'
@@ -19,7 +20,6 @@ export interface Wanted {
 const nodesAtOnce = 32
 const pageKeys = 1_000
 
-/** Writes ZooKeeper's nodes into the tree block of the new store. It leaves that store's ephemeral nodes alone. */
 export class TreeCopy {
   readonly #target: MigrationTarget
   readonly #writer: TargetWriter

@@ -1,3 +1,4 @@
+// One pass that reads ZooKeeper's nodes, and makes the copy equal to them. Its methods reject once `signal` fires.
 import { refusal } from '../../../core/contracts/errors.ts'
 import { checkPath, depthOf, isPath, parentOf } from '../../../blocks/tree/tree-path.ts'
 import type { RestoredNode } from '../../../blocks/tree/tree-plan.ts'
@@ -20,7 +21,6 @@ export interface TreePassOptions {
 const readsAtOnce = 128
 const allPermissions = 0b11111
 
-/** One pass that reads ZooKeeper's nodes, and makes the copy equal to them. Its methods reject once `signal` fires. */
 export class TreePass {
   readonly tally: Tally = { keys: 0, bytes: 0, leased: 0, differences: 0 }
   readonly stamps = new Map<string, string>()

@@ -1,3 +1,5 @@
+// Streams a queue's events from the table `job_events`, and waits for a notification at its end. The position `12-3`
+// means that the first three events of the row at offset 12 were seen. Offset 0 asks for the oldest.
 import { reportFailure } from '../../../../core/contracts/background-failure.ts'
 import { createDeferred } from '../../../../core/base/deferred.ts'
 import { asAlthingError } from '../../../../core/contracts/errors.ts'
@@ -14,8 +16,6 @@ type Row = readonly [offset: number, events: readonly string[]]
 /** A page of `job_events`: the offsets of its start, of the next page and of the log's end, and its rows. */
 type Page = readonly [from: number, next: number, end: number, rows: readonly Row[]]
 
-// Streams a queue's events from the table `job_events`, and waits for a notification at its end. The position `12-3`
-// means that the first three events of the row at offset 12 were seen. Offset 0 asks for the oldest.
 export async function* followEvents(
   { world, calls, notices }: Parts,
   queue: string,

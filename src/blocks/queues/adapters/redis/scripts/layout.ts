@@ -1,3 +1,4 @@
+// How Redis stores a queue. The comment on `layout` lists its keys.
 import { storedStates } from '../../../../../core/contracts/job-store.ts'
 import { jobRecordStart } from '../../../../../engines/redis/scripts/job-keys.ts'
 
