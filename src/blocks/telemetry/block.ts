@@ -1,11 +1,6 @@
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
 
-function command(name: 'traces' | 'trace' | 'latency' | 'serviceMap' | 'logs' | 'figures') {
-  const load = async (): LateCommand => (await import('./cli/traces-command.ts')).commands[name]
-  return { heading: 'Monitor and troubleshoot:', load }
-}
-
 export const telemetry = {
   data: {},
   operations: {
@@ -16,11 +11,29 @@ export const telemetry = {
   background: { telemetry: (): ServerModule => import('./server/telemetry-plugin.ts') },
   http: { telemetry: (): ServerModule => import('./server/otlp-routes.ts') },
   commands: {
-    traces: command('traces'),
-    trace: command('trace'),
-    latency: command('latency'),
-    'service-map': command('serviceMap'),
-    logs: command('logs'),
-    figures: command('figures'),
+    traces: {
+      heading: 'Monitor and troubleshoot:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerTracesCommand,
+    },
+    trace: {
+      heading: 'Monitor and troubleshoot:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerTraceCommand,
+    },
+    latency: {
+      heading: 'Monitor and troubleshoot:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerLatencyCommand,
+    },
+    'service-map': {
+      heading: 'Monitor and troubleshoot:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerServiceMapCommand,
+    },
+    logs: {
+      heading: 'Monitor and troubleshoot:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerLogsCommand,
+    },
+    figures: {
+      heading: 'Monitor and troubleshoot:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerFiguresCommand,
+    },
   },
 } satisfies Block

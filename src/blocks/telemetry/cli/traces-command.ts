@@ -7,17 +7,15 @@ import { formatChanges } from '../server/traces/format-traces.ts'
 import { orAtConsole } from './ask-console.ts'
 import { registerOperation } from '../../operation-command.ts'
 
-export const commands = {
-  traces: (program) => registerOperation(program, 'traces', orAtConsole(operations.list, '/traces')),
-  trace: (program) => registerOperation(program, 'trace', orAtConsole(operations.get)),
-  latency: registerLatencyCommand,
-  serviceMap: (program) => registerOperation(program, 'serviceMap', orAtConsole(operations.serviceMap)),
-  logs: (program) => registerOperation(program, 'logs', orAtConsole(logOperations.list, '/logs')),
-  figures: (program) =>
-    registerOperation(program, 'figures', orAtConsole(counterOperations.list, '/figures')),
-} satisfies Record<string, (program: Command) => void>
+export function registerTracesCommand(program: Command): void {
+  registerOperation(program, 'traces', orAtConsole(operations.list, '/traces'))
+}
 
-function registerLatencyCommand(program: Command): void {
+export function registerTraceCommand(program: Command): void {
+  registerOperation(program, 'trace', orAtConsole(operations.get))
+}
+
+export function registerLatencyCommand(program: Command): void {
   // The text output starts with the changes, while `--json` gives only the list of routes.
   let lead = ''
   const latency: typeof operations.latency = {
@@ -29,4 +27,16 @@ function registerLatencyCommand(program: Command): void {
     remark: (reports) => (reports.length === 0 ? '' : `${lead}\n`),
   }
   registerOperation(program, 'latency', latency)
+}
+
+export function registerServiceMapCommand(program: Command): void {
+  registerOperation(program, 'serviceMap', orAtConsole(operations.serviceMap))
+}
+
+export function registerLogsCommand(program: Command): void {
+  registerOperation(program, 'logs', orAtConsole(logOperations.list, '/logs'))
+}
+
+export function registerFiguresCommand(program: Command): void {
+  registerOperation(program, 'figures', orAtConsole(counterOperations.list, '/figures'))
 }
