@@ -13,27 +13,27 @@ export const telemetry = {
   commands: {
     traces: {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerTracesCommand,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.traces,
     },
     trace: {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerTraceCommand,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.trace,
     },
     latency: {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerLatencyCommand,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.latency,
     },
     'service-map': {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerServiceMapCommand,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.serviceMap,
     },
     logs: {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerLogsCommand,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.logs,
     },
     figures: {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerFiguresCommand,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.figures,
     },
   },
 } satisfies Block
