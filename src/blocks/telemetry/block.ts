@@ -13,27 +13,27 @@ export const telemetry = {
   commands: {
     traces: {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.traces,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerTracesCommand,
     },
     trace: {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.trace,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerTraceCommand,
     },
     latency: {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.latency,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerLatencyCommand,
     },
     'service-map': {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.serviceMap,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerServiceMapCommand,
     },
     logs: {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.logs,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerLogsCommand,
     },
     figures: {
       heading: 'Monitor and troubleshoot:',
-      load: async (): LateCommand => (await import('./cli/traces-command.ts')).commands.figures,
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerFiguresCommand,
     },
   },
 } satisfies Block
