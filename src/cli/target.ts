@@ -14,6 +14,7 @@ import { folderOf, quietWorld } from '../engines/open/open-engine.ts'
 import { isRefusal } from './refusal.ts'
 import { withSlowProgress } from './progress.ts'
 import type { Store } from '../core/contracts/store.ts'
+import { withClosing } from '../core/base/ending-with.ts'
 
 /** The options of every command that uses a store. */
 export interface TargetOptions {
@@ -185,11 +186,7 @@ export async function withOpened<Opened extends { close(): Promise<void> }, T>(
   }
   const isShown = options.json !== true
   const { opened, url } = await withSlowProgress(world.timers, 'Looking for the store', isShown, find)
-  try {
-    return await work(opened, url)
-  } finally {
-    await opened.close()
-  }
+  return await withClosing(opened, () => work(opened, url))
 }
 
 /** Connects through the process of this user that has a `file:` store open. Otherwise returns `undefined`. */

@@ -1,9 +1,9 @@
 // The operator's view of actors. Each operation becomes a CLI command and an HTTP route.
 import { z } from 'zod'
-import { formatTable } from '../../core/base/format-table.ts'
+import { formatColumns, formatList, formatTable } from '../../core/base/format-table.ts'
 import { formatTime } from '../../core/base/format-time.ts'
 import { type Describes, operationsOn } from '../../core/block/operation.ts'
-import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { namedObject, optional, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { endingStates } from '../../core/block/owned-work.ts'
 import { findActors, listActors, readLayout } from './actor-listing.ts'
 import { readKind, readOverview, shareOf } from './actor-overview.ts'
@@ -16,104 +16,91 @@ import { counted } from '../../core/base/counted.ts'
 
 export const about = 'inspect and destroy actors, replay their dead letters, and spread them over stores'
 
-const host = z
-  .object({
-    id: z
-      .string()
-      .describe('the id of the process that hosts the actors; it changes whenever the host rejoins'),
-    program: z.string(),
-    address: z.string(),
-    partitions: whole,
-    awake: whole.describe('actors loaded in memory, as of up to 30 seconds ago'),
-  })
-  .meta({ id: 'ActorHost' }) satisfies Describes<ActorHostOverview>
+const host = namedObject('ActorHost', {
+  id: z
+    .string()
+    .describe('the id of the process that hosts the actors; it changes whenever the host rejoins'),
+  program: z.string(),
+  address: z.string(),
+  partitions: whole,
+  awake: whole.describe('actors loaded in memory, as of up to 30 seconds ago'),
+}) satisfies Describes<ActorHostOverview>
 
-const home = z
-  .object({
-    name: z.string(),
-    partitions: whole,
-    incoming: whole.describe('partitions that are being copied to this home'),
-    tells: whole,
-    effects: whole,
-    deadLetters: whole,
-    error: z.string().optional().describe('why the home could not be read; its backlog then counts as 0'),
-  })
-  .meta({ id: 'ActorHome' }) satisfies Describes<ActorHomeOverview>
+const home = namedObject('ActorHome', {
+  name: z.string(),
+  partitions: whole,
+  incoming: whole.describe('partitions that are being copied to this home'),
+  tells: whole,
+  effects: whole,
+  deadLetters: whole,
+  error: optional.string('why the home could not be read; its backlog then counts as 0'),
+}) satisfies Describes<ActorHomeOverview>
 
-const kind = z
-  .object({
-    name: z.string(),
-    prefix: z.string().describe('the key prefix of the stored state'),
-    partitions: whole,
-    unowned: whole.describe(
-      'partitions without a host; calls to their actors wait until a process takes them over',
-    ),
-    awake: whole,
-    tells: whole.describe('one-way messages that are not yet delivered'),
-    effects: whole.describe(
-      'jobs, workflow starts and messages that actors have committed but not yet delivered',
-    ),
-    deadLetters: whole.describe(
-      'one-way messages, timers, and outgoing jobs, workflow starts and topic messages whose attempts have all failed',
-    ),
-    hosts: z.array(host).describe('the hosts, oldest first'),
-    homes: z.array(home).optional().describe('the stores that hold the partitions, if the type is spread'),
-  })
-  .meta({ id: 'ActorKind' }) satisfies Describes<ActorKindOverview>
+const kind = namedObject('ActorKind', {
+  name: z.string(),
+  prefix: z.string().describe('the key prefix of the stored state'),
+  partitions: whole,
+  unowned: whole.describe(
+    'partitions without a host; calls to their actors wait until a process takes them over',
+  ),
+  awake: whole,
+  tells: whole.describe('one-way messages that are not yet delivered'),
+  effects: whole.describe(
+    'jobs, workflow starts and messages that actors have committed but not yet delivered',
+  ),
+  deadLetters: whole.describe(
+    'one-way messages, timers, and outgoing jobs, workflow starts and topic messages whose attempts have all failed',
+  ),
+  hosts: z.array(host).describe('the hosts, oldest first'),
+  homes: z.array(home).optional().describe('the stores that hold the partitions, if the type is spread'),
+}) satisfies Describes<ActorKindOverview>
 
-export const storedActor = z
-  .object({
-    partition: whole,
-    host: host.pick({ id: true, program: true, address: true }).extend({ token: whole }).nullable(),
-    tells: whole.describe(
-      `undelivered messages for this actor, among the next ${maxTellsRead} in its partition`,
-    ),
-    parts: z.array(
-      z.object({
-        name: z.string(),
-        key: z.string(),
-        json: z
-          .string()
-          .nullable()
-          .describe('the stored state; null means that a field has its initial value'),
-      }),
-    ),
-    collections: z
-      .array(z.object({ name: z.string(), type: z.enum(['list', 'map']), size: whole }))
-      .describe('the first 100 lists and maps that the actor has stored'),
-    timers: z.array(
-      z.object({
-        name: z.string(),
-        method: z.string(),
-        atMs: whole,
-        everyMs: whole.optional(),
-        attempts: whole.optional(),
-      }),
-    ),
-  })
-  .meta({ id: 'StoredActor' })
+export const storedActor = namedObject('StoredActor', {
+  partition: whole,
+  host: host.pick({ id: true, program: true, address: true }).extend({ token: whole }).nullable(),
+  tells: whole.describe(
+    `undelivered messages for this actor, among the next ${maxTellsRead} in its partition`,
+  ),
+  parts: z.array(
+    z.object({
+      name: z.string(),
+      key: z.string(),
+      json: z.string().nullable().describe('the stored state; null means that a field has its initial value'),
+    }),
+  ),
+  collections: z
+    .array(z.object({ name: z.string(), type: z.enum(['list', 'map']), size: whole }))
+    .describe('the first 100 lists and maps that the actor has stored'),
+  timers: z.array(
+    z.object({
+      name: z.string(),
+      method: z.string(),
+      atMs: whole,
+      everyMs: whole.optional(),
+      attempts: whole.optional(),
+    }),
+  ),
+})
 
-const deadLetter = z
-  .object({
-    id: z.string(),
-    actor: z.string(),
-    type: z.enum(['tell', 'timer', 'send', 'job', 'workflow', 'publish']),
-    target: z
-      .string()
-      .describe('what the failed delivery was addressed to: a method, actor type, queue, workflow or topic'),
-    input: z.string().describe("the first characters of the failed message's payload, as JSON"),
-    error: z.string(),
-    cause: z.record(z.string(), z.unknown()).optional(),
-    attempts: whole,
-    atMs: whole,
-  })
-  .meta({ id: 'ActorDeadLetter' }) satisfies Describes<ActorDeadLetter>
+const deadLetter = namedObject('ActorDeadLetter', {
+  id: z.string(),
+  actor: z.string(),
+  type: z.enum(['tell', 'timer', 'send', 'job', 'workflow', 'publish']),
+  target: z
+    .string()
+    .describe('what the failed delivery was addressed to: a method, actor type, queue, workflow or topic'),
+  input: z.string().describe("the first characters of the failed message's payload, as JSON"),
+  error: z.string(),
+  cause: z.record(z.string(), z.unknown()).optional(),
+  attempts: whole,
+  atMs: whole,
+}) satisfies Describes<ActorDeadLetter>
 
 const name = text(256).describe('the name of the actor type')
 const id = text(256).describe('the id of the actor')
 const page = {
   prefix: z.string().max(256).optional().describe('only actors whose id starts with this text'),
-  after: text(400).optional().describe('the last id of the previous page'),
+  after: optional.text(400, 'the last id of the previous page'),
   limit: wholeFrom(1, 1_000).default(100).describe('the maximum number of results'),
 }
 const { read, change } = operationsOn((context) => context)
@@ -134,11 +121,9 @@ const onDeadLetters = (action: 'replay' | 'drop', summary: string, done: string)
     input: {
       name,
       prefix: page.prefix,
-      contains: text(256)
-        .optional()
-        .describe('only letters with this text in their id, target, input or error'),
+      contains: optional.text(256, 'only letters with this text in their id, target, input or error'),
       limit: wholeFrom(1, 100_000).default(10_000).describe('maximum number of dead letters to change'),
-      dryRun: z.boolean().optional().describe('show how many dead letters match, without changing them'),
+      dryRun: optional.boolean('show how many dead letters match, without changing them'),
     },
     answer: z.object({
       ids: z.array(z.string()),
@@ -165,21 +150,16 @@ export const operations = {
     answer: z.array(kind),
     run: (context, _, call) => readOverview(context, call),
     show: (kinds) =>
-      kinds.length === 0
-        ? 'there are no actors\n'
-        : formatTable([
-            ['NAME', 'HOSTS', 'PARTITIONS', 'WITHOUT HOST', 'AWAKE', 'TELLS', 'EFFECTS', 'DEAD LETTERS'],
-            ...kinds.map((each) => [
-              each.name,
-              each.hosts.length,
-              each.partitions,
-              each.unowned,
-              each.awake,
-              each.tells,
-              each.effects,
-              each.deadLetters,
-            ]),
-          ]) + kinds.flatMap(unreadHomes).join(''),
+      formatList(kinds, 'there are no actors\n', {
+        NAME: 'name',
+        HOSTS: ({ hosts }) => hosts.length,
+        PARTITIONS: 'partitions',
+        'WITHOUT HOST': 'unowned',
+        AWAKE: 'awake',
+        TELLS: 'tells',
+        EFFECTS: 'effects',
+        'DEAD LETTERS': 'deadLetters',
+      }) + kinds.flatMap(unreadHomes).join(''),
   }),
   hosts: read({
     summary: 'list the hosts of an actor type with their partitions and loaded actors',
@@ -188,12 +168,13 @@ export const operations = {
     run: async (context, { name }, call) =>
       (await readKind(context, await readLayout(context.store, name, call), call)).hosts,
     show: (hosts) =>
-      hosts.length === 0
-        ? 'no process hosts these actors, so calls wait; call host() in at least one\n'
-        : formatTable([
-            ['HOST', 'PROGRAM', 'ADDRESS', 'PARTITIONS', 'AWAKE'],
-            ...hosts.map((each) => [each.id, each.program, each.address, each.partitions, each.awake]),
-          ]),
+      formatList(hosts, 'no process hosts these actors, so calls wait; call host() in at least one\n', {
+        HOST: 'id',
+        PROGRAM: 'program',
+        ADDRESS: 'address',
+        PARTITIONS: 'partitions',
+        AWAKE: 'awake',
+      }),
   }),
   homes: read({
     summary: "list the stores that hold an actor type's partitions, with the move in progress",
@@ -204,11 +185,7 @@ export const operations = {
       const onlyMain = [{ name: mainHome, partitions: layout.partitions, incoming: 0 }]
       return layout.homes?.names.map((each) => shareOf(layout, each)) ?? onlyMain
     },
-    show: (homes) =>
-      formatTable([
-        ['HOME', 'PARTITIONS', 'INCOMING'],
-        ...homes.map((each) => [each.name, each.partitions, each.incoming]),
-      ]),
+    show: (homes) => formatColumns(homes, { HOME: 'name', PARTITIONS: 'partitions', INCOMING: 'incoming' }),
   }),
   show: read({
     summary: 'show where an actor lives and what it has stored, without waking it',
@@ -246,10 +223,7 @@ export const operations = {
     },
     answer: z.array(z.object({ name: z.string(), id: z.string() })),
     run: (context, { prefix, limit }, call) => findActors(context, { prefix, limit }, call),
-    show: (found) =>
-      found.length === 0
-        ? 'no actors match\n'
-        : formatTable([['TYPE', 'ID'], ...found.map(({ name, id }) => [name, id])]),
+    show: (found) => formatList(found, 'no actors match\n', { TYPE: 'name', ID: 'id' }),
   }),
   entries: read({
     summary: "read a page of an actor's list or map, without waking it",
@@ -257,8 +231,8 @@ export const operations = {
       name,
       id,
       collection: text(256).describe('the name of the list or map'),
-      type: z.enum(['list', 'map']).optional().describe('needed only if a list and a map share that name'),
-      after: text(400).optional().describe("the previous page's `next`"),
+      type: optional.enum(['list', 'map'], 'needed only if a list and a map share that name'),
+      after: optional.text(400, "the previous page's `next`"),
       limit: page.limit,
     },
     answer: z.object({
@@ -267,7 +241,7 @@ export const operations = {
     }),
     run: readEntries,
     show: ({ entries, next }) =>
-      formatTable([['KEY', 'VALUE'], ...entries.map(({ key, json }) => [key, json])]) +
+      formatColumns(entries, { KEY: 'key', VALUE: 'json' }) +
       (next === undefined ? '' : `there are more: --after ${next}\n`),
   }),
   work: read({
@@ -284,11 +258,7 @@ export const operations = {
       }),
     ),
     run: readWork,
-    show: (work) =>
-      formatTable([
-        ['KIND', 'NAME', 'ID', 'STATE'],
-        ...work.map(({ kind, name, id, state }) => [kind, name, id, state]),
-      ]),
+    show: (work) => formatColumns(work, { KIND: 'kind', NAME: 'name', ID: 'id', STATE: 'state' }),
   }),
   destroy: change({
     summary: "cancel an actor's running method, and delete its state, collections, timers and dead letters",
@@ -314,19 +284,14 @@ export const operations = {
         listDeadLetters(context, name, { ...page, signal, timeoutMs }),
       ),
     show: (letters) =>
-      letters.length === 0
-        ? 'there are no dead letters\n'
-        : formatTable([
-            ['ID', 'TYPE', 'TARGET', 'ATTEMPTS', 'FAILED AT', 'ERROR'],
-            ...letters.map((each) => [
-              each.id,
-              each.type,
-              each.target,
-              each.attempts,
-              formatTime(each.atMs),
-              each.error,
-            ]),
-          ]),
+      formatList(letters, 'there are no dead letters\n', {
+        ID: 'id',
+        TYPE: 'type',
+        TARGET: 'target',
+        ATTEMPTS: 'attempts',
+        'FAILED AT': ({ atMs }) => formatTime(atMs),
+        ERROR: 'error',
+      }),
   }),
   replay: onDeadLetter('replay', 'queue a dead letter again, with a fresh set of attempts', 'queued'),
   drop: onDeadLetter('drop', 'delete a dead letter', 'dropped'),

@@ -1,10 +1,10 @@
 // The operator's view of the bus. Each operation becomes a CLI command and an HTTP route.
 import { checkNameExists } from '../../core/block/unknown-name.ts'
 import { z } from 'zod'
-import { formatTable } from '../../core/base/format-table.ts'
+import { formatList, formatTable } from '../../core/base/format-table.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import { type Describes, operationsOn } from '../../core/block/operation.ts'
-import { jsonFrom, text } from '../../core/block/operation-fields.ts'
+import { jsonFrom, namedObject, optional, text } from '../../core/block/operation-fields.ts'
 import { BusOverview, type ExchangeSummary } from './bus-overview.ts'
 import type { ReplierRecord } from './repliers.ts'
 import { type BindingRule, exchangeKinds } from './routes.ts'
@@ -14,39 +14,35 @@ export const about = 'publish messages, send requests, and bind queues to exchan
 const headers = z.record(z.string(), z.union([z.string(), z.number(), z.boolean()]))
 const kind = z.enum(exchangeKinds)
 
-const exchange = z
-  .object({
-    name: z.string(),
-    kind,
-    bindings: z.array(
-      z.object({
-        queue: z.string(),
-        rule: z
-          .union([z.string(), z.object({ all: headers }), z.object({ any: headers })])
-          .optional()
-          .describe(
-            'which messages the queue receives: a subject, a pattern or headers, depending on the kind of exchange',
-          ),
-      }),
-    ),
-  })
-  .meta({ id: 'Exchange' }) satisfies Describes<ExchangeSummary>
+const exchange = namedObject('Exchange', {
+  name: z.string(),
+  kind,
+  bindings: z.array(
+    z.object({
+      queue: z.string(),
+      rule: z
+        .union([z.string(), z.object({ all: headers }), z.object({ any: headers })])
+        .optional()
+        .describe(
+          'which messages the queue receives: a subject, a pattern or headers, depending on the kind of exchange',
+        ),
+    }),
+  ),
+}) satisfies Describes<ExchangeSummary>
 
-const replier = z
-  .object({ pattern: z.string(), program: z.string() })
-  .meta({ id: 'Replier' }) satisfies Describes<ReplierRecord>
+const replier = namedObject('Replier', {
+  pattern: z.string(),
+  program: z.string(),
+}) satisfies Describes<ReplierRecord>
 
 const subject = text(1_024).describe('the subject, such as orders.eu.placed')
 const data = z.string().describe('JSON')
 const binding = {
   name: text(256).describe('the name of the exchange'),
   queue: text(256),
-  rule: z
-    .string()
-    .optional()
-    .describe(
-      'which messages the queue receives: a subject or pattern, or JSON such as {"all":{"format":"pdf"}} for a headers exchange; omit it for fanout',
-    ),
+  rule: optional.string(
+    'which messages the queue receives: a subject or pattern, or JSON such as {"all":{"format":"pdf"}} for a headers exchange; omit it for fanout',
+  ),
 }
 const maxMessageBytes = 1_024 * 1_024
 
@@ -66,9 +62,7 @@ export const operations = {
     answer: z.array(replier),
     run: (bus, _, call) => bus.repliers(call),
     show: (found) =>
-      found.length === 0
-        ? 'no reply handlers are registered\n'
-        : formatTable([['PATTERN', 'PROGRAM'], ...found.map(({ pattern, program }) => [pattern, program])]),
+      formatList(found, 'no reply handlers are registered\n', { PATTERN: 'pattern', PROGRAM: 'program' }),
   }),
   publish: change({
     http: 'POST /bus/publish',

@@ -6,33 +6,31 @@ import { formatDurationMs } from '../../core/base/duration.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import { type Describes, operationsOn, type OperationContext } from '../../core/block/operation.ts'
-import { quickField, text, whole } from '../../core/block/operation-fields.ts'
+import { namedObject, quickField, text, whole } from '../../core/block/operation-fields.ts'
 import { CacheOverview, type CacheSummary, type ShownEntry } from './cache-overview.ts'
 
 export const about = 'inspect caches and invalidate their entries'
 
-const cacheSummary = z
-  .object({
-    name: z.string(),
-    processes: whole.describe('processes that have the cache open'),
-    entries: whole.describe('number of entries in the shared cache, which all processes read'),
-    hits: whole.describe('reads served from process memory'),
-    sharedHits: whole.describe('reads served by the shared cache or by a load in another process'),
-    misses: whole,
-    loads: whole,
-    loadsAlone: whole.describe(
-      'loads that a process ran itself, after it timed out waiting for another process to load the same key',
-    ),
-    loadsFailed: whole,
-    staleHits: whole.describe('reads that returned an expired value'),
-    stalenessMsMax: z
-      .number()
-      .describe('upper bound on how out of date a value returned by the cache can be, in milliseconds'),
-    hotKeys: z
-      .array(z.object({ key: z.string(), perSecond: z.number() }))
-      .describe('the most frequently read keys, hottest first'),
-  })
-  .meta({ id: 'Cache' }) satisfies Describes<CacheSummary>
+const cacheSummary = namedObject('Cache', {
+  name: z.string(),
+  processes: whole.describe('processes that have the cache open'),
+  entries: whole.describe('number of entries in the shared cache, which all processes read'),
+  hits: whole.describe('reads served from process memory'),
+  sharedHits: whole.describe('reads served by the shared cache or by a load in another process'),
+  misses: whole,
+  loads: whole,
+  loadsAlone: whole.describe(
+    'loads that a process ran itself, after it timed out waiting for another process to load the same key',
+  ),
+  loadsFailed: whole,
+  staleHits: whole.describe('reads that returned an expired value'),
+  stalenessMsMax: z
+    .number()
+    .describe('upper bound on how out of date a value returned by the cache can be, in milliseconds'),
+  hotKeys: z
+    .array(z.object({ key: z.string(), perSecond: z.number() }))
+    .describe('the most frequently read keys, hottest first'),
+}) satisfies Describes<CacheSummary>
 
 const shownEntry = z.object({
   value: z

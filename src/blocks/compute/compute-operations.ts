@@ -5,7 +5,7 @@ import { textLines } from '../../core/base/text-lines.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { guarantees } from '../../core/block/guarantees.ts'
 import { type Given, operationsOn, type OperationContext } from '../../core/block/operation.ts'
-import { quickField, jsonFrom, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { jsonFrom, optional, quickField, text, wholeFrom } from '../../core/block/operation-fields.ts'
 import { computeStatus, schedulerSettings, taskReport } from './compute-schemas.ts'
 import { ComputeService } from './compute-service.ts'
 import { formatDeadTasks, formatReport, formatStatus } from './format-compute.ts'
@@ -16,26 +16,19 @@ export const about = 'run tasks, services and map-reduce jobs on a pool of worke
 
 const id = text(256).describe('id of the task')
 const service = text(256).describe('name of the service')
-const optionalText = (what: string) => text(32).optional().describe(what)
-const share = (what: string) => z.number().optional().describe(what)
-const input = z.string().optional().describe('input of the task, as JSON')
+const input = optional.string('input of the task, as JSON')
 
 const taskFields = {
   task: text(256).describe(
     "name of a function that the workers' task module exports, or of a program if you pass --args",
   ),
-  args: z
-    .string()
-    .optional()
-    .describe('run the task as an external program, with this JSON array of arguments'),
-  cpu: z.number().optional().describe('CPU cores that the task needs (default 1)'),
-  memory: optionalText('memory that the task needs (default 256MiB)'),
-  disk: optionalText('disk space that the task needs'),
-  priority: whole.optional().describe('priority of the task; higher priorities start first'),
-  tenant: text(256)
-    .optional()
-    .describe('tenant to charge the task to, when workers are shared between tenants'),
-  labels: z.string().optional().describe('JSON object of labels that its worker must have'),
+  args: optional.string('run the task as an external program, with this JSON array of arguments'),
+  cpu: optional.number('CPU cores that the task needs (default 1)'),
+  memory: optional.quantity('memory that the task needs (default 256MiB)'),
+  disk: optional.quantity('disk space that the task needs'),
+  priority: optional.whole('priority of the task; higher priorities start first'),
+  tenant: optional.text(256, 'tenant to charge the task to, when workers are shared between tenants'),
+  labels: optional.string('JSON object of labels that its worker must have'),
 }
 
 /** Converts an operation's fields to the task and its options, as `submit` takes them. */
@@ -78,7 +71,7 @@ export const operations = {
       ...taskFields,
       input,
       id: id.optional(),
-      timeout: optionalText('timeout for each attempt, such as 5m'),
+      timeout: optional.quantity('timeout for each attempt, such as 5m'),
     },
     bytesMax: 1024 * 1024,
     isAudited: false,
@@ -187,19 +180,16 @@ export const operations = {
     http: 'PUT /compute/settings',
     summary: 'change how tasks are scheduled',
     input: {
-      policy: z.enum(policies).optional().describe('scheduling policy: fair, capacity or fifo'),
-      placement: z
-        .enum(placements)
-        .optional()
-        .describe('placement of tasks: spread them over the workers, or pack them onto few'),
-      preempt: z
-        .enum(['on', 'off'])
-        .optional()
-        .describe('preempt running tasks for more urgent ones: on or off'),
-      reserveAfter: optionalText(
+      policy: optional.enum(policies, 'scheduling policy: fair, capacity or fifo'),
+      placement: optional.enum(
+        placements,
+        'placement of tasks: spread them over the workers, or pack them onto few',
+      ),
+      preempt: optional.enum(['on', 'off'], 'preempt running tasks for more urgent ones: on or off'),
+      reserveAfter: optional.quantity(
         'once a large task has waited this long behind smaller ones, keep a worker free for it',
       ),
-      localityWait: optionalText(
+      localityWait: optional.quantity(
         'how long a task waits for its preferred worker, such as the one with its data, before it runs elsewhere',
       ),
     },
@@ -212,9 +202,9 @@ export const operations = {
     summary: "set a tenant's scheduling weight, and its guaranteed and maximum share of the worker pool",
     input: {
       name: text(256).describe('name of the tenant'),
-      weight: share('relative weight of the tenant under the fair policy (default 1)'),
-      guaranteed: share('guaranteed share of the pool under the capacity policy, from 0 to 1'),
-      max: share('maximum share of the worker pool that the tenant may use, from 0 to 1'),
+      weight: optional.number('relative weight of the tenant under the fair policy (default 1)'),
+      guaranteed: optional.number('guaranteed share of the pool under the capacity policy, from 0 to 1'),
+      max: optional.number('maximum share of the worker pool that the tenant may use, from 0 to 1'),
     },
     answer: schedulerSettings,
     run: (compute, { name, ...rules }, call) => compute.configure({ tenants: { [name]: rules } }, call),

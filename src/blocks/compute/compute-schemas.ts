@@ -1,7 +1,7 @@
 // The response schemas of the compute operations, for the OpenAPI document.
 import { z } from 'zod'
 import type { Describes } from '../../core/block/operation.ts'
-import { whole } from '../../core/block/operation-fields.ts'
+import { namedObject, optional, whole } from '../../core/block/operation-fields.ts'
 import type { ComputeStatus, TaskReport } from './pool-view.ts'
 import { failureReasons } from './records.ts'
 import { resourceNames } from './resources.ts'
@@ -18,7 +18,7 @@ const amounts = {
   disk: number.describe('bytes'),
   network: number.describe('network bandwidth, in bytes per second'),
 }
-const resources = z.object(amounts).meta({ id: 'Resources' })
+const resources = namedObject('Resources', amounts)
 
 const cause = z.record(z.string(), z.unknown()).optional()
 const task = {
@@ -30,7 +30,7 @@ const task = {
   tenant: name.optional(),
   service: name.optional(),
   needs: resources.optional(),
-  reason: z.enum(reasons).optional().describe('why the task is waiting'),
+  reason: optional.enum(reasons, 'why the task is waiting'),
   failure: z
     .object({ reason: z.enum(failureReasons), message: name, stack: name.optional(), cause })
     .optional(),
@@ -43,20 +43,20 @@ const obstacle = z.object({
   savedFor: name.optional(),
 })
 
-export const taskReport = z
-  .object({ ...task, summary: name, obstacles: z.array(obstacle) })
-  .meta({ id: 'TaskReport' }) satisfies Describes<TaskReport>
+export const taskReport = namedObject('TaskReport', {
+  ...task,
+  summary: name,
+  obstacles: z.array(obstacle),
+}) satisfies Describes<TaskReport>
 
-export const schedulerSettings = z
-  .object({
-    policy: z.enum(policies),
-    placement: z.enum(placements),
-    preempt: z.boolean(),
-    patienceMs: number,
-    localityWaitMs: number,
-    tenants: z.record(name, z.object({ weight: number, guaranteed: number, most: number }).partial()),
-  })
-  .meta({ id: 'SchedulerSettings' })
+export const schedulerSettings = namedObject('SchedulerSettings', {
+  policy: z.enum(policies),
+  placement: z.enum(placements),
+  preempt: z.boolean(),
+  patienceMs: number,
+  localityWaitMs: number,
+  tenants: z.record(name, z.object({ weight: number, guaranteed: number, most: number }).partial()),
+})
 
 const worker = z.object({
   id: name,
@@ -92,15 +92,13 @@ const stage = z.object({
   bytes: whole,
 })
 
-export const computeStatus = z
-  .object({
-    settings: schedulerSettings,
-    workers: z.array(worker),
-    tenants: z.array(z.object({ name, share: number, running: whole, waiting: whole })),
-    tasks: z.array(z.object(task)),
-    services: z.array(
-      z.object({ name, running: whole, wanted: whole, min: whole, max: whole, restarts: whole }),
-    ),
-    jobs: z.array(z.object({ id: name, name, atMs: number, stages: z.array(stage) })),
-  })
-  .meta({ id: 'ComputeStatus' }) satisfies Describes<ComputeStatus>
+export const computeStatus = namedObject('ComputeStatus', {
+  settings: schedulerSettings,
+  workers: z.array(worker),
+  tenants: z.array(z.object({ name, share: number, running: whole, waiting: whole })),
+  tasks: z.array(z.object(task)),
+  services: z.array(
+    z.object({ name, running: whole, wanted: whole, min: whole, max: whole, restarts: whole }),
+  ),
+  jobs: z.array(z.object({ id: name, name, atMs: number, stages: z.array(stage) })),
+}) satisfies Describes<ComputeStatus>

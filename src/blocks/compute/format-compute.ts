@@ -1,5 +1,5 @@
 // Formats the answers of the compute operations as text for the CLI.
-import { formatTable } from '../../core/base/format-table.ts'
+import { formatList } from '../../core/base/format-table.ts'
 import { formatTime } from '../../core/base/format-time.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import type { DeadTask } from './dead-tasks.ts'
@@ -8,58 +8,53 @@ import type { ComputeStatus, TaskReport, WorkerStatus } from './pool-view.ts'
 import { formatResource, type ResourceName } from './resources.ts'
 import { obstacleText } from './scheduling/explain.ts'
 
-type Row = readonly (string | number)[]
-
 const percent = (share: number): string => `${Math.round(100 * share)} %`
 
-function table<Item>(head: Row, items: readonly Item[], rowOf: (item: Item) => Row): string[] {
-  return items.length === 0 ? [] : [formatTable([head, ...items.map(rowOf)])]
-}
-
-function workerRow({ id, zone = '', running, capacity, measured, alarms, isDraining }: WorkerStatus): Row {
-  const use = (name: ResourceName): string =>
+const usageOf =
+  (name: ResourceName) =>
+  ({ capacity, measured }: WorkerStatus): string =>
     `${percent(measured.use[name] / capacity[name])} of ${formatResource(name, capacity[name])}`
-  return [isDraining ? `${id} (draining)` : id, zone, running, use('cpu'), use('memory'), alarms.join(', ')]
-}
 
 export function formatStatus({ workers, tenants, tasks, services, jobs }: ComputeStatus): string {
-  return [
-    ...(workers.length === 0
-      ? ['there are no workers; start one with: althing compute work ./tasks.mjs\n']
-      : []),
-    ...table(['WORKER', 'ZONE', 'TASKS', 'CPU', 'MEMORY', 'ALARMS'], workers, workerRow),
-    ...table(['TENANT', 'SHARE', 'RUNNING', 'WAITING'], tenants, (row) => [
-      row.name,
-      percent(row.share),
-      row.running,
-      row.waiting,
-    ]),
-    ...table(['TASK', 'NAME', 'STATE', 'SINCE', 'WHERE OR WHY'], tasks, (row) => [
-      row.id,
-      row.name,
-      row.state,
-      formatTime(row.sinceMs),
-      row.reason ?? row.workers.join(', '),
-    ]),
-    ...table(['SERVICE', 'RUNNING', 'WANTED', 'RESTARTS'], services, (row) => [
-      row.name,
-      row.running,
-      row.wanted,
-      row.restarts,
-    ]),
-    ...table(['JOB', 'STAGES'], jobs, ({ name, stages }) => [name, progressBar(stages)]),
-  ].join('\n')
+  const tables = [
+    formatList(workers, 'there are no workers; start one with: althing compute work ./tasks.mjs\n', {
+      WORKER: ({ id, isDraining }) => (isDraining ? `${id} (draining)` : id),
+      ZONE: ({ zone = '' }) => zone,
+      TASKS: 'running',
+      CPU: usageOf('cpu'),
+      MEMORY: usageOf('memory'),
+      ALARMS: ({ alarms }) => alarms.join(', '),
+    }),
+    formatList(tenants, '', {
+      TENANT: 'name',
+      SHARE: ({ share }) => percent(share),
+      RUNNING: 'running',
+      WAITING: 'waiting',
+    }),
+    formatList(tasks, '', {
+      TASK: 'id',
+      NAME: 'name',
+      STATE: 'state',
+      SINCE: ({ sinceMs }) => formatTime(sinceMs),
+      'WHERE OR WHY': (task) => task.reason ?? task.workers.join(', '),
+    }),
+    formatList(services, '', { SERVICE: 'name', RUNNING: 'running', WANTED: 'wanted', RESTARTS: 'restarts' }),
+    formatList(jobs, '', { JOB: 'name', STAGES: ({ stages }) => progressBar(stages) }),
+  ]
+  return tables.filter(Boolean).join('\n')
 }
 
 export function formatDeadTasks(tasks: readonly DeadTask[]): string {
-  const rowOf = ({ id, name, atMs, error }: DeadTask): Row => [id, name, formatTime(atMs), error]
-  return table(['ID', 'NAME', 'FAILED AT', 'ERROR'], tasks, rowOf)[0] ?? 'there are no dead letters\n'
+  return formatList(tasks, 'there are no dead letters\n', {
+    ID: 'id',
+    NAME: 'name',
+    'FAILED AT': ({ atMs }) => formatTime(atMs),
+    ERROR: 'error',
+  })
 }
 
 export function formatReport({ summary, state, failure, obstacles }: TaskReport): string {
   const last = failure === undefined || state === 'failed' ? [] : [`Last failure: ${failure.message}`]
-  return [
-    textLines([summary, ...last]),
-    ...table(['WORKER', 'OBSTACLE'], obstacles, (row) => [row.worker, obstacleText(row)]),
-  ].join('\n')
+  const table = formatList(obstacles, '', { WORKER: 'worker', OBSTACLE: obstacleText })
+  return [textLines([summary, ...last]), table].filter(Boolean).join('\n')
 }

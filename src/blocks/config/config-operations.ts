@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { invalidArgument, refusal, ifError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { type Describes, type OperationContext, operationsOn } from '../../core/block/operation.ts'
-import { whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { namedObject, optional, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { configRequirements, ConfigService } from './config.ts'
 import type {
   ConfigDifference,
@@ -68,89 +68,78 @@ const step = z.object({
   atMs: z.number(),
 })
 
-const configVersion = z
-  .object({
-    ...versionInfo,
-    values: shownValues,
-    instances: z.record(z.string(), shownValues).describe('per-instance overrides, by instance id'),
-  })
-  .meta({ id: 'ConfigVersion' }) satisfies Describes<ConfigVersion>
+const configVersion = namedObject('ConfigVersion', {
+  ...versionInfo,
+  values: shownValues,
+  instances: z.record(z.string(), shownValues).describe('per-instance overrides, by instance id'),
+}) satisfies Describes<ConfigVersion>
 
-const configDocument = z
-  .object({
-    scope: z.string(),
-    latest: whole.describe('latest version, or 0 if nothing has been written yet'),
-    stable: configVersion,
-    staged: z.object({ version: configVersion, ...rule, steps: z.array(step) }).optional(),
-    schema: z.record(z.string(), anyJson).optional(),
-    stale,
-  })
-  .meta({ id: 'ConfigDocument' }) satisfies Describes<ConfigDocument>
+const configDocument = namedObject('ConfigDocument', {
+  scope: z.string(),
+  latest: whole.describe('latest version, or 0 if nothing has been written yet'),
+  stable: configVersion,
+  staged: z.object({ version: configVersion, ...rule, steps: z.array(step) }).optional(),
+  schema: z.record(z.string(), anyJson).optional(),
+  stale,
+}) satisfies Describes<ConfigDocument>
 
-const historyItem = z
-  .object({ ...versionInfo, steps: z.array(step) })
-  .meta({ id: 'ConfigHistoryItem' }) satisfies Describes<HistoryItem>
+const historyItem = namedObject('ConfigHistoryItem', {
+  ...versionInfo,
+  steps: z.array(step),
+}) satisfies Describes<HistoryItem>
 
-const configDifference = z
-  .object({
-    key: z.string(),
-    instance: z.string().optional(),
-    before: shownValue.optional(),
-    after: shownValue.optional(),
-  })
-  .meta({ id: 'ConfigDifference' }) satisfies Describes<ConfigDifference>
+const configDifference = namedObject('ConfigDifference', {
+  key: z.string(),
+  instance: z.string().optional(),
+  before: shownValue.optional(),
+  after: shownValue.optional(),
+}) satisfies Describes<ConfigDifference>
 
-const effectiveConfig = z
-  .object({
-    service: z.string(),
-    instance: z.string().optional(),
-    version: whole,
-    globalVersion: whole,
-    values: z.record(
-      z.string(),
-      z.intersection(shownValue, z.object({ layer: z.enum(['global', 'service', 'instance']) })),
+const effectiveConfig = namedObject('EffectiveConfig', {
+  service: z.string(),
+  instance: z.string().optional(),
+  version: whole,
+  globalVersion: whole,
+  values: z.record(
+    z.string(),
+    z.intersection(shownValue, z.object({ layer: z.enum(['global', 'service', 'instance']) })),
+  ),
+  stale,
+}) satisfies Describes<EffectiveConfig>
+
+const instanceReport = namedObject('ConfigInstance', {
+  service: z.string(),
+  instance: z.string(),
+  labels,
+  place: z
+    .number()
+    .describe(
+      "the instance's position in rollouts, from 0 to 100; it gets a new version once the rollout percentage exceeds this number",
     ),
-    stale,
-  })
-  .meta({ id: 'EffectiveConfig' }) satisfies Describes<EffectiveConfig>
+  version: whole,
+  globalVersion: whole,
+  source: z.enum(['store', 'local-copy', 'none']),
+  problem: z
+    .object({
+      kind: z.enum(['schema', 'secret', 'behind', 'local-copy', 'unreadable']),
+      message: z.string(),
+      version: whole.optional(),
+    })
+    .optional(),
+  sinceMs: z.number(),
+}) satisfies Describes<InstanceReport>
 
-const instanceReport = z
-  .object({
-    service: z.string(),
-    instance: z.string(),
-    labels,
-    place: z
-      .number()
-      .describe(
-        "the instance's position in rollouts, from 0 to 100; it gets a new version once the rollout percentage exceeds this number",
-      ),
-    version: whole,
-    globalVersion: whole,
-    source: z.enum(['store', 'local-copy', 'none']),
-    problem: z
-      .object({
-        kind: z.enum(['schema', 'secret', 'behind', 'local-copy', 'unreadable']),
-        message: z.string(),
-        version: whole.optional(),
-      })
-      .optional(),
-    sinceMs: z.number(),
-  })
-  .meta({ id: 'ConfigInstance' }) satisfies Describes<InstanceReport>
-
-const scopeSummary = z
-  .object({
-    scope: z.string().describe('name of a service, or * for the global layer that all services share'),
-    latest: whole,
-    stable: whole,
-    staged: z.object({ version: whole, ...rule }).optional(),
-    keys: whole,
-    hasSchema: z.boolean(),
-    author: z.string(),
-    atMs: z.number(),
-    stale,
-  })
-  .meta({ id: 'ConfigScope' }) satisfies Describes<ScopeSummary>
+const scopeSummary = namedObject('ConfigScope', {
+  scope: z.string().describe('name of a service, or * for the global layer that all services share'),
+  latest: whole,
+  stable: whole,
+  staged: z.object({ version: whole, ...rule }).optional(),
+  keys: whole,
+  hasSchema: z.boolean(),
+  author: z.string(),
+  atMs: z.number(),
+  stale,
+}) satisfies Describes<ScopeSummary>
 
 const scope = z
   .string()
@@ -158,12 +147,9 @@ const scope = z
   .describe('name of a service, or * for the global layer that all services share')
 
 const signature = {
-  author: z
-    .string()
-    .optional()
-    .describe(
-      'author to record in the history; required unless the caller is authenticated, whose name is recorded too',
-    ),
+  author: optional.string(
+    'author to record in the history; required unless the caller is authenticated, whose name is recorded too',
+  ),
   message: z.string().optional(),
   expectedVersion: wholeFrom(0)
     .optional()
@@ -171,7 +157,7 @@ const signature = {
 }
 
 const releaseRule = {
-  share: z.number().optional().describe('percentage of the instances that get the staged version'),
+  share: optional.number('percentage of the instances that get the staged version'),
   match: labels.optional().describe('release the version to the instances that have all these labels'),
 }
 
@@ -346,10 +332,7 @@ export const operations = {
       set: z.record(z.string(), z.unknown()).optional(),
       unset: z.array(z.string()).optional(),
       secret: z.array(z.string()).optional().describe('keys in `set` whose values are encrypted as secrets'),
-      instance: z
-        .string()
-        .optional()
-        .describe("change the overrides of this instance instead of the service's values"),
+      instance: optional.string("change the overrides of this instance instead of the service's values"),
       release,
       ...signature,
     },

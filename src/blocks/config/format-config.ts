@@ -7,24 +7,20 @@ import type {
   ScopeSummary,
   ShownValue,
 } from './config-types.ts'
-import { formatTable } from '../../core/base/format-table.ts'
+import { formatList } from '../../core/base/format-table.ts'
 import { formatTime } from '../../core/base/format-time.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 
 export function formatScopes(scopes: readonly ScopeSummary[]): string {
-  if (scopes.length === 0) return 'nothing is configured\n'
-  return formatTable([
-    ['SCOPE', 'VERSION', 'STAGED', 'KEYS', 'SCHEMA', 'BY', 'AT'],
-    ...scopes.map(({ scope, stable, staged, keys, hasSchema, author, atMs, stale }) => [
-      scope,
-      stale ? `${stable} (stale)` : stable,
-      staged === undefined ? '' : `${staged.version} for ${staged.share} %`,
-      keys,
-      hasSchema ? 'yes' : 'no',
-      author,
-      formatTime(atMs),
-    ]),
-  ])
+  return formatList(scopes, 'nothing is configured\n', {
+    SCOPE: 'scope',
+    VERSION: ({ stable, stale }) => (stale ? `${stable} (stale)` : stable),
+    STAGED: ({ staged }) => (staged === undefined ? '' : `${staged.version} for ${staged.share} %`),
+    KEYS: 'keys',
+    SCHEMA: ({ hasSchema }) => (hasSchema ? 'yes' : 'no'),
+    BY: 'author',
+    AT: ({ atMs }) => formatTime(atMs),
+  })
 }
 
 export function formatDocument({ scope, latest, stable, staged }: ConfigDocument): string {
@@ -73,19 +69,15 @@ export function formatDifferences(differences: readonly ConfigDifference[]): str
 }
 
 export function formatInstances(instances: readonly InstanceReport[]): string {
-  if (instances.length === 0) return 'no instance reads it\n'
-  return formatTable([
-    ['SERVICE', 'INSTANCE', 'VERSION', 'GLOBAL', 'PLACE', 'FROM', 'PROBLEM'],
-    ...instances.map(({ service, instance, version, globalVersion, place, source, problem }) => [
-      service,
-      instance,
-      version,
-      globalVersion,
-      `${place} %`,
-      source,
-      problem?.message ?? '',
-    ]),
-  ])
+  return formatList(instances, 'no instance reads it\n', {
+    SERVICE: 'service',
+    INSTANCE: 'instance',
+    VERSION: 'version',
+    GLOBAL: 'globalVersion',
+    PLACE: ({ place }) => `${place} %`,
+    FROM: 'source',
+    PROBLEM: ({ problem }) => problem?.message ?? '',
+  })
 }
 
 function formatValue(value: ShownValue): string {

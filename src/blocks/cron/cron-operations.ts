@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { textLines } from '../../core/base/text-lines.ts'
 import { type Describes, operationsOn } from '../../core/block/operation.ts'
-import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { namedObject, optional, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { CronOffice } from './cron-office.ts'
 import type { CronActive, CronOverview, CronPending, CronRecord } from './cron-types.ts'
 import { formatHistory, formatSchedules } from './format-cron.ts'
@@ -12,9 +12,9 @@ export const tag = 'coordination'
 const kind = z.enum(['scheduled', 'missed', 'manual'])
 
 const pending = {
-  notBeforeMs: z.number().optional().describe('when the backoff of a retry ends'),
+  notBeforeMs: optional.number('when the backoff of a retry ends'),
   uncounted: whole.optional(),
-  refusedSinceMs: z.number().optional().describe('when a resilience policy first refused a call of the run'),
+  refusedSinceMs: optional.number('when a resilience policy first refused a call of the run'),
   id: z.string().describe('id of the run: its scheduled time, or `manual-…` if it was started by hand'),
   kind,
   scheduledMs: z.number(),
@@ -30,50 +30,46 @@ const cronActive = z.object({
   startedMs: z.number(),
 }) satisfies Describes<CronActive>
 
-const cronSchedule = z
-  .object({
-    name: z.string(),
-    definition: z.object({
-      schedule: z.string().optional(),
-      everyMs: z.number().optional().describe('the fixed interval, if there is no cron expression'),
-      timeZone: z.string(),
-      missed: z.enum(['skip', 'run-once', 'run-all']),
-      missedMax: whole,
-      startWithinMs: z.number(),
-      overlap: z.enum(['skip', 'queue', 'allow']),
-      runsMax: whole,
-      delivery: z.enum(['at-most-once', 'at-least-once']),
-      attemptsMax: whole,
-      backoff: z.object({ minMs: z.number(), maxMs: z.number() }).optional(),
-      timeoutMs: z.number().optional(),
-      ttlMs: z.number(),
-      historyMax: whole,
-    }),
-    nextMs: z.number().optional().describe('when the next run is due; absent while the schedule is paused'),
-    decidedUntilMs: z.number(),
-    paused: z.object({ by: z.string(), reason: z.string().optional(), atMs: z.number() }).optional(),
-    running: z.array(cronActive),
-    waiting: z.array(cronPending),
-  })
-  .meta({ id: 'Schedule' }) satisfies Describes<CronOverview>
+const cronSchedule = namedObject('Schedule', {
+  name: z.string(),
+  definition: z.object({
+    schedule: z.string().optional(),
+    everyMs: optional.number('the fixed interval, if there is no cron expression'),
+    timeZone: z.string(),
+    missed: z.enum(['skip', 'run-once', 'run-all']),
+    missedMax: whole,
+    startWithinMs: z.number(),
+    overlap: z.enum(['skip', 'queue', 'allow']),
+    runsMax: whole,
+    delivery: z.enum(['at-most-once', 'at-least-once']),
+    attemptsMax: whole,
+    backoff: z.object({ minMs: z.number(), maxMs: z.number() }).optional(),
+    timeoutMs: z.number().optional(),
+    ttlMs: z.number(),
+    historyMax: whole,
+  }),
+  nextMs: optional.number('when the next run is due; absent while the schedule is paused'),
+  decidedUntilMs: z.number(),
+  paused: z.object({ by: z.string(), reason: z.string().optional(), atMs: z.number() }).optional(),
+  running: z.array(cronActive),
+  waiting: z.array(cronPending),
+}) satisfies Describes<CronOverview>
 
-const cronRecord = z
-  .object({
-    id: z.string(),
-    kind,
-    scheduledMs: z.number(),
-    outcome: z.enum(['succeeded', 'failed', 'timed-out', 'interrupted', 'missed', 'skipped']),
-    count: whole.describe('number of scheduled occurrences that this history entry covers'),
-    attempt: whole.optional(),
-    by: z.string().optional(),
-    startedMs: z.number().optional(),
-    durationMs: z.number().optional(),
-    token: whole.optional(),
-    result: z.string().optional(),
-    error: z.string().optional(),
-    cause: z.record(z.string(), z.unknown()).optional(),
-  })
-  .meta({ id: 'ScheduleRecord' }) satisfies Describes<CronRecord>
+const cronRecord = namedObject('ScheduleRecord', {
+  id: z.string(),
+  kind,
+  scheduledMs: z.number(),
+  outcome: z.enum(['succeeded', 'failed', 'timed-out', 'interrupted', 'missed', 'skipped']),
+  count: whole.describe('number of scheduled occurrences that this history entry covers'),
+  attempt: whole.optional(),
+  by: z.string().optional(),
+  startedMs: z.number().optional(),
+  durationMs: z.number().optional(),
+  token: whole.optional(),
+  result: z.string().optional(),
+  error: z.string().optional(),
+  cause: z.record(z.string(), z.unknown()).optional(),
+}) satisfies Describes<CronRecord>
 
 const paused = z.object({ name: z.string(), paused: z.boolean() })
 const name = text(256).describe('the name of the schedule')
@@ -85,7 +81,7 @@ export const operations = {
     summary: 'show each schedule: its next run, and what runs or waits now',
     input: {
       limit: wholeFrom(1, 1_000).optional().describe('maximum number of schedules to show (default: all)'),
-      after: text(256).optional().describe('the last name of the previous page'),
+      after: optional.text(256, 'the last name of the previous page'),
     },
     answer: z.array(cronSchedule),
     run: (cron, { limit, after }, call) => cron.list(call, limit, after),
@@ -105,7 +101,7 @@ export const operations = {
     input: {
       name,
       by: text(256).describe('your name, shown to others'),
-      reason: text(512).optional().describe('the reason, shown to others'),
+      reason: optional.text(512, 'the reason, shown to others'),
     },
     commandDefaults: { by: 'althing cron' },
     answer: paused,
@@ -143,7 +139,7 @@ export const operations = {
     input: {
       name,
       id: text(256).describe('the id of the run, as shown in the history'),
-      dryRun: z.boolean().optional().describe('show the run without queuing it'),
+      dryRun: optional.boolean('show the run without queuing it'),
     },
     answer: cronPending,
     run: (cron, { name, id, dryRun }) => cron.replay(name, id, dryRun === true),

@@ -1,4 +1,4 @@
-import { formatDurationMs } from '../../core/base/duration.ts'
+import { formatAge, formatDurationMs } from '../../core/base/duration.ts'
 import { timesText } from './cron-times.ts'
 import type { CronDefinition, CronOverview, CronRecord } from './cron-types.ts'
 import { formatTime } from '../../core/base/format-time.ts'
@@ -25,7 +25,7 @@ function linesOf(schedule: CronOverview, nowMs: number): string[] {
     facts.push(`paused by ${paused.by} since ${formatTime(paused.atMs)}${why}`)
   }
   for (const run of running)
-    facts.push(`runs: ${run.id} on ${run.by}, for ${formatDurationMs(Math.max(0, nowMs - run.startedMs))}`)
+    facts.push(`runs: ${run.id} on ${run.by}, for ${formatAge(run.startedMs, nowMs)}`)
   if (waiting.length > 0) facts.push(`${waiting.length} waiting, first ${waiting[0]?.id}`)
   return [`${name}: ${timesText(definition)}`, ...facts.map((fact) => `  ${fact}`)]
 }

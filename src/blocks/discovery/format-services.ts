@@ -1,18 +1,20 @@
-import { formatDurationMs } from '../../core/base/duration.ts'
+import { formatAge } from '../../core/base/duration.ts'
 import type { ServiceInstance } from './discovery-types.ts'
-import { formatTable } from '../../core/base/format-table.ts'
+import { formatList } from '../../core/base/format-table.ts'
 
 /** Formats a table for the CLI, with one row for each instance. */
 export function formatServices(instances: readonly ServiceInstance[], nowMs: number): string {
-  if (instances.length === 0) return 'no service has an instance\n'
-  const head = ['SERVICE', 'INSTANCE', 'ADDRESS', 'HEALTH', 'ZONE', 'VERSION', 'WEIGHT', 'SINCE', 'CHECK']
-  return formatTable([head, ...instances.map((instance) => rowOf(instance, nowMs))])
-}
-
-function rowOf(instance: ServiceInstance, nowMs: number): string[] {
-  const { service, id, address, zone, version, weight, registeredAtMs } = instance
-  const since = formatDurationMs(Math.max(0, nowMs - registeredAtMs))
-  return [service, id, address, healthOf(instance), zone, version, String(weight), since, checkOf(instance)]
+  return formatList(instances, 'no service has an instance\n', {
+    SERVICE: 'service',
+    INSTANCE: 'id',
+    ADDRESS: 'address',
+    HEALTH: healthOf,
+    ZONE: 'zone',
+    VERSION: 'version',
+    WEIGHT: ({ weight }) => String(weight),
+    SINCE: ({ registeredAtMs }) => formatAge(registeredAtMs, nowMs),
+    CHECK: checkOf,
+  })
 }
 
 function healthOf({ health, state }: ServiceInstance): string {

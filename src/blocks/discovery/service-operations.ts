@@ -5,11 +5,13 @@ import { textLines } from '../../core/base/text-lines.ts'
 import { refusal, AlthingError } from '../../core/contracts/errors.ts'
 import { type Describes, operationsOn, type Given } from '../../core/block/operation.ts'
 import {
+  consistencyField,
   durationField,
   flagField,
-  whole,
-  consistencyField,
+  namedObject,
+  optional,
   timeoutField,
+  whole,
 } from '../../core/block/operation-fields.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { CheckSpec } from './check-types.ts'
@@ -44,30 +46,28 @@ const checkSpec = z.object({
   flapWindowMs: z.number(),
 }) satisfies Describes<CheckSpec>
 
-export const instance = z
-  .object({
-    service: z.string(),
-    id: z.string(),
-    address: z.string(),
-    zone: z.string(),
-    version: z.string(),
-    weight: z.number(),
-    metadata: z.record(z.string(), z.string()),
-    state: z.enum(['up', 'draining']),
-    health: z.object({
-      state: z.enum(['healthy', 'unhealthy', 'unknown']),
-      flapping: z.boolean(),
-      results: z.array(z.object({ ok: z.boolean(), atMs: z.number(), note: z.string().optional() })),
-    }),
-    check: checkSpec.optional(),
-    registrar: z.enum(['process', 'api']),
-    registeredAtMs: z.number(),
-    registrationRevision: whole,
-    revision: whole,
-  })
-  .meta({ id: 'ServiceInstance' }) satisfies Describes<ServiceInstance>
+export const instance = namedObject('ServiceInstance', {
+  service: z.string(),
+  id: z.string(),
+  address: z.string(),
+  zone: z.string(),
+  version: z.string(),
+  weight: z.number(),
+  metadata: z.record(z.string(), z.string()),
+  state: z.enum(['up', 'draining']),
+  health: z.object({
+    state: z.enum(['healthy', 'unhealthy', 'unknown']),
+    flapping: z.boolean(),
+    results: z.array(z.object({ ok: z.boolean(), atMs: z.number(), note: z.string().optional() })),
+  }),
+  check: checkSpec.optional(),
+  registrar: z.enum(['process', 'api']),
+  registeredAtMs: z.number(),
+  registrationRevision: whole,
+  revision: whole,
+}) satisfies Describes<ServiceInstance>
 
-export const service = z.object({ name: z.string(), instances: z.array(instance) }).meta({ id: 'Service' })
+export const service = namedObject('Service', { name: z.string(), instances: z.array(instance) })
 
 export const knownService = service
   .extend({
@@ -83,12 +83,10 @@ export const knownService = service
 const lookupTimeoutMs = 2_000
 
 export const filterFields = {
-  health: z
-    .enum(['healthy', 'any'])
-    .optional()
-    .describe(
-      "which instances to return: 'healthy' (default for one service) or 'any' (default when listing all services)",
-    ),
+  health: optional.enum(
+    ['healthy', 'any'],
+    "which instances to return: 'healthy' (default for one service) or 'any' (default when listing all services)",
+  ),
   zone: z.string().optional(),
   version: z.string().optional(),
 }
@@ -103,10 +101,8 @@ const instanceFields = {
 const schedule = {
   interval: durationField.optional().describe("time between health checks (default '5s')"),
   timeout: durationField.optional().describe("timeout of each health check (default '2s')"),
-  unhealthyAfter: whole
-    .optional()
-    .describe('consecutive failures that mark the instance unhealthy (default 3)'),
-  healthyAfter: whole.optional().describe('consecutive successes that mark the instance healthy (default 2)'),
+  unhealthyAfter: optional.whole('consecutive failures that mark the instance unhealthy (default 3)'),
+  healthyAfter: optional.whole('consecutive successes that mark the instance healthy (default 2)'),
   flap: z.strictObject({ changesMax: whole.optional(), window: durationField.optional() }).optional(),
   removeAfter: durationField
     .optional()
@@ -141,10 +137,9 @@ const registration = {
     .optional()
     .describe('remove the instance if it is not renewed within this time; required unless there is a check'),
   check: checkBody.optional(),
-  takeOver: z
-    .boolean()
-    .optional()
-    .describe('overwrite an existing registration with this id, even if a running application created it'),
+  takeOver: optional.boolean(
+    'overwrite an existing registration with this id, even if a running application created it',
+  ),
 }
 
 const { read, change } = operationsOn(({ store, world, allowsScripts, lookUpServices }) => ({

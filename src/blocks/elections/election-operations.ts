@@ -1,21 +1,19 @@
 import { z } from 'zod'
 import { textLines } from '../../core/base/text-lines.ts'
 import { type Describes, operationsOn, type Sent } from '../../core/block/operation.ts'
-import { whole } from '../../core/block/operation-fields.ts'
+import { namedObject, whole } from '../../core/block/operation-fields.ts'
 import { type ElectionOverview, listElections } from './election-overview.ts'
 
 export const about = 'show the leader and the waiting candidates of each election'
 export const tag = 'coordination'
 
-const election = z
-  .object({
-    name: z.string(),
-    leader: z
-      .object({ term: whole, candidate: z.string(), value: z.string(), electedAtMs: z.number() })
-      .nullable(),
-    candidates: z.array(z.object({ candidate: z.string(), since: z.number(), isHeir: z.boolean() })),
-  })
-  .meta({ id: 'Election' }) satisfies Describes<ElectionOverview>
+const election = namedObject('Election', {
+  name: z.string(),
+  leader: z
+    .object({ term: whole, candidate: z.string(), value: z.string(), electedAtMs: z.number() })
+    .nullable(),
+  candidates: z.array(z.object({ candidate: z.string(), since: z.number(), isHeir: z.boolean() })),
+}) satisfies Describes<ElectionOverview>
 
 const { read } = operationsOn(({ store }) => store)
 

@@ -2,6 +2,7 @@ import { markMigrated } from '../../core/block/pairing.ts'
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { fileBlobsPrefix } from '../../core/contracts/file-marks.ts'
 import { decodeCounter } from './quotas.ts'
+import { withClosing } from '../../core/base/ending-with.ts'
 
 /** Describes the block's keys and blobs to tools that cover the whole store, such as migration. */
 export const fileInventory: BlockData = {
@@ -22,14 +23,10 @@ export const fileInventory: BlockData = {
   async check({ store, world }) {
     const { fileRequirements, FileService } = await import('./file-service.ts')
     const { LeaseKeeper } = await import('../../core/leases/lease-keeper.ts')
-    const keeper = new LeaseKeeper(store, world)
-    const files = new FileService({ store, world, keeper, accept: fileRequirements.needs })
-    try {
-      const { problems } = await files.check('/', { deep: true })
-      return problems.map(({ path, problem }) => `${path}: ${problem}`)
-    } finally {
-      await files.close()
-      await keeper.close()
-    }
+    const { problems } = await withClosing(new LeaseKeeper(store, world), (keeper) => {
+      const files = new FileService({ store, world, keeper, accept: fileRequirements.needs })
+      return withClosing(files, () => files.check('/', { deep: true }))
+    })
+    return problems.map(({ path, problem }) => `${path}: ${problem}`)
   },
 }

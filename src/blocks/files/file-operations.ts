@@ -2,8 +2,8 @@ import { z } from 'zod'
 import { textLines } from '../../core/base/text-lines.ts'
 import { byteCount } from '../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { operationsOn } from '../../core/block/operation.ts'
-import { text, wholeFrom } from '../../core/block/operation-fields.ts'
+import { operationsOn, operationsWithin } from '../../core/block/operation.ts'
+import { optional, text, wholeFrom } from '../../core/block/operation-fields.ts'
 import {
   blockSettings,
   blocksStatus,
@@ -27,7 +27,6 @@ export const about = 'copy, list, move and check files; show storage usage and h
 const path = text(8_192).describe('absolute path, such as /reports/may.csv')
 const directory = path.default('/').describe('path of the directory')
 const flag = (about: string) => z.boolean().default(false).describe(about)
-const optionalText = (about: string) => text(32).optional().describe(about)
 /** The largest request body, enough for two paths of the maximum length. */
 const maxBytes = 64 * 1_024
 
@@ -36,7 +35,9 @@ const sizeOf = (field: string, given: string | undefined) =>
 const durationOf = (field: string, given: string | undefined) =>
   given === undefined ? undefined : durationArgument(field, given === '0' ? 0 : given)
 
-const { read, change } = operationsOn((context) => context)
+const { read, change } = operationsWithin(withFiles)
+/** For the operations that manage blob storage, which open what they need themselves. */
+const onStorage = operationsOn((context) => context)
 
 // The HTTP routes and commands of files. They need the permission `read` or `write` on `/althing/files/`, and for
 // contents on `/althing/blobs/`. Only operators may manage block storage.
@@ -45,19 +46,17 @@ export const operations = {
     summary: 'list one page of a directory',
     input: {
       path: directory,
-      after: text(255).optional().describe('list only names that sort after this one'),
+      after: optional.text(255, 'list only names that sort after this one'),
       limit: wholeFrom(1, 1_000).default(1_000),
     },
     answer: fileList,
-    run: (context, { path, ...page }, { signal }) =>
-      withFiles(context, (files) => files.list(path, { ...page, signal })),
+    run: (files, { path, ...page }, { signal }) => files.list(path, { ...page, signal }),
   }),
   stat: read({
     summary: 'show the kind, size, time and etag of a file or directory',
     input: { path },
     answer: entryInfo,
-    run: (context, { path }, { signal }) =>
-      withFiles(context, (files) => existingEntry(files, path, { signal })),
+    run: (files, { path }, { signal }) => existingEntry(files, path, { signal }),
     show: formatEntry,
   }),
   mkdir: change({
@@ -65,8 +64,8 @@ export const operations = {
     input: { path, parents: flag('create missing parent directories, and accept an existing directory') },
     bytesMax: maxBytes,
     answer: z.object({ path: z.string() }),
-    run: async (context, { path, parents }) => {
-      await withFiles(context, (files) => files.mkdir(path, { parents }))
+    run: async (files, { path, parents }) => {
+      await files.mkdir(path, { parents })
       return { path }
     },
     show: ({ path }) => textLines([`made ${path}`]),
@@ -76,8 +75,8 @@ export const operations = {
     input: { from: path, to: path, replace: flag('overwrite an existing file at the target path') },
     bytesMax: maxBytes,
     answer: z.object({ from: z.string(), to: z.string() }),
-    run: async (context, { from, to, replace }) => {
-      await withFiles(context, (files) => files.rename(from, to, { replace }))
+    run: async (files, { from, to, replace }) => {
+      await files.rename(from, to, { replace })
       return { from, to }
     },
   }),
@@ -87,12 +86,10 @@ export const operations = {
     input: {
       path,
       recursive: flag('remove directories together with their contents'),
-      ifMatch: text(256).optional().describe('remove the file only if it has this etag'),
+      ifMatch: optional.text(256, 'remove the file only if it has this etag'),
     },
     answer: z.object({ removed: z.boolean().describe('false if the path did not exist') }),
-    run: async (context, { path, ...options }) => ({
-      removed: await withFiles(context, (files) => files.remove(path, options)),
-    }),
+    run: async (files, { path, ...options }) => ({ removed: await files.remove(path, options) }),
   }),
   usage: read({
     summary: 'show the total size, entry count and quota of a directory',
@@ -104,24 +101,22 @@ export const operations = {
         .describe('stop the scan after this many entries; larger totals are then lower bounds'),
     },
     answer: fileUsage,
-    run: (context, { path, limit }, { signal }) =>
-      withFiles(context, (files) => files.usage(path, { limit, signal })),
+    run: (files, { path, limit }, { signal }) => files.usage(path, { limit, signal }),
     show: (usage, { path }) => formatUsage(path, usage),
   }),
   quota: change({
     summary: "set a directory's quota, or remove it by giving no limits",
     input: {
       path: path.describe('path of the directory'),
-      bytes: optionalText('maximum total size of the files, such as 10GiB'),
+      bytes: optional.quantity('maximum total size of the files, such as 10GiB'),
       names: wholeFrom(0).optional().describe('maximum number of files and directories'),
     },
     bytesMax: maxBytes,
     answer: fileUsage,
-    run: (context, { path, bytes, names }) =>
-      withFiles(context, async (files) => {
-        await files.setQuota(path, { bytes: bytes === '0' ? 0 : bytes, names })
-        return await files.usage(path)
-      }),
+    run: async (files, { path, bytes, names }) => {
+      await files.setQuota(path, { bytes: bytes === '0' ? 0 : bytes, names })
+      return await files.usage(path)
+    },
     show: (usage, { path }) => formatUsage(path, usage),
   }),
   check: read({
@@ -131,10 +126,9 @@ export const operations = {
       deep: flag('verify all file contents; by default only the last byte of each block is read'),
     },
     answer: fileCheck,
-    run: (context, { path, deep }, { signal }) =>
-      withFiles(context, (files) => files.check(path, { deep, signal })),
+    run: (files, { path, deep }, { signal }) => files.check(path, { deep, signal }),
   }),
-  collect: change({
+  collect: onStorage.change({
     summary: 'reclaim the space of removed or replaced files',
     input: {
       olderThan: text(32)
@@ -150,14 +144,14 @@ export const operations = {
     },
     show: () => textLines(['reclaimed the space of all eligible deleted files']),
   }),
-  storage: read({
+  storage: onStorage.read({
     summary: 'show blob storage: its nodes, free space, damaged blocks and repairs',
     access: 'operator',
     answer: z.object({
-      durability: z
-        .enum(['memory', 'disk', 'replicated'])
-        .optional()
-        .describe('the blob storage engine; absent if none is configured'),
+      durability: optional.enum(
+        ['memory', 'disk', 'replicated'],
+        'the blob storage engine; absent if none is configured',
+      ),
       cluster: blocksStatus
         .optional()
         .describe('block storage status; absent if file contents are in a folder or on S3'),
@@ -168,31 +162,33 @@ export const operations = {
         cluster: await blobs?.admin?.status(call),
       })),
   }),
-  scrub: change({
+  scrub: onStorage.change({
     summary: 'verify the checksums of all file data on every node now; damaged replicas are then replaced',
     access: 'operator',
     answer: z.array(scrubReport),
     run: (context) => withBlockAdmin(context, (admin) => admin.scrub()),
     show: formatScrub,
   }),
-  configure: change({
+  configure: onStorage.change({
     summary: 'change how the cluster stores and repairs file data, and show the resulting settings',
     access: 'operator',
     input: {
       replicas: wholeFrom(1, 9).optional().describe('number of replicas of each block of file data'),
-      blockSize: optionalText(
+      blockSize: optional.quantity(
         'size of the blocks that new files are split into: a multiple of 64KiB, at most 64MiB',
       ),
-      deadAfter: optionalText(
+      deadAfter: optional.quantity(
         "rebuild a node's replicas elsewhere once it is unreachable for this long, such as 10m",
       ),
-      repairRate: optionalText('bytes per second for repair, rebalancing and erasure coding, such as 64MiB'),
-      coldAfter: optionalText(
+      repairRate: optional.quantity(
+        'bytes per second for repair, rebalancing and erasure coding, such as 64MiB',
+      ),
+      coldAfter: optional.quantity(
         'save space by erasure-coding file data older than this, such as 7d; 0 disables it',
       ),
-      scrubEvery: optionalText('how often each node verifies the checksums of all its file data'),
-      scrubRate: optionalText('bytes per second that a node reads to verify its file data'),
-      tidyEvery: optionalText('how often each node deletes data blocks that no file or blob uses'),
+      scrubEvery: optional.quantity('how often each node verifies the checksums of all its file data'),
+      scrubRate: optional.quantity('bytes per second that a node reads to verify its file data'),
+      tidyEvery: optional.quantity('how often each node deletes data blocks that no file or blob uses'),
     },
     answer: blockSettings,
     run: async (context, given, call) => {

@@ -1,4 +1,4 @@
-import { formatDurationMs } from '../../core/base/duration.ts'
+import { formatAge, formatDurationMs } from '../../core/base/duration.ts'
 import { formatTime } from '../../core/base/format-time.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import type { LockExplanation, LockParty } from './lock-types.ts'
@@ -29,7 +29,7 @@ function linesOfLock({ name, holders, waiters }: ShownLock, nowMs: number): stri
 
 function waitingText(waiter: LockParty, place: number, nowMs: number): string {
   const what = waiter.mode === 'read' ? 'waits to read' : 'waits'
-  return `  ${place}. ${what}: ${party(waiter)}, for ${agoMs(waiter.queuedAtMs, nowMs)}`
+  return `  ${place}. ${what}: ${party(waiter)}, for ${formatAge(waiter.queuedAtMs, nowMs)}`
 }
 
 export function party({ owner, note, token }: Party): string {
@@ -37,14 +37,10 @@ export function party({ owner, note, token }: Party): string {
   return note === undefined ? who : `${who} (${note})`
 }
 
-export function agoMs(thenMs: number, nowMs: number): string {
-  return formatDurationMs(Math.max(0, nowMs - thenMs))
-}
-
 export function holderFacts(holder: Party, nowMs: number): string[] {
   const { token, ttlMs, heldSinceMs, sinceRenewalMs, endsInMs } = holder
   const facts = [`token ${token}, ttl ${formatDurationMs(ttlMs)}`]
-  if (heldSinceMs !== undefined) facts.push(`held for ${agoMs(heldSinceMs, nowMs)}`)
+  if (heldSinceMs !== undefined) facts.push(`held for ${formatAge(heldSinceMs, nowMs)}`)
   if (sinceRenewalMs !== undefined && endsInMs !== undefined)
     facts.push(
       `renewed ${formatDurationMs(sinceRenewalMs)} ago, ends in ${formatDurationMs(endsInMs)} without a renewal`,

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { type Describes, operationsOn } from '../../core/block/operation.ts'
-import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { namedObject, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { formatLocks, formatReleases } from './format-locks.ts'
 import { LockOverview } from './lock-overview.ts'
 import type { ForcedLockRelease, LockExplanation, LockParty } from './lock-types.ts'
@@ -49,22 +49,19 @@ export const party = {
   endsInMs: z.number().optional(),
 }
 
-const lockParty = z
-  .object({ ...party, mode: z.enum(['write', 'read']) })
-  .meta({ id: 'LockParty' }) satisfies Describes<LockParty>
+const lockParty = namedObject('LockParty', {
+  ...party,
+  mode: z.enum(['write', 'read']),
+}) satisfies Describes<LockParty>
 
 /** `holder`, the first of the holders, is left out of the JSON when nobody holds the lock. */
-const lock = z
-  .object({
-    name: z.string(),
-    holder: lockParty.optional(),
-    holders: z.array(lockParty).describe('the current holders: one writer, or any number of readers'),
-    waiters: z.array(lockParty).describe('the waiters, in the order in which they will be served'),
-    revision: whole,
-  })
-  .meta({ id: 'Lock' }) satisfies Describes<
-  Omit<LockExplanation, 'holder'> & { holder?: LockParty | undefined }
->
+const lock = namedObject('Lock', {
+  name: z.string(),
+  holder: lockParty.optional(),
+  holders: z.array(lockParty).describe('the current holders: one writer, or any number of readers'),
+  waiters: z.array(lockParty).describe('the waiters, in the order in which they will be served'),
+  revision: whole,
+}) satisfies Describes<Omit<LockExplanation, 'holder'> & { holder?: LockParty | undefined }>
 
 const forcedRelease = z.object({ ...forcedBy, holder: lockParty }) satisfies Describes<ForcedLockRelease>
 

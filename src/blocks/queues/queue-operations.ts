@@ -5,7 +5,14 @@ import { jsonMistake } from '../../core/base/json-mistake.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type Describes, operationsOn, type Sent } from '../../core/block/operation.ts'
-import { momentFrom, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import {
+  momentFrom,
+  namedObject,
+  optional,
+  text,
+  whole,
+  wholeFrom,
+} from '../../core/block/operation-fields.ts'
 import { typeOperations } from '../../core/messages/types/type-operations.ts'
 import { formatJob, formatJobs, formatQueues } from './format-queues.ts'
 import {
@@ -19,7 +26,7 @@ import {
 import type { JobFailure } from './job-record.ts'
 import { QueueOverview, type QueueSummary, assertKnown, readEachQueue } from './queue-overview.ts'
 import { queueRequirements, QueueService } from './queue-service.ts'
-import { formatTable } from '../../core/base/format-table.ts'
+import { formatColumns, formatTable } from '../../core/base/format-table.ts'
 import { formatDurationMs } from '../../core/base/duration.ts'
 import { formatTime } from '../../core/base/format-time.ts'
 import { deleteKey, isPresent } from '../../core/block/key-operations.ts'
@@ -30,32 +37,31 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import { type QueueLink, withLinks } from './queue-link.ts'
 import { changeRate, rateScopes, readRates, resetRate } from './queue-rates.ts'
 import { listRepeats, repeatText } from './repeats.ts'
+import { withClosing } from '../../core/base/ending-with.ts'
 
 export const about = 'inspect job queues; add, replay, cancel or delete jobs'
 
 const counts = z.object({ added: z.number(), completed: z.number(), failed: z.number() })
 
-const keptBy = z.string().optional().describe("for one of Althing's own queues: workflows, caches or endings")
+const keptBy = optional.string("for one of Althing's own queues: workflows, caches or endings")
 
-const queueSummary = z
-  .object({
-    name: z.string(),
-    keptBy,
-    waiting: whole.describe('jobs that are ready to start'),
-    delayed: whole.optional().describe('jobs scheduled for later'),
-    active: whole,
-    retrying: whole.describe('jobs waiting for a retry'),
-    dead: whole,
-    workers: whole,
-    isPaused: z.boolean(),
-    dueSinceMs: z.number().optional().describe('when the oldest unfinished job became due'),
-    perSecond: counts
-      .optional()
-      .describe(
-        'job throughput per second over the last ten seconds; `failed` counts attempts; absent if the queue has no workers',
-      ),
-  })
-  .meta({ id: 'Queue' }) satisfies Describes<QueueSummary>
+const queueSummary = namedObject('Queue', {
+  name: z.string(),
+  keptBy,
+  waiting: whole.describe('jobs that are ready to start'),
+  delayed: optional.whole('jobs scheduled for later'),
+  active: whole,
+  retrying: whole.describe('jobs waiting for a retry'),
+  dead: whole,
+  workers: whole,
+  isPaused: z.boolean(),
+  dueSinceMs: optional.number('when the oldest unfinished job became due'),
+  perSecond: counts
+    .optional()
+    .describe(
+      'job throughput per second over the last ten seconds; `failed` counts attempts; absent if the queue has no workers',
+    ),
+}) satisfies Describes<QueueSummary>
 
 const failure = z.object({
   reason: z.enum(['failed', 'rejected', 'timeout', 'worker-lost', 'dependency', 'expired']),
@@ -68,14 +74,11 @@ const failure = z.object({
 const job = {
   id: z.string(),
   state: z.enum(jobStates),
-  addedAtMs: z
-    .number()
-    .optional()
-    .describe('when the job was added; absent for completed and cancelled jobs'),
+  addedAtMs: optional.number('when the job was added; absent for completed and cancelled jobs'),
   attempts: whole.optional(),
   key: z.string().optional(),
   priority: z.number().optional(),
-  notBeforeMs: z.number().optional().describe('the earliest time at which the job may start'),
+  notBeforeMs: optional.number('the earliest time at which the job may start'),
   endedAtMs: z.number().optional(),
   worker: z.string().optional(),
   progress: z.unknown().optional().describe('the progress that the handler last reported'),
@@ -83,8 +86,8 @@ const job = {
 }
 
 const jobPage = z.object({
-  jobs: z.array(z.object(job).meta({ id: 'Job' }) satisfies Describes<JobSummary>),
-  cursor: z.string().optional().describe('the cursor for the next page; absent on the last page'),
+  jobs: z.array(namedObject('Job', job) satisfies Describes<JobSummary>),
+  cursor: optional.string('the cursor for the next page; absent on the last page'),
 }) satisfies Describes<JobPage>
 
 const jobDetails = z.object({
@@ -105,15 +108,13 @@ const changed = z.object({
 
 const name = text(256).describe('the name of the queue')
 const id = text(256).describe('the id of the job')
-const contains = text(256)
-  .optional()
-  .describe('only jobs with this text in their id, key, data or last error')
+const contains = optional.text(256, 'only jobs with this text in their id, key, data or last error')
 const selection = {
   name,
-  id: text(256).optional().describe('change only the job with this id'),
+  id: optional.text(256, 'change only the job with this id'),
   contains,
   limit: wholeFrom(1, 100_000).default(10_000).describe('maximum number of jobs to change'),
-  dryRun: z.boolean().optional().describe('show how many jobs match, without changing them'),
+  dryRun: optional.boolean('show how many jobs match, without changing them'),
 }
 const maxShownIds = 20
 /** A job can be as large as the store allows. */
@@ -163,14 +164,14 @@ export const operations = {
     summary: 'list the jobs of a queue, in queue order',
     input: {
       name,
-      state: z
-        .enum(jobStates)
-        .optional()
-        .describe(`list only jobs in this state: ${jobStates.join(', ')}; default: all unfinished jobs`),
+      state: optional.enum(
+        jobStates,
+        `list only jobs in this state: ${jobStates.join(', ')}; default: all unfinished jobs`,
+      ),
       contains,
-      key: text(256).optional().describe('only jobs with exactly this key'),
+      key: optional.text(256, 'only jobs with exactly this key'),
       limit: wholeFrom(1, 1_000).default(20).describe('maximum number of jobs to show'),
-      cursor: text(1_024).optional().describe('continue from the cursor that the previous page returned'),
+      cursor: optional.text(1_024, 'continue from the cursor that the previous page returned'),
     },
     answer: jobPage,
     run: (queues, { name, ...filter }, call) => queues.jobs(name, { ...call, ...filter }),
@@ -203,12 +204,10 @@ export const operations = {
       'find jobs in all queues by their id or its start, key or data; on Redis, a generated or numeric id must be whole',
     input: {
       prefix: text(256).describe('an id or its start; with by, a key or any text'),
-      by: z
-        .enum(['id', 'key', 'data'])
-        .optional()
-        .describe(
-          'id, key for an exact key, or data for text in the id, key, data or last error; default: id',
-        ),
+      by: optional.enum(
+        ['id', 'key', 'data'],
+        'id, key for an exact key, or data for text in the id, key, data or last error; default: id',
+      ),
       limit: wholeFrom(1, 100).default(20).describe('maximum number of jobs to show'),
     },
     answer: z.array(z.object({ name: z.string(), id: z.string(), state: z.enum(jobStates) })),
@@ -219,8 +218,7 @@ export const operations = {
       )
       return found.sort((a, b) => Number(b.id === prefix) - Number(a.id === prefix)).slice(0, limit)
     },
-    show: (found) =>
-      formatTable([['QUEUE', 'ID', 'STATE'], ...found.map(({ name, id, state }) => [name, id, state])]),
+    show: (found) => formatColumns(found, { QUEUE: 'name', ID: 'id', STATE: 'state' }),
   }),
   add: adding.change({
     http: 'POST /queues/{name}/jobs',
@@ -228,15 +226,14 @@ export const operations = {
     input: {
       name,
       data: z.string().describe('the payload, as JSON'),
-      id: text(256).optional().describe('a unique id; duplicates with this id are ignored'),
-      key: text(256)
-        .optional()
-        .describe(
-          'grouping key, such as a customer id; per-key limits and ordering apply to jobs with the same key',
-        ),
-      priority: whole.optional().describe('the priority; higher runs first'),
-      delay: text(32).optional().describe('how long to delay the job, such as 5m'),
-      at: text(64).optional().describe('the earliest start time, such as 2026-01-31T12:00:00Z'),
+      id: optional.text(256, 'a unique id; duplicates with this id are ignored'),
+      key: optional.text(
+        256,
+        'grouping key, such as a customer id; per-key limits and ordering apply to jobs with the same key',
+      ),
+      priority: optional.whole('the priority; higher runs first'),
+      delay: optional.quantity('how long to delay the job, such as 5m'),
+      at: optional.text(64, 'the earliest start time, such as 2026-01-31T12:00:00Z'),
     },
     bytesMax: maxJobBytes,
     answer: z.object({
@@ -245,13 +242,10 @@ export const operations = {
     }),
     run: async ({ openQueues, nowMs }, { name, data, at, delay, ...options }, call) => {
       const start = at === undefined ? delay : Math.max(0, momentFrom('at', at) - nowMs())
-      const queues = openQueues()
-      try {
-        const job = await queues.open(name).add(dataFrom(data), { ...call, ...options, delay: start })
-        return { id: job.id, isNew: job.isNew }
-      } finally {
-        await queues.close()
-      }
+      const { id, isNew } = await withClosing(openQueues(), (queues) =>
+        queues.open(name).add(dataFrom(data), { ...call, ...options, delay: start }),
+      )
+      return { id, isNew }
     },
     show: ({ id, isNew }) =>
       textLines([isNew ? `added job ${id}` : `job ${id} already exists, so nothing was added`]),
@@ -271,7 +265,7 @@ export const operations = {
     summary: 'retry jobs from the dead-letter queue, with their attempts reset',
     input: {
       ...selection,
-      data: z.string().optional().describe("replace the job's payload with this JSON; requires --id"),
+      data: optional.string("replace the job's payload with this JSON; requires --id"),
       perSecond: z
         .number()
         .positive()
@@ -309,7 +303,7 @@ export const operations = {
     summary: 'delete a queue that has no workers, with its repeats and the records of its jobs',
     input: {
       name,
-      force: z.boolean().optional().describe('also cancel its unfinished jobs, and delete its dead ones'),
+      force: optional.boolean('also cancel its unfinished jobs, and delete its dead ones'),
     },
     answer: z.object({ removed: z.boolean() }),
     run: async (queues, { name, force }, call) => {
@@ -378,8 +372,8 @@ export const operations = {
     input: {
       name,
       max: wholeFrom(0, 1_000_000).describe('maximum number of jobs that start in each period'),
-      per: text(32).optional().describe('the period, such as 1m (default: unchanged)'),
-      perKey: z.boolean().optional().describe('change the limit of each key, not that of the whole queue'),
+      per: optional.quantity('the period, such as 1m (default: unchanged)'),
+      perKey: optional.boolean('change the limit of each key, not that of the whole queue'),
     },
     answer: z.object({ name: z.string() }),
     run: (queues, { name, perKey, ...given }, call) =>
@@ -390,7 +384,7 @@ export const operations = {
   resetLimit: acrossQueues.change({
     http: 'POST /queues/{name}/reset-limit',
     summary: "forget the jobs that count against the whole queue's rate limit, or one key's",
-    input: { name, key: text(256).optional().describe('reset the per-key rate limit for this key') },
+    input: { name, key: optional.text(256, 'reset the per-key rate limit for this key') },
     answer: z.object({ name: z.string() }),
     run: (queues, { name, key }, call) => queues.change(name, call, (link) => resetRate(link, key, call)),
     show: ({ name }, { key }) => textLines([`the rate limit of ${name} is reset${key ? ` for ${key}` : ''}`]),

@@ -1,10 +1,10 @@
 import { z } from 'zod'
-import { formatDurationMs } from '../../core/base/duration.ts'
-import { formatTable } from '../../core/base/format-table.ts'
+import { formatAge, formatDurationMs } from '../../core/base/duration.ts'
+import { formatColumns, formatTable } from '../../core/base/format-table.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { type Describes, operationsOn } from '../../core/block/operation.ts'
-import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { namedObject, optional, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import type { BudgetUsage } from './budgets/budget-usage.ts'
 import { type Forced, maxOrderMs } from './operator-orders.ts'
 import {
@@ -28,31 +28,29 @@ const forced = z.object({
   reason: z.string().optional(),
 }) satisfies Describes<Forced>
 
-export const policySummary = z
-  .object({
-    name: z.string(),
-    instances: whole,
-    open: whole.describe('instances whose circuit breaker is open or half-open'),
-    refusing: z
-      .array(z.object({ by: refuser, instances: whole, sinceMs: z.number() }))
-      .describe('the rules that are rejecting calls now'),
-    seenBy: z
-      .array(z.string())
-      .describe('programs that saw the dependency fail, while its circuit breaker is open'),
-    alone: z.array(z.string()).describe('processes that cannot reach the dependency while others can'),
-    problem: z.string().optional().describe('error message of the last failure'),
-    calls: whole,
-    failures: whole,
-    timeouts: whole,
-    retries: whole,
-    fallbacks: whole,
-    refused: whole,
-    limit: z
-      .object({ calls: whole, every: z.union([z.string(), z.number()]), isShared: z.boolean() })
-      .optional(),
-    forced: forced.optional().describe('circuit breaker state forced by an operator'),
-  })
-  .meta({ id: 'Policy' })
+export const policySummary = namedObject('Policy', {
+  name: z.string(),
+  instances: whole,
+  open: whole.describe('instances whose circuit breaker is open or half-open'),
+  refusing: z
+    .array(z.object({ by: refuser, instances: whole, sinceMs: z.number() }))
+    .describe('the rules that are rejecting calls now'),
+  seenBy: z
+    .array(z.string())
+    .describe('programs that saw the dependency fail, while its circuit breaker is open'),
+  alone: z.array(z.string()).describe('processes that cannot reach the dependency while others can'),
+  problem: optional.string('error message of the last failure'),
+  calls: whole,
+  failures: whole,
+  timeouts: whole,
+  retries: whole,
+  fallbacks: whole,
+  refused: whole,
+  limit: z
+    .object({ calls: whole, every: z.union([z.string(), z.number()]), isShared: z.boolean() })
+    .optional(),
+  forced: forced.optional().describe('circuit breaker state forced by an operator'),
+})
 
 export const state = z.object({
   level: whole.describe(
@@ -64,10 +62,10 @@ export const state = z.object({
 const name = text(128).describe('name of the policy or rate limit')
 const signature = {
   by: text(128).describe('your name, shown to others'),
-  reason: text(512).optional().describe('the reason, shown to others'),
+  reason: optional.text(512, 'the reason, shown to others'),
 }
 const commandDefaults = { by: 'althing resilience' } as const
-const warning = z.string().optional().describe('set if no running process has the name')
+const warning = optional.string('set if no running process has the name')
 const done = z.object({ name: z.string(), warning })
 const rate = z.object({ calls: whole, every: z.union([z.string(), z.number()]) })
 
@@ -134,7 +132,7 @@ export const operations = {
     input: {
       name,
       calls: wholeFrom(0, 1_000_000_000),
-      every: text(32).optional().describe('period of the rate limit (default: unchanged)'),
+      every: optional.quantity('period of the rate limit (default: unchanged)'),
       ...signature,
     },
     commandDefaults,
@@ -169,17 +167,14 @@ export const operations = {
     ),
     run: (context, _, call) => context.overview.limits(call),
     show: (limits) =>
-      formatTable([
-        ['NAME', 'LIMIT', 'IN CODE', 'SHARED', 'INSTANCES', 'REFUSED'],
-        ...limits.map(({ name, inCode, isShared, instances, refused, ...now }) => [
-          name,
-          rateText(now),
-          rateText(inCode),
-          isShared ? 'yes' : 'no',
-          instances,
-          refused,
-        ]),
-      ]),
+      formatColumns(limits, {
+        NAME: 'name',
+        LIMIT: rateText,
+        'IN CODE': ({ inCode }) => rateText(inCode),
+        SHARED: ({ isShared }) => (isShared ? 'yes' : 'no'),
+        INSTANCES: 'instances',
+        REFUSED: 'refused',
+      }),
   }),
   budgets: read({
     http: 'GET /resilience/budgets',
@@ -187,27 +182,25 @@ export const operations = {
     answer: z.array(budgetUsage),
     run: (context, _, call) => context.overview.budgets(call),
     show: (budgets) =>
-      formatTable([
-        ['NAME', 'BUDGET', 'TOKENS', 'REQUESTS', 'THROTTLED', 'WAITING', 'LARGEST KEYS'],
-        ...budgets.map(({ name, limit, tokens, requests, throttled, waiting, keys }) => [
-          name,
-          rateText({ calls: limit.tokens, every: limit.everyMs }),
-          tokens,
-          requests,
-          throttled,
-          waiting,
+      formatColumns(budgets, {
+        NAME: 'name',
+        BUDGET: ({ limit }) => rateText({ calls: limit.tokens, every: limit.everyMs }),
+        TOKENS: 'tokens',
+        REQUESTS: 'requests',
+        THROTTLED: 'throttled',
+        WAITING: 'waiting',
+        'LARGEST KEYS': ({ keys }) =>
           keys
             .slice(0, 3)
             .map((each) => `${each.key || '(none)'}: ${each.tokens}`)
             .join(', ') || '-',
-        ]),
-      ]),
+      }),
   }),
   reset: change({
     summary: 'forget the calls that count against a rate limit',
     input: {
       name,
-      key: text(256).optional().describe('reset only this key, such as a user id'),
+      key: optional.text(256, 'reset only this key, such as a user id'),
       ...signature,
     },
     commandDefaults,
@@ -252,9 +245,7 @@ function formatState({ level, policies }: ResilienceState, nowMs: number): strin
   if (policies.length === 0) return `${head}no program has a policy\n`
   const rows = policies.map((policy) => {
     const { name, instances, open, calls, failures, refused, refusing } = policy
-    const refusers = refusing.map(
-      ({ by, sinceMs }) => `${by} for ${formatDurationMs(Math.max(0, nowMs - sinceMs))}`,
-    )
+    const refusers = refusing.map(({ by, sinceMs }) => `${by} for ${formatAge(sinceMs, nowMs)}`)
     return [name, instances, open, calls, failures, refused, refusers.join(', ') || '-', reasonOf(policy)]
   })
   const columns = ['POLICY', 'INSTANCES', 'OPEN', 'CALLS', 'FAILED', 'REFUSED', 'REFUSED NOW BY', 'WHY']

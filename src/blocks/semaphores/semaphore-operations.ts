@@ -1,9 +1,9 @@
 import { z } from 'zod'
 import { textLines } from '../../core/base/text-lines.ts'
-import { agoMs, holderFacts, party as partyText, formatReleases } from '../locks/format-locks.ts'
+import { formatReleases, holderFacts, party as partyText } from '../locks/format-locks.ts'
 import { forcedBy, name, party, releaseOrder } from '../locks/lock-operations.ts'
 import { type Describes, operationsOn, type Sent } from '../../core/block/operation.ts'
-import { whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { namedObject, optional, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { maxLimit, SemaphoreOverview } from './semaphore-overview.ts'
 import type {
   ForcedPermitRelease,
@@ -11,28 +11,23 @@ import type {
   PermitParty,
   SemaphoreExplanation,
 } from './semaphore-types.ts'
+import { formatAge } from '../../core/base/duration.ts'
 
 export const about = 'show the permits of each semaphore: who holds them, and who waits'
 export const tag = 'coordination'
 
-const permitParty = z
-  .object({ ...party, permits: whole })
-  .meta({ id: 'PermitParty' }) satisfies Describes<PermitParty>
+const permitParty = namedObject('PermitParty', { ...party, permits: whole }) satisfies Describes<PermitParty>
 
 /** `limit` and `limitSetBy` are left out of the JSON where they are not known. */
-const semaphore = z
-  .object({
-    name: z.string(),
-    limit: whole
-      .optional()
-      .describe('the total number of permits, as set by an operator or else by the first caller'),
-    limitSetBy: z.string().optional().describe('the operator who set the limit, if any'),
-    taken: whole.describe('permits that are held; more than the limit only after it was lowered'),
-    holders: z.array(permitParty).describe('the holders, in arrival order'),
-    waiters: z.array(permitParty).describe('the waiters, in the order in which they will be served'),
-    revision: whole,
-  })
-  .meta({ id: 'Semaphore' }) satisfies Describes<
+const semaphore = namedObject('Semaphore', {
+  name: z.string(),
+  limit: optional.whole('the total number of permits, as set by an operator or else by the first caller'),
+  limitSetBy: optional.string('the operator who set the limit, if any'),
+  taken: whole.describe('permits that are held; more than the limit only after it was lowered'),
+  holders: z.array(permitParty).describe('the holders, in arrival order'),
+  waiters: z.array(permitParty).describe('the waiters, in the order in which they will be served'),
+  revision: whole,
+}) satisfies Describes<
   Omit<SemaphoreExplanation, 'limit' | 'limitSetBy'> & {
     limit?: number | undefined
     limitSetBy?: string | undefined
@@ -41,8 +36,8 @@ const semaphore = z
 
 const limitChange = z.object({
   name: z.string(),
-  limit: whole.optional().describe('the new limit; absent if the override was removed'),
-  formerLimit: whole.optional().describe('the limit that an operator had set before this change, if any'),
+  limit: optional.whole('the new limit; absent if the override was removed'),
+  formerLimit: optional.whole('the limit that an operator had set before this change, if any'),
   by: z.string(),
   reason: z.string(),
   atMs: z.number(),
@@ -118,7 +113,7 @@ function linesOfSemaphore(shown: Shown, nowMs: number): string[] {
   )
   const waiting = waiters.map(
     (each, i) =>
-      `  ${i + 1}. waits for ${each.permits}: ${partyText(each)}, for ${agoMs(each.queuedAtMs, nowMs)}`,
+      `  ${i + 1}. waits for ${each.permits}: ${partyText(each)}, for ${formatAge(each.queuedAtMs, nowMs)}`,
   )
   return [head, ...held, ...waiting]
 }

@@ -1,8 +1,8 @@
 // The operator commands for sessions, served by the CLI and the HTTP API.
 import { z } from 'zod'
-import { formatTable } from '../../core/base/format-table.ts'
+import { formatColumns, formatList } from '../../core/base/format-table.ts'
 import { type Describes, operationsOn } from '../../core/block/operation.ts'
-import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { namedObject, optional, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import {
   type SessionCount,
   SessionOverview,
@@ -12,27 +12,24 @@ import {
 
 export const about = 'show which worker has which WebSocket session, and move them'
 
-const sessionCount = z
-  .object({ name: z.string(), sessions: whole.describe('number of sessions that workers hold now') })
-  .meta({ id: 'SessionCount' }) satisfies Describes<SessionCount>
+const sessionCount = namedObject('SessionCount', {
+  name: z.string(),
+  sessions: whole.describe('number of sessions that workers hold now'),
+}) satisfies Describes<SessionCount>
 
-const shownSession = z
-  .object({
-    id: z.string(),
-    user: z.string().nullable(),
-    worker: z.string(),
-    program: z.string().describe('process that runs the worker'),
-    sinceMs: z.number().describe('when the worker took ownership of the session'),
-  })
-  .meta({ id: 'Session' }) satisfies Describes<ShownSession>
+const shownSession = namedObject('Session', {
+  id: z.string(),
+  user: z.string().nullable(),
+  worker: z.string(),
+  program: z.string().describe('process that runs the worker'),
+  sinceMs: z.number().describe('when the worker took ownership of the session'),
+}) satisfies Describes<ShownSession>
 
-const sessionWorker = z
-  .object({
-    worker: z.string(),
-    program: z.string().describe('process that runs the worker'),
-    sessions: whole,
-  })
-  .meta({ id: 'SessionWorker' }) satisfies Describes<SessionWorker>
+const sessionWorker = namedObject('SessionWorker', {
+  worker: z.string(),
+  program: z.string().describe('process that runs the worker'),
+  sessions: whole,
+}) satisfies Describes<SessionWorker>
 
 const name = text(256).describe('name under which the application opened the sessions')
 const { read, change } = operationsOn(({ store }) => new SessionOverview(store))
@@ -42,10 +39,7 @@ export const operations = {
     summary: 'show the number of open WebSocket sessions for each session name',
     answer: z.array(sessionCount),
     run: (sessions, _, call) => sessions.list(call),
-    show: (counts) =>
-      counts.length === 0
-        ? 'there are no sessions\n'
-        : formatTable([['NAME', 'SESSIONS'], ...counts.map((count) => [count.name, count.sessions])]),
+    show: (counts) => formatList(counts, 'there are no sessions\n', { NAME: 'name', SESSIONS: 'sessions' }),
   }),
   show: read({
     http: 'GET /sessions/{name}',
@@ -53,15 +47,17 @@ export const operations = {
     input: {
       name,
       limit: wholeFrom(1, 1_000).default(100).describe('maximum number of sessions to show'),
-      after: text(64).optional().describe('continue the list after this session id'),
+      after: optional.text(64, 'continue the list after this session id'),
     },
     answer: z.array(shownSession),
     run: (sessions, { name, limit, after }, call) => sessions.sessions(name, { limit, after }, call),
     show: (sessions) =>
-      formatTable([
-        ['ID', 'USER', 'WORKER', 'PROGRAM'],
-        ...sessions.map(({ id, user, worker, program }) => [id, user ?? '', worker, program]),
-      ]),
+      formatColumns(sessions, {
+        ID: 'id',
+        USER: ({ user }) => user ?? '',
+        WORKER: 'worker',
+        PROGRAM: 'program',
+      }),
   }),
   move: change({
     http: 'POST /sessions/{name}/{id}/move',
@@ -77,11 +73,7 @@ export const operations = {
     input: { name },
     answer: z.array(sessionWorker),
     run: (sessions, { name }, call) => sessions.workers(name, call),
-    show: (workers) =>
-      formatTable([
-        ['WORKER', 'PROGRAM', 'SESSIONS'],
-        ...workers.map(({ worker, program, sessions }) => [worker, program, sessions]),
-      ]),
+    show: (workers) => formatColumns(workers, { WORKER: 'worker', PROGRAM: 'program', SESSIONS: 'sessions' }),
   }),
   moveAll: change({
     http: 'POST /sessions/{name}/workers/{worker}/move',

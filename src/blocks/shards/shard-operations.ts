@@ -11,21 +11,24 @@ import {
   partitionPolicies,
   replications,
 } from '../../core/contracts/shards.ts'
-import { type Describes, type OperationContext, operationsOn } from '../../core/block/operation.ts'
-import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import {
+  type Describes,
+  type OperationContext,
+  operationsOn,
+  operationsWithin,
+} from '../../core/block/operation.ts'
+import { optional, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { explainQuorum, type QuorumExplanation } from './explain-quorum.ts'
 import { describeStores } from './operating/describe-stores.ts'
 import { formatSettings, formatStore, formatStores } from './operating/format-shards.ts'
 import { shardSettings, shardsStatus } from './operating/shard-answers.ts'
 import { ShardService } from './shard-service.ts'
+import { withClosing } from '../../core/base/ending-with.ts'
 
 export const about = 'create and inspect sharded stores; split, merge and move their shards'
 
 const oneOf = <const Values extends readonly string[]>(values: Values, about: string) =>
-  z
-    .enum(values)
-    .optional()
-    .describe(`${about}: ${values.join(', ')}`)
+  optional.enum(values, `${about}: ${values.join(', ')}`)
 
 const name = text(40).describe('name of the sharded store')
 const shard = wholeFrom(1).describe('the id of a shard')
@@ -35,7 +38,7 @@ const tuning = {
   splitCallsPerSecond: wholeFrom(0)
     .optional()
     .describe('split a shard above this many calls per second; 0 disables it'),
-  splitSize: text(32).optional().describe('split a shard above this size, such as 256MiB; 0 disables it'),
+  splitSize: optional.quantity('split a shard above this size, such as 256MiB; 0 disables it'),
   leaderRegion: z
     .string()
     .max(64)
@@ -49,6 +52,8 @@ const begun = z.object({
   begun: z.literal(true).describe('the change was accepted, and continues in the background'),
 })
 
+const hasBegun = () => ({ begun: true }) as const
+
 function tuningOf<Given extends { readonly splitSize: string | undefined }>({ splitSize, ...given }: Given) {
   if (splitSize === undefined) return given
   return { ...given, splitBytes: splitSize === '0' ? 0 : byteCount('splitSize', splitSize) }
@@ -58,42 +63,27 @@ function tuningOf<Given extends { readonly splitSize: string | undefined }>({ sp
 async function withService<T>(
   { store, world }: OperationContext,
   work: (shards: ShardService) => Promise<T>,
-): Promise<T> {
-  const shards = new ShardService({ store, world })
-  try {
-    return await work(shards)
-  } finally {
-    await shards.close()
-  }
-}
-
-function withStore<T>(
-  context: OperationContext,
-  name: string,
-  work: (shards: ShardService) => Promise<T>,
-): Promise<T> {
-  return withService(context, (shards) => work(shards).catch(suggestingName(name, () => shards.list())))
-}
-
-async function startChange(
-  context: OperationContext,
-  name: string,
-  work: (shards: ShardService) => Promise<void>,
 ) {
-  await withStore(context, name, work)
-  return { begun: true } as const
+  return await withClosing(new ShardService({ store, world }), work)
 }
 
 const inProgress = (what: string, store: string): string =>
   textLines([what, `to wait until that is done: althing shards wait ${store}`])
 
-const { read, change } = operationsOn((context) => context)
+const { read, change } = operationsWithin(withService)
+/** For changes to an existing store. If there is none of that name, the error suggests the nearest. */
+const onStore = operationsWithin<ShardService>((context, work, { input }) =>
+  withService(context, (shards) =>
+    work(shards).catch(suggestingName(String(input['name']), () => shards.list())),
+  ),
+)
+const withoutStore = operationsOn(() => undefined)
 
 export const operations = {
   list: read({
     summary: 'show each sharded store with its size and load',
     answer: z.array(shardsStatus),
-    run: (context, _, call) => withService(context, (shards) => describeStores(shards, call)),
+    run: (shards, _, call) => describeStores(shards, call),
     show: formatStores,
   }),
   show: read({
@@ -101,7 +91,7 @@ export const operations = {
     summary: "show a store's shards, with their key ranges and the location and status of their replicas",
     input: { name },
     answer: shardsStatus,
-    run: (context, { name }, call) => withService(context, (shards) => shards.describe(name, call)),
+    run: (shards, { name }, call) => shards.describe(name, call),
     show: (status, _, nowMs) => formatStore(status, nowMs),
   }),
   create: change({
@@ -129,57 +119,52 @@ export const operations = {
     answer: z.object({
       isNew: z.boolean().describe('false if the store already existed with these settings'),
     }),
-    run: (context, { boundary, ...given }, call) =>
-      withService(context, async (shards) => ({
-        isNew: await shards.create({ ...tuningOf(given), boundaries: boundary }, call),
-      })),
+    run: async (shards, { boundary, ...given }, call) => ({
+      isNew: await shards.create({ ...tuningOf(given), boundaries: boundary }, call),
+    }),
     show: ({ isNew }, { name }) =>
       textLines([isNew ? `created sharded store ${name}` : `sharded store ${name} exists already`]),
   }),
-  configure: change({
+  configure: onStore.change({
     summary: "change a store's network partition policy, split thresholds or leader region",
     input: { name, ...tuning },
     answer: shardSettings,
-    run: (context, { name, ...given }, call) =>
-      withStore(context, name, async (shards) => {
-        await shards.configure(name, tuningOf(given), call)
-        return (await shards.describe(name, call)).settings
-      }),
+    run: async (shards, { name, ...given }, call) => {
+      await shards.configure(name, tuningOf(given), call)
+      return (await shards.describe(name, call)).settings
+    },
     show: formatSettings,
   }),
-  split: change({
+  split: onStore.change({
     summary: 'split a shard in two',
     input: {
       name,
       shard,
-      at: text(4_096).optional().describe('for range partitioning, the first key of the new shard'),
+      at: optional.text(4_096, 'for range partitioning, the first key of the new shard'),
       replication: oneOf(orderedReplications, 'replication mode of the new shard'),
     },
     answer: newShard,
-    run: (context, { name, shard, ...choice }, call) =>
-      withStore(context, name, async (shards) => ({
-        shard: await shards.split(name, shard, { ...call, ...choice }),
-      })),
+    run: async (shards, { name, shard, ...choice }, call) => ({
+      shard: await shards.split(name, shard, { ...call, ...choice }),
+    }),
     show: (created, { name, shard }) =>
       inProgress(`the new shard ${created.shard} takes keys of shard ${shard}`, name),
   }),
-  merge: change({
+  merge: onStore.change({
     summary: 'merge a shard into another',
     input: { name, shard, into: shard.describe('the shard that receives the keys') },
     answer: begun,
-    run: (context, { name, shard, into }, call) =>
-      startChange(context, name, (shards) => shards.merge(name, shard, into, call)),
+    run: (shards, { name, shard, into }, call) => shards.merge(name, shard, into, call).then(hasBegun),
     show: (_, { name, shard, into }) => inProgress(`shard ${into} takes all keys of shard ${shard}`, name),
   }),
-  grow: change({
+  grow: onStore.change({
     summary: 'add a shard to a consistent-hash store, taking some keys from each existing shard',
     input: { name },
     answer: newShard,
-    run: (context, { name }, call) =>
-      withStore(context, name, async (shards) => ({ shard: await shards.grow(name, call) })),
+    run: async (shards, { name }, call) => ({ shard: await shards.grow(name, call) }),
     show: ({ shard }, { name }) => inProgress(`the new shard ${shard} takes keys of all others`, name),
   }),
-  assign: change({
+  assign: onStore.change({
     summary: 'assign a directory to a shard, in a store partitioned by directory',
     input: {
       name,
@@ -189,12 +174,12 @@ export const operations = {
       shard,
     },
     answer: begun,
-    run: (context, { name, directory, shard }, call) =>
-      startChange(context, name, (shards) => shards.assign(name, directory, shard, call)),
+    run: (shards, { name, directory, shard }, call) =>
+      shards.assign(name, directory, shard, call).then(hasBegun),
     show: (_, { name, directory, shard }) =>
       inProgress(`shard ${shard} takes the keys of ${directory}`, name),
   }),
-  move: change({
+  move: onStore.change({
     summary: 'move the replicas of a shard to other nodes',
     input: {
       name,
@@ -204,8 +189,8 @@ export const operations = {
         .describe('target node ids, such as 4,5,6; the first is the preferred leader'),
     },
     answer: begun,
-    run: (context, { name, shard, nodes }, call) =>
-      startChange(context, name, (shards) => shards.move(name, shard, nodes.split(',').map(Number), call)),
+    run: (shards, { name, shard, nodes }, call) =>
+      shards.move(name, shard, nodes.split(',').map(Number), call).then(hasBegun),
     show: (_, { name, shard, nodes }) => inProgress(`shard ${shard} moves to nodes ${nodes}`, name),
   }),
   wait: read({
@@ -215,24 +200,22 @@ export const operations = {
       timeout: text(32).default('5m').describe('stop waiting after this time; the work continues'),
     },
     answer: shardsStatus,
-    run: (context, { name, timeout }, { signal }) =>
-      withService(context, (shards) =>
-        shards.wait(name, { signal, timeoutMs: durationArgument('timeout', timeout, 1) }),
-      ),
+    run: (shards, { name, timeout }, { signal }) =>
+      shards.wait(name, { signal, timeoutMs: durationArgument('timeout', timeout, 1) }),
     show: (status, _, nowMs) => formatStore(status, nowMs),
   }),
-  remove: change({
+  remove: onStore.change({
     http: 'DELETE /shards/{name}',
     summary: 'delete a sharded store with all its keys',
     input: { name },
     answer: z.object({ removed: z.boolean() }),
-    run: async (context, { name }, call) => {
-      await withStore(context, name, (shards) => shards.remove(name, call))
+    run: async (shards, { name }, call) => {
+      await shards.remove(name, call)
       return { removed: true }
     },
     show: (_, { name }) => textLines([`removed sharded store ${name}`]),
   }),
-  explain: read({
+  explain: withoutStore.read({
     // The path is not under /shards, where it would hide a store of that name.
     http: 'GET /quorum',
     summary: 'explain the guarantees of N replicas with read quorum R and write quorum W',

@@ -5,8 +5,8 @@ import { isAlthingError } from '../../core/contracts/errors.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import { visibleJson } from '../../core/base/visible-text.ts'
 import { formatBytes } from '../../core/contracts/byte-size.ts'
-import { type Describes, operationsOn } from '../../core/block/operation.ts'
-import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { type Describes, operationsWithin } from '../../core/block/operation.ts'
+import { optional, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { formatJob, formatJobs, formatSavepoints } from './operating/format-streams.ts'
 import { serveStreams } from './operating/serve-streams.ts'
 import { stateJson } from './operating/state-json.ts'
@@ -16,10 +16,7 @@ export const about = 'inspect stream jobs and their state; skip bad events; take
 
 const badEvent = z.object({
   id: z.string(),
-  topic: z
-    .string()
-    .optional()
-    .describe("the event's source topic; absent for the output of a window or timer"),
+  topic: optional.string("the event's source topic; absent for the output of a window or timer"),
   partition: whole.optional(),
   offset: whole.optional(),
   key: z.string().optional(),
@@ -40,17 +37,14 @@ const jobSummary = z.object({
       message: z.string(),
       atMs: z.number(),
       event: badEvent.optional().describe('the event that caused the failure, if any'),
-      isSkipped: z
-        .boolean()
-        .optional()
-        .describe('whether the job will skip the failing event on its next run'),
+      isSkipped: optional.boolean('whether the job will skip the failing event on its next run'),
     })
     .optional(),
 })
 
 const instance = z.object({
   partition: whole,
-  owner: z.string().optional().describe('the process that runs the instance'),
+  owner: optional.string('the process that runs the instance'),
   eventsIn: whole,
   eventsOut: whole,
   eventsLate: whole.describe('events that arrived after their window had closed'),
@@ -60,10 +54,7 @@ const instance = z.object({
   ),
   eventsPerSecond: z.number(),
   busy: z.number().describe('fraction of the last few seconds spent working, from 0 to 1'),
-  watermarkMs: z
-    .number()
-    .optional()
-    .describe('the watermark; absent before the first event, and after the job finishes'),
+  watermarkMs: optional.number('the watermark; absent before the first event, and after the job finishes'),
   lag: whole.describe('unread messages in the input topics'),
   backlogBytes: whole.describe('bytes sent by earlier stages and not yet read'),
   stateBytes: whole,
@@ -84,10 +75,9 @@ const stage = z.object({
     .object({
       topic: z.string(),
       partition: whole,
-      behindMs: z
-        .number()
-        .optional()
-        .describe('event time by which the partition trails the fastest; absent before its first event'),
+      behindMs: optional.number(
+        'event time by which the partition trails the fastest; absent before its first event',
+      ),
     })
     .optional()
     .describe("the partition that holds back the stage's watermark"),
@@ -113,14 +103,14 @@ const savepoint = text(60).describe('the name of the savepoint')
 const description =
   'If the job stores its checkpoints in files, use the command line instead of the HTTP API.'
 
-const { read, change } = operationsOn((context) => context)
+const { read, change } = operationsWithin(serveStreams)
 
 export const operations = {
   list: read({
     http: 'GET /streams/jobs',
     summary: 'show each stream job with its status',
     answer: z.array(jobSummary),
-    run: (context, _, call) => serveStreams(context, (streams) => streams.list(call)),
+    run: (streams, _, call) => streams.list(call),
     show: formatJobs,
   }),
   show: read({
@@ -128,7 +118,7 @@ export const operations = {
     summary: 'show the stages of a job with their rates, lag, watermarks and back-pressure',
     input: { name },
     answer: jobDescription,
-    run: (context, { name }, call) => serveStreams(context, (streams) => streams.describe(name, call)),
+    run: (streams, { name }, call) => streams.describe(name, call),
     show: formatJob,
   }),
   state: read({
@@ -149,18 +139,13 @@ export const operations = {
         .describe(
           "the key's state, if any. Non-JSON values are tagged as $map, $set, $date, $bigint, $bytes (base64), $number or $text",
         ),
-      isSliced: z
-        .boolean()
-        .optional()
-        .describe(
-          "true if the state lists slices of time, since merging them into windows needs the job's code",
-        ),
+      isSliced: optional.boolean(
+        "true if the state lists slices of time, since merging them into windows needs the job's code",
+      ),
     }),
-    run: async (context, { name, operator, key }, call) => {
+    run: async (streams, { name, operator, key }, call) => {
       const read = async (slices: boolean) => {
-        const state = await serveStreams(context, (streams) =>
-          streams.state(name, operator, key, { ...call, slices }),
-        )
+        const state = await streams.state(name, operator, key, { ...call, slices })
         return state === undefined ? {} : { state: stateJson(state), ...(slices && { isSliced: true }) }
       }
       return await read(false).catch((error: unknown) =>
@@ -177,17 +162,16 @@ export const operations = {
     summary: 'let a failed job skip the event that caused the failure, the next time the job runs',
     input: {
       name,
-      event: text(1_100)
-        .optional()
-        .describe(
-          'id of the event to skip, as TOPIC/PARTITION/OFFSET, such as payments/0/17 (default: the event that caused the last failure)',
-        ),
+      event: optional.text(
+        1_100,
+        'id of the event to skip, as TOPIC/PARTITION/OFFSET, such as payments/0/17 (default: the event that caused the last failure)',
+      ),
     },
     answer: z.object({ event: z.string() }),
-    run: async (context, { name, event }, call) => ({
-      event: await serveStreams(context, (streams) =>
-        streams.skip(name, { ...call, event }).catch(suggestingName(name, () => streams.list(call))),
-      ),
+    run: async (streams, { name, event }, call) => ({
+      event: await streams
+        .skip(name, { ...call, event })
+        .catch(suggestingName(name, () => streams.list(call))),
     }),
     show: ({ event }, { name }) =>
       textLines([`${name} will skip the event ${event} if it fails again; start the job's program again`]),
@@ -199,16 +183,14 @@ export const operations = {
     input: {
       name,
       savepoint,
-      stop: z.boolean().optional().describe('stop the job permanently at the savepoint'),
+      stop: optional.boolean('stop the job permanently at the savepoint'),
       timeoutMs: wholeFrom(1, 600_000).default(60_000).describe('how long to wait for the job to pause'),
     },
     answer: savepointDescription,
-    run: (context, { name, savepoint, stop = false, timeoutMs }, call) =>
-      serveStreams(context, (streams) =>
-        streams
-          .savepoint(name, savepoint, { ...call, stop, timeoutMs })
-          .catch(suggestingName(name, () => streams.list(call))),
-      ),
+    run: (streams, { name, savepoint, stop = false, timeoutMs }, call) =>
+      streams
+        .savepoint(name, savepoint, { ...call, stop, timeoutMs })
+        .catch(suggestingName(name, () => streams.list(call))),
     show: ({ name, job, bytes }, { stop }) =>
       textLines([
         `took savepoint ${name} (${formatBytes(bytes)}); ${job} ${stop ? 'is stopped' : 'goes on'}`,
@@ -217,7 +199,7 @@ export const operations = {
   savepoints: read({
     summary: 'show the savepoints of all jobs',
     answer: z.array(savepointDescription),
-    run: (context, _, call) => serveStreams(context, (streams) => streams.savepoints(call)),
+    run: (streams, _, call) => streams.savepoints(call),
     show: formatSavepoints,
   }),
   removeSavepoint: change({
@@ -226,12 +208,10 @@ export const operations = {
     description,
     input: { savepoint },
     answer: removed,
-    run: async (context, { savepoint }, call) => {
-      await serveStreams(context, (streams) =>
-        streams
-          .removeSavepoint(savepoint, call)
-          .catch(suggestingName(savepoint, () => streams.savepoints(call))),
-      )
+    run: async (streams, { savepoint }, call) => {
+      await streams
+        .removeSavepoint(savepoint, call)
+        .catch(suggestingName(savepoint, () => streams.savepoints(call)))
       return { removed: true }
     },
     show: (_, { savepoint }) => textLines([`removed savepoint ${savepoint}`]),
@@ -242,10 +222,8 @@ export const operations = {
     description,
     input: { name },
     answer: removed,
-    run: async (context, { name }, call) => {
-      await serveStreams(context, (streams) =>
-        streams.remove(name, call).catch(suggestingName(name, () => streams.list(call))),
-      )
+    run: async (streams, { name }, call) => {
+      await streams.remove(name, call).catch(suggestingName(name, () => streams.list(call)))
       return { removed: true }
     },
     show: (_, { name }) => textLines([`removed stream job ${name}`]),

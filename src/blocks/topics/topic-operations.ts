@@ -1,10 +1,9 @@
 // The operator's view of topics. Each operation becomes a CLI command and an HTTP route.
-import type { CallOptions } from '../../core/contracts/store.ts'
 import { z } from 'zod'
 import { textLines } from '../../core/base/text-lines.ts'
 import { logLimits, type TopicSettings } from '../../core/contracts/log.ts'
-import { type Describes, type OperationContext, operationsOn } from '../../core/block/operation.ts'
-import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { type Describes, operationsWithin } from '../../core/block/operation.ts'
+import { namedObject, optional, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import {
   formatMessages,
   formatMoves,
@@ -20,16 +19,16 @@ import { positionForm } from './operating/typed-position.ts'
 
 export const about = 'inspect topics and consumer groups; publish, trim and reset offsets'
 
-const unreadSinceMs = z.number().optional().describe('when the oldest unread message was published')
+const unreadSinceMs = optional.number('when the oldest unread message was published')
 const retention = { retentionMs: whole.optional(), retentionBytes: whole.optional() }
 
 export const partitionReport = z.object({
   partition: whole,
-  problem: z.string().optional().describe('why the partition is unavailable'),
+  problem: optional.string('why the partition is unavailable'),
   leader: z.string().optional(),
   bytes: whole.optional(),
-  start: whole.optional().describe('the lowest offset that can be read'),
-  end: whole.optional().describe('the offset after the last message'),
+  start: optional.whole('the lowest offset that can be read'),
+  end: optional.whole('the offset after the last message'),
   heldUp: z
     .object({ producer: z.string(), program: z.string().optional(), offset: whole, sinceMs: z.number() })
     .optional()
@@ -44,31 +43,29 @@ export const groupReport = z.object({
   partitions: z.array(
     z.object({
       partition: whole,
-      owner: z.string().optional().describe('the id of the member that the partition is assigned to'),
-      offset: whole.optional().describe('the offset at which the group resumes'),
-      lag: whole.optional().describe('lag in offsets; absent while the partition is unavailable'),
+      owner: optional.string('the id of the member that the partition is assigned to'),
+      offset: optional.whole('the offset at which the group resumes'),
+      lag: optional.whole('lag in offsets; absent while the partition is unavailable'),
       unreadSinceMs,
-      missed: whole.optional().describe('offsets that were deleted before the group read them'),
+      missed: optional.whole('offsets that were deleted before the group read them'),
     }),
   ),
 })
 
-export const topicReport = z
-  .object({
-    name: z.string(),
-    ...retention,
-    compact: z.boolean(),
-    messages: whole.describe(
-      'number of messages, counted in offsets, so it includes gaps from compaction and aborted transactions',
-    ),
-    bytes: whole.optional(),
-    lag: whole.optional().describe('lag of the consumer group that is furthest behind'),
-    unreadSinceMs,
-    partitions: z.array(partitionReport),
-    groups: z.array(groupReport),
-    problem: z.string().optional().describe("why the topic's consumer groups could not be listed"),
-  })
-  .meta({ id: 'Topic' })
+export const topicReport = namedObject('Topic', {
+  name: z.string(),
+  ...retention,
+  compact: z.boolean(),
+  messages: whole.describe(
+    'number of messages, counted in offsets, so it includes gaps from compaction and aborted transactions',
+  ),
+  bytes: whole.optional(),
+  lag: optional.whole('lag of the consumer group that is furthest behind'),
+  unreadSinceMs,
+  partitions: z.array(partitionReport),
+  groups: z.array(groupReport),
+  problem: optional.string("why the topic's consumer groups could not be listed"),
+})
 
 const topicSettings = z.object({
   name: z.string(),
@@ -84,15 +81,15 @@ export const messagePage = z.object({
       offset: whole,
       timeMs: z.number(),
       key: z.string().optional(),
-      keyBase64: z.string().optional().describe('the key in base64, if it is not UTF-8'),
+      keyBase64: optional.string('the key in base64, if it is not UTF-8'),
       value: z.string().optional(),
-      valueBase64: z.string().optional().describe('the value in base64, if it is not UTF-8'),
-      valueBytes: whole.optional().describe('full size of the value in bytes; absent for a tombstone'),
+      valueBase64: optional.string('the value in base64, if it is not UTF-8'),
+      valueBytes: optional.whole('full size of the value in bytes; absent for a tombstone'),
       headers: z.record(z.string(), z.string()).optional(),
-      isCut: z.boolean().optional().describe('whether the key, value or headers were truncated to `bytes`'),
+      isCut: optional.boolean('whether the key, value or headers were truncated to `bytes`'),
     }),
   ),
-  next: whole.optional().describe('offset of the next page, when reading one partition'),
+  next: optional.whole('offset of the next page, when reading one partition'),
 })
 
 const moves = z.object({
@@ -104,33 +101,26 @@ const name = text(200).describe('name of the topic')
 const group = text(256).describe('the consumer group')
 const partition = wholeFrom(0).optional().describe('restrict the operation to this partition')
 const position = text(64).describe(positionForm)
-const dryRun = z.boolean().optional().describe('change nothing, and show what would change')
+const dryRun = optional.boolean('change nothing, and show what would change')
 const limits = {
-  retentionTime: text(32)
-    .optional()
-    .describe('delete messages older than this, such as 7d, or none for no limit'),
-  retentionSize: text(32)
-    .optional()
-    .describe('maximum size of each partition, such as 1GiB, or none for no limit'),
+  retentionTime: optional.quantity('delete messages older than this, such as 7d, or none for no limit'),
+  retentionSize: optional.quantity('maximum size of each partition, such as 1GiB, or none for no limit'),
 }
 
-const { read, change } = operationsOn((context) => context)
-/** Turns work on a `TopicOperator` into an operation's `run`. The topics' log is open for that one call. */
-function onTopics<Input, Answer>(
-  work: (topics: TopicOperator, input: Input, call: CallOptions) => Promise<Answer>,
-): (context: OperationContext, input: Input, call: CallOptions) => Promise<Answer> {
-  return (context, input, call) => TopicOperator.serve(context, call, (topics) => work(topics, input, call))
-}
+/** The topics' log is open only for the duration of each call. */
+const { read, change } = operationsWithin<TopicOperator>((context, work, { call }) =>
+  TopicOperator.serve(context, call, work),
+)
 
 const deadLetterOperation = (action: 'replay' | 'drop', done: string, summary: string) =>
   change({
     http: `POST /topics/{name}/groups/{group}/dead-letters/${action}`,
     summary,
-    input: { name, group, id: text(32).optional().describe('only this dead letter, such as 2-17') },
+    input: { name, group, id: optional.text(32, 'only this dead letter, such as 2-17') },
     answer: z.object({ ids: z.array(z.string()) }),
-    run: onTopics(async (topics, { name, group, id }, call) => ({
+    run: async (topics, { name, group, id }, call) => ({
       ids: await (await topics.deadLetters(name, group)).resolveAll(action, id, call),
-    })),
+    }),
     show: ({ ids }) => textLines([`${done} ${counted(ids.length, 'dead letter')}`]),
   })
 
@@ -138,7 +128,7 @@ export const operations = {
   list: read({
     summary: 'show each topic: its size, its lag, and the age of its oldest unread message',
     answer: z.array(topicReport),
-    run: onTopics((topics) => topics.list()),
+    run: (topics) => topics.list(),
     show: (found, _, nowMs) => formatTopics(found, nowMs),
   }),
   show: read({
@@ -146,7 +136,7 @@ export const operations = {
     summary: 'show the partitions of a topic, and its consumer groups with their members and lag',
     input: { name },
     answer: topicReport,
-    run: onTopics((topics, { name }) => topics.show(name)),
+    run: (topics, { name }) => topics.show(name),
     show: (found, _, nowMs) => formatTopic(found, nowMs),
   }),
   messages: read({
@@ -161,7 +151,7 @@ export const operations = {
         .describe('maximum bytes to show of each value'),
     },
     answer: messagePage,
-    run: onTopics((topics, search) => topics.messages(search)),
+    run: (topics, search) => topics.messages(search),
     show: formatMessages,
   }),
   create: change({
@@ -173,12 +163,12 @@ export const operations = {
         .default(1)
         .describe('number of partitions; it cannot be changed later'),
       ...limits,
-      compact: z.boolean().optional().describe('keep only the newest message of each key'),
+      compact: optional.boolean('keep only the newest message of each key'),
     },
     answer: z.object({
       isNew: z.boolean().describe('false if the topic already existed with these settings'),
     }),
-    run: onTopics(async (topics, settings) => ({ isNew: await topics.create(settings) })),
+    run: async (topics, settings) => ({ isNew: await topics.create(settings) }),
     show: ({ isNew }, { name }) =>
       textLines([isNew ? `created topic ${name}` : `topic ${name} exists already`]),
   }),
@@ -187,15 +177,11 @@ export const operations = {
     input: {
       name,
       ...limits,
-      compaction: z
-        .enum(['on', 'off'])
-        .optional()
-        .describe('whether to keep only the newest message of each key'),
+      compaction: optional.enum(['on', 'off'], 'whether to keep only the newest message of each key'),
     },
     answer: topicSettings,
-    run: onTopics((topics, { compaction, ...settings }) =>
+    run: (topics, { compaction, ...settings }) =>
       topics.configure({ ...settings, compact: compaction && compaction === 'on' }),
-    ),
     show: formatSettings,
   }),
   publish: change({
@@ -208,9 +194,7 @@ export const operations = {
         .enum(['json', 'text', 'base64'])
         .default('json')
         .describe('encoding of the data: json, text or base64'),
-      key: text(4_096)
-        .optional()
-        .describe('message key; messages with the same key go to the same partition'),
+      key: optional.text(4_096, 'message key; messages with the same key go to the same partition'),
       header: z.array(text(4_096)).max(100).optional().describe('NAME=VALUE'),
       partition: partition.describe('partition to publish to (default: chosen by the key)'),
     },
@@ -218,7 +202,7 @@ export const operations = {
     // Not audited, because a message is user data, like the value of a key.
     isAudited: false,
     answer: z.object({ partition: whole, offset: whole.optional() }),
-    run: onTopics((topics, message) => topics.publish(message)),
+    run: (topics, message) => topics.publish(message),
     show: ({ partition, offset }) => `published to partition ${partition} at offset ${offset}\n`,
   }),
   resetOffsets: change({
@@ -226,9 +210,9 @@ export const operations = {
     summary: "reset a consumer group's offsets; stop its members first",
     input: { name, group, to: position, partition, dryRun },
     answer: moves,
-    run: onTopics(async (topics, { group, to, dryRun = false, ...choice }) => ({
+    run: async (topics, { group, to, dryRun = false, ...choice }) => ({
       partitions: await topics.resetOffsets(choice, group, to, dryRun),
-    })),
+    }),
     show: ({ partitions }, { dryRun = false }) =>
       formatMoves(partitions, (step) => (step < 0 ? `reads ${-step} again` : `skips ${step}`), dryRun),
   }),
@@ -239,7 +223,7 @@ export const operations = {
       name,
       group,
       limit: wholeFrom(1, 1_000).default(20).describe('maximum number of dead letters to show'),
-      after: text(32).optional().describe('the last id of the previous page'),
+      after: optional.text(32, 'the last id of the previous page'),
     },
     answer: z.array(
       z.object({
@@ -254,9 +238,8 @@ export const operations = {
         atMs: z.number(),
       }),
     ),
-    run: onTopics(async (topics, { name, group, limit, after }, call) =>
+    run: async (topics, { name, group, limit, after }, call) =>
       (await (await topics.deadLetters(name, group)).list(limit, after, call)).map(letterOf),
-    ),
     show: (letters) =>
       formatTable([
         ['ID', 'KEY', 'ATTEMPTS', 'ERROR'],
@@ -274,18 +257,16 @@ export const operations = {
     summary: 'delete the offsets of a consumer group that has no members',
     input: { name, group },
     answer: removed,
-    run: onTopics((topics, { name, group }) =>
-      topics.removeGroup(name, group).then(() => ({ removed: true })),
-    ),
+    run: (topics, { name, group }) => topics.removeGroup(name, group).then(() => ({ removed: true })),
     show: (_, { group }) => textLines([`removed consumer group ${group}`]),
   }),
   trim: change({
     summary: 'delete the messages before a position, even if they are unread',
     input: { name, before: position, partition, dryRun },
     answer: moves,
-    run: onTopics(async (topics, { before, dryRun = false, ...choice }) => ({
+    run: async (topics, { before, dryRun = false, ...choice }) => ({
       partitions: await topics.trim(choice, before, dryRun),
-    })),
+    }),
     show: ({ partitions }, { dryRun = false }) =>
       formatMoves(partitions, (step) => `deletes ${step}`, dryRun),
   }),
@@ -294,7 +275,7 @@ export const operations = {
     summary: 'delete a topic with its messages and consumer groups',
     input: { name },
     answer: removed,
-    run: onTopics((topics, { name }) => topics.remove(name).then(() => ({ removed: true }))),
+    run: (topics, { name }) => topics.remove(name).then(() => ({ removed: true })),
     show: (_, { name }) => textLines([`removed topic ${name}`]),
   }),
 }

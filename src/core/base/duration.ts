@@ -64,3 +64,8 @@ export function formatDurationMs(ms: number): string {
   }
   return `${Math.round(ms)}ms`
 }
+
+/** Formats the time since `thenMs`. It is never negative, although another machine's clock may be ahead. */
+export function formatAge(thenMs: number, nowMs: number): string {
+  return formatDurationMs(Math.max(0, nowMs - thenMs))
+}

@@ -6,3 +6,15 @@ export async function endingWith<T>(work: Promise<T>, end: () => Promise<void>):
     await end()
   }
 }
+
+/** Runs `work` with a resource, and then closes the resource, even if `work` throws. */
+export async function withClosing<Resource extends { close(): Promise<void> } | undefined, T>(
+  resource: Resource,
+  work: (resource: Resource) => Promise<T>,
+): Promise<T> {
+  try {
+    return await work(resource)
+  } finally {
+    await resource?.close()
+  }
+}

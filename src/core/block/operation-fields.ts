@@ -1,4 +1,4 @@
-// The zod fields and parsers that blocks share in the inputs of their operations (see operation.ts).
+// The zod fields and parsers that blocks share in the inputs and answers of their operations (see operation.ts).
 import { z } from 'zod'
 import { durationForm, parseDurationMs } from '../base/duration.ts'
 import { parseExactJson } from '../base/exact-json.ts'
@@ -10,6 +10,23 @@ export const whole = z.number().int()
 export const wholeFrom = (least: number, most: number = Number.MAX_SAFE_INTEGER) => whole.min(least).max(most)
 
 export const text = (maxCharacters: number) => z.string().min(1).max(maxCharacters)
+
+/** Optional fields, each with its description for the help and the OpenAPI document. */
+export const optional = {
+  string: (about: string) => z.string().optional().describe(about),
+  text: (maxCharacters: number, about: string) => text(maxCharacters).optional().describe(about),
+  /** A duration or a size, such as `5m` or `1GiB`. It stays text, and the operation parses it. */
+  quantity: (about: string) => text(32).optional().describe(about),
+  number: (about: string) => z.number().optional().describe(about),
+  whole: (about: string) => whole.optional().describe(about),
+  boolean: (about: string) => z.boolean().optional().describe(about),
+  enum: <const Values extends readonly string[]>(values: Values, about: string) =>
+    z.enum(values).optional().describe(about),
+}
+
+/** An object that the OpenAPI document defines once, under the name `id`. */
+export const namedObject = <Shape extends z.ZodRawShape>(id: string, shape: Shape) =>
+  z.object(shape).meta({ id })
 
 export const flagField = z.stringbool({ truthy: ['true', '1', ''], falsy: ['false', '0'] })
 

@@ -114,14 +114,25 @@ type Declaration<Service, Input extends Fields, Answer extends z.ZodType> = Omit
   run(service: Service, input: Given<Input>, call: OperationCall): Promise<Sent<z.output<Answer>>>
 }
 
+/** Opens a service for one call of an operation, runs `work` on it, and closes it. */
+type Serve<Service> = <T>(
+  context: OperationContext,
+  work: (service: Service) => Promise<T>,
+  request: { readonly input: Given<Fields>; readonly call: OperationCall },
+) => Promise<T>
+
 /** Declares operations on a service, which `make` creates once for each caller's environment. */
 export function operationsOn<Service>(make: (context: OperationContext) => Service) {
   const services = new WeakMap<OperationContext, { readonly service: Service }>()
-  const serviceAt = (context: OperationContext): Service => {
+  return operationsWithin<Service>((context, work) => {
     const made = services.get(context) ?? { service: make(context) }
     services.set(context, made)
-    return made.service
-  }
+    return work(made.service)
+  })
+}
+
+/** Declares operations on a service that `serve` provides for the duration of each call. */
+export function operationsWithin<Service>(serve: Serve<Service>) {
   const declare =
     (kind: Operation['kind']) =>
     <Answer extends z.ZodType, Input extends Fields = Record<never, never>>(
@@ -129,7 +140,8 @@ export function operationsOn<Service>(make: (context: OperationContext) => Servi
     ): Operation<Input, Answer> => ({
       ...declaration,
       kind,
-      run: (context, input, call) => declaration.run(serviceAt(context), input, call),
+      run: (context, input, call) =>
+        serve(context, (service) => declaration.run(service, input, call), { input, call }),
     })
   return { read: declare('read'), change: declare('change') }
 }

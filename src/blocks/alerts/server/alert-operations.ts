@@ -1,7 +1,7 @@
 import { z } from 'zod'
-import { formatDurationMs } from '../../../core/base/duration.ts'
+import { formatAge, formatDurationMs } from '../../../core/base/duration.ts'
 import { endingWith } from '../../../core/base/ending-with.ts'
-import { formatTable } from '../../../core/base/format-table.ts'
+import { formatColumns, formatList } from '../../../core/base/format-table.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
@@ -13,7 +13,7 @@ import {
   operationsOn,
   type Sent,
 } from '../../../core/block/operation.ts'
-import { text } from '../../../core/block/operation-fields.ts'
+import { namedObject, optional, text } from '../../../core/block/operation-fields.ts'
 import type { Alert } from './alert-judge.ts'
 import type { Labels } from './alert-readings.ts'
 import { alertRuleForm } from './alert-rule.ts'
@@ -27,45 +27,33 @@ export const about = 'list alerts and alert rules, and silence known alerts'
 
 const maxSilenceMs = 30 * 86_400_000
 
-const alert = z
-  .object({
-    rule: z.string(),
-    labels: z
-      .record(z.string(), z.string())
-      .describe('labels that identify the subject, such as a node or a queue'),
-    severity: z.enum(['page', 'ticket']),
-    summary: z.string(),
-    advice: z.string().optional(),
-    runbook: z
-      .string()
-      .optional()
-      .describe('location of the runbook; for built-in rules, a path in the package'),
-    state: z
-      .enum(['pending', 'firing', 'ended'])
-      .describe('state of the alert; pending means that its condition has not held long enough to fire'),
-    value: z.number().optional(),
-    sinceMs: z.number(),
-    endedMs: z.number().optional(),
-    told: z
-      .enum(['firing', 'ended'])
-      .optional()
-      .describe('the alert state that was last sent to the webhook'),
-    isSilenced: z.boolean(),
-  })
-  .meta({ id: 'Alert' }) satisfies Describes<
-  Omit<Alert, 'replaced'> & { isSilenced: boolean; runbook?: string | undefined }
->
+const alert = namedObject('Alert', {
+  rule: z.string(),
+  labels: z
+    .record(z.string(), z.string())
+    .describe('labels that identify the subject, such as a node or a queue'),
+  severity: z.enum(['page', 'ticket']),
+  summary: z.string(),
+  advice: z.string().optional(),
+  runbook: optional.string('location of the runbook; for built-in rules, a path in the package'),
+  state: z
+    .enum(['pending', 'firing', 'ended'])
+    .describe('state of the alert; pending means that its condition has not held long enough to fire'),
+  value: z.number().optional(),
+  sinceMs: z.number(),
+  endedMs: z.number().optional(),
+  told: optional.enum(['firing', 'ended'], 'the alert state that was last sent to the webhook'),
+  isSilenced: z.boolean(),
+}) satisfies Describes<Omit<Alert, 'replaced'> & { isSilenced: boolean; runbook?: string | undefined }>
 
-const silence = z
-  .object({
-    id: z.string(),
-    rule: z.string().describe('name of the alert rule, or * for all rules'),
-    labels: z.record(z.string(), z.string()),
-    untilMs: z.number(),
-    reason: z.string(),
-    by: z.string(),
-  })
-  .meta({ id: 'AlertSilence' }) satisfies Describes<Silence>
+const silence = namedObject('AlertSilence', {
+  id: z.string(),
+  rule: z.string().describe('name of the alert rule, or * for all rules'),
+  labels: z.record(z.string(), z.string()),
+  untilMs: z.number(),
+  reason: z.string(),
+  by: z.string(),
+}) satisfies Describes<Silence>
 
 const overview = z.object({
   alerts: z
@@ -147,10 +135,11 @@ export const operations = {
     answer: z.array(alertRuleForm.meta({ id: 'AlertRule' })),
     run: async (context, _, call) => (await context.settings(call)).plans.map(({ rule }) => rule),
     show: (rules) =>
-      formatTable([
-        ['rule', 'severity', 'summary'],
-        ...rules.map(({ name, severity = 'ticket', summary }) => [name, severity, summary]),
-      ]),
+      formatColumns(rules, {
+        rule: 'name',
+        severity: (rule) => rule.severity ?? 'ticket',
+        summary: 'summary',
+      }),
   }),
   silence: change({
     summary: 'mute the notifications of an alert rule for a while',
@@ -158,7 +147,7 @@ export const operations = {
       name: text(64).describe('name of the alert rule, or * for all rules'),
       reason: text(512).describe('reason for the silence, shown to other operators'),
       for: text(32).default('1h').describe('duration of the silence, at most 30 days'),
-      labels: text(1_024).optional().describe('only alerts with these labels: queue=mails,node=2'),
+      labels: optional.text(1_024, 'only alerts with these labels: queue=mails,node=2'),
       by: text(128).describe('your name, shown to others'),
     },
     commandDefaults: { by: 'althing alerts' },
@@ -192,23 +181,17 @@ function labelsFrom(given: string | undefined): Labels {
 }
 
 export function formatOverview({ alerts, silences, problems }: Overview, nowMs: number): string {
-  const ago = (atMs: number): string => formatDurationMs(Math.max(0, nowMs - atMs))
   const firing = alerts.filter(({ state }) => state === 'firing')
   const runbooks = new Set(firing.flatMap(({ runbook }) => runbook ?? []))
   return [
     firing.length === 0 ? 'no alerts are firing\n' : '',
-    alerts.length === 0
-      ? ''
-      : formatTable([
-          ['state', 'severity', 'rule', 'since', 'summary'],
-          ...alerts.map((each) => [
-            each.isSilenced && each.state === 'firing' ? 'silenced' : each.state,
-            each.severity,
-            each.rule,
-            ago(each.sinceMs),
-            each.summary,
-          ]),
-        ]),
+    formatList(alerts, '', {
+      state: ({ state, isSilenced }) => (isSilenced && state === 'firing' ? 'silenced' : state),
+      severity: 'severity',
+      rule: 'rule',
+      since: ({ sinceMs }) => formatAge(sinceMs, nowMs),
+      summary: 'summary',
+    }),
     textLines([...runbooks].map((runbook) => `runbook: ${runbook}`)),
     textLines(
       silences.map(

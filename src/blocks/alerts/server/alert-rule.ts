@@ -2,6 +2,7 @@ import { z } from 'zod'
 import type { Duration } from '../../../core/base/duration.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { optional } from '../../../core/block/operation-fields.ts'
 
 const duration = z.union([z.number(), z.string().max(64)])
 const label = z.string().regex(/^[A-Za-z_]\w{0,63}$/, 'a name of letters, digits and _')
@@ -10,10 +11,10 @@ const severities = ['page', 'ticket'] as const
 /** The schema of an alert rule. {@link planRule} checks how its fields fit together. */
 export const alertRuleForm = z.strictObject({
   name: z.string().regex(/^[A-Za-z][\w-]{0,63}$/, '1 to 64 letters, digits, _ and -, a letter first'),
-  severity: z
-    .enum(severities)
-    .optional()
-    .describe("severity: 'page' needs attention at once, 'ticket' (default) can wait"),
+  severity: optional.enum(
+    severities,
+    "severity: 'page' needs attention at once, 'ticket' (default) can wait",
+  ),
   summary: z
     .string()
     .min(1)
@@ -32,14 +33,11 @@ export const alertRuleForm = z.strictObject({
   above: z.number().optional(),
   below: z.number().optional(),
   absent: z.literal(true).optional(),
-  unusual: z
-    .enum(['high', 'low', 'either'])
-    .optional()
-    .describe('fire when the value is unusually high or low for the hour of the day'),
-  recovers: z
-    .number()
-    .optional()
-    .describe('threshold that the value must return to before the alert resolves'),
+  unusual: optional.enum(
+    ['high', 'low', 'either'],
+    'fire when the value is unusually high or low for the hour of the day',
+  ),
+  recovers: optional.number('threshold that the value must return to before the alert resolves'),
   for: duration.optional().describe('how long the condition must hold before the alert fires (default 0)'),
   quiet: duration
     .optional()

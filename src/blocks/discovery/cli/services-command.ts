@@ -9,6 +9,7 @@ import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { operations } from '../service-operations.ts'
 import { noteIfStale, noteStale } from '../../../cli/stale-notice.ts'
+import { withClosing } from '../../../core/base/ending-with.ts'
 
 const takes = {
   '[name]': 'show only this service',
@@ -40,8 +41,7 @@ async function watch({ store, world }: OperationContext, { name, json }: Service
   process.once('SIGINT', () => stopping.abort())
   process.once('SIGTERM', () => stopping.abort())
   // Watching needs no guarantees, so it accepts any engine.
-  const discovery = new Discovery({ store, world, accept: guarantees })
-  try {
+  await withClosing(new Discovery({ store, world, accept: guarantees }), async (discovery) => {
     const live = discovery.watch(name, { signal: stopping.signal })
     for await (const { instances, stale, revision } of live.changes) {
       if (revision === 0) continue
@@ -52,7 +52,5 @@ async function watch({ store, world }: OperationContext, { name, json }: Service
         `${head}${formatServices(instances, world.clock.wallMs())}\n`,
       )
     }
-  } finally {
-    await discovery.close()
-  }
+  })
 }

@@ -2,20 +2,18 @@
 import { z } from 'zod'
 import type { BlockSettings, BlocksStatus, ScrubReport } from '../../../core/contracts/block-admin.ts'
 import type { Describes } from '../../../core/block/operation.ts'
-import { whole } from '../../../core/block/operation-fields.ts'
+import { namedObject, optional, whole } from '../../../core/block/operation-fields.ts'
 import type { EntryInfo, FileCheck, FileInfo, FileList, FileUsage } from '../file-types.ts'
 
 const named = { path: z.string(), name: z.string() }
 
-export const fileInfo = z
-  .object({
-    kind: z.literal('file'),
-    ...named,
-    size: whole,
-    etag: z.string().describe('version tag; changes with each write, but not with a rename'),
-    modifiedMs: z.number(),
-  })
-  .meta({ id: 'File' }) satisfies Describes<FileInfo>
+export const fileInfo = namedObject('File', {
+  kind: z.literal('file'),
+  ...named,
+  size: whole,
+  etag: z.string().describe('version tag; changes with each write, but not with a rename'),
+  modifiedMs: z.number(),
+}) satisfies Describes<FileInfo>
 
 export const entryInfo = z.discriminatedUnion('kind', [
   fileInfo,
@@ -28,16 +26,14 @@ export const entryInfo = z.discriminatedUnion('kind', [
 
 export const fileList = z.object({
   entries: z.array(entryInfo).describe('entries, sorted by the UTF-8 bytes of their names'),
-  next: z.string().optional().describe('set if there are more entries; pass it as `after` for the next page'),
+  next: optional.string('set if there are more entries; pass it as `after` for the next page'),
 }) satisfies Describes<FileList>
 
-export const fileUsage = z
-  .object({
-    bytes: whole.describe('total size of the files in bytes'),
-    names: whole.describe('number of files and directories'),
-    quota: z.object({ bytes: whole.optional(), names: whole.optional() }).optional(),
-  })
-  .meta({ id: 'FileUsage' }) satisfies Describes<FileUsage>
+export const fileUsage = namedObject('FileUsage', {
+  bytes: whole.describe('total size of the files in bytes'),
+  names: whole.describe('number of files and directories'),
+  quota: z.object({ bytes: whole.optional(), names: whole.optional() }).optional(),
+}) satisfies Describes<FileUsage>
 
 export const fileCheck = z.object({
   files: whole,
@@ -48,18 +44,16 @@ export const fileCheck = z.object({
     .describe('problems found, up to 1,000'),
 }) satisfies Describes<FileCheck>
 
-export const blockSettings = z
-  .object({
-    replicas: whole,
-    blockBytes: whole,
-    deadAfterMs: z.number(),
-    repairBytesPerSecond: z.number(),
-    coldAfterMs: z.number().describe('age at which blocks are erasure-coded; 0 means never'),
-    scrubEveryMs: z.number(),
-    scrubBytesPerSecond: z.number(),
-    tidyEveryMs: z.number(),
-  })
-  .meta({ id: 'BlockSettings' }) satisfies Describes<BlockSettings>
+export const blockSettings = namedObject('BlockSettings', {
+  replicas: whole,
+  blockBytes: whole,
+  deadAfterMs: z.number(),
+  repairBytesPerSecond: z.number(),
+  coldAfterMs: z.number().describe('age at which blocks are erasure-coded; 0 means never'),
+  scrubEveryMs: z.number(),
+  scrubBytesPerSecond: z.number(),
+  tidyEveryMs: z.number(),
+}) satisfies Describes<BlockSettings>
 
 export const blocksStatus = z.object({
   settings: blockSettings,
@@ -72,11 +66,8 @@ export const blocksStatus = z.object({
       state: z.enum(['up', 'full', 'silent', 'dead', 'leaving']),
       pieces: whole.describe('number of replicas and erasure-coded pieces assigned to the node'),
       usedBytes: whole,
-      freeBytes: z
-        .number()
-        .optional()
-        .describe("free bytes on the node's disk; absent while it is unreachable"),
-      silentForMs: whole.optional().describe('how long the node has been unreachable, if it is'),
+      freeBytes: optional.number("free bytes on the node's disk; absent while it is unreachable"),
+      silentForMs: optional.whole('how long the node has been unreachable, if it is'),
     }),
   ),
   blocks: whole,
@@ -99,7 +90,7 @@ export const blocksStatus = z.object({
     .describe('repairs in progress'),
   pending: whole.describe('blocks still to be repaired, moved or erasure-coded'),
   pendingBytes: whole,
-  repairProblem: z.string().optional().describe('the latest repair error, if any'),
+  repairProblem: optional.string('the latest repair error, if any'),
 }) satisfies Describes<BlocksStatus>
 
 export const scrubReport = z.object({

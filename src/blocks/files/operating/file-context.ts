@@ -11,6 +11,7 @@ import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { fileKeys } from '../file-keys.ts'
 import { FileService } from '../file-service.ts'
 import type { EntryInfo, FileCallOptions } from '../file-types.ts'
+import { withClosing } from '../../../core/base/ending-with.ts'
 
 type BlobContext = Pick<OperationContext, 'store' | 'world' | 'openBlobs'>
 
@@ -29,12 +30,7 @@ export async function withNewFiles<T>(
   work: (files: FileService) => Promise<T>,
   keepDeletedFor?: number,
 ): Promise<T> {
-  const files = new FileService({ store, world, openBlobs, accept, keepDeletedFor })
-  try {
-    return await work(files)
-  } finally {
-    await files.close()
-  }
+  return await withClosing(new FileService({ store, world, openBlobs, accept, keepDeletedFor }), work)
 }
 
 /** `work` gets `undefined` if the store has no blob storage and none was named. */
@@ -42,12 +38,7 @@ export async function withBlobs<T>(
   { store, openBlobs }: BlobContext,
   work: (blobs: Blobs | undefined) => Promise<T>,
 ): Promise<T> {
-  const blobs = await (openBlobs?.() ?? store.openBlobs?.())
-  try {
-    return await work(blobs)
-  } finally {
-    await blobs?.close()
-  }
+  return await withClosing(await (openBlobs?.() ?? store.openBlobs?.()), work)
 }
 
 /** Skips `work` if the store has never had files. */

@@ -1,6 +1,6 @@
 import { counted } from '../../../core/base/counted.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
-import { formatTable } from '../../../core/base/format-table.ts'
+import { formatColumns, formatTable } from '../../../core/base/format-table.ts'
 import { formatTime } from '../../../core/base/format-time.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import type { BlobCapabilities } from '../../../core/contracts/blobs.ts'
@@ -39,21 +39,15 @@ export function formatStorage(storage: Storage | undefined): string {
   if (durability === undefined) return 'this store has no blob storage: pass one with --blobs\n'
   if (cluster === undefined) return "file contents are not on a cluster's nodes, so free space is not shown\n"
   const { nodes, blocks, bytes, storedBytes, coded } = cluster
-  const table = formatTable([
-    ['NODE', 'ADDRESS', 'PLACE', 'STATE', 'PIECES', 'USED', 'FREE'],
-    ...nodes.map((node) => {
-      const free = node.freeBytes === undefined ? '-' : formatBytes(node.freeBytes)
-      return [
-        node.id,
-        node.address,
-        shownLocation(node),
-        node.state,
-        node.pieces,
-        formatBytes(node.usedBytes),
-        free,
-      ]
-    }),
-  ])
+  const table = formatColumns(nodes, {
+    NODE: 'id',
+    ADDRESS: 'address',
+    PLACE: shownLocation,
+    STATE: 'state',
+    PIECES: 'pieces',
+    USED: ({ usedBytes }) => formatBytes(usedBytes),
+    FREE: ({ freeBytes }) => (freeBytes === undefined ? '-' : formatBytes(freeBytes)),
+  })
   const ofCoded = coded === 0 ? '' : ` (${coded} erasure-coded)`
   const sizes = `all blobs: ${formatBytes(bytes)} in ${counted(blocks, 'block')}${ofCoded}, stored as ${formatBytes(storedBytes)}`
   return `${textLines([sizes, ...healthOf(cluster)])}\n${table}`

@@ -5,7 +5,7 @@ import type { CallOptions, Store } from '../../../core/contracts/store.ts'
 import type { ServiceInstance } from '../../discovery/discovery-types.ts'
 import { decodeInstance, serviceRange } from '../../discovery/instance-entry.ts'
 import { operationsOn } from '../../../core/block/operation.ts'
-import { text, whole } from '../../../core/block/operation-fields.ts'
+import { namedObject, optional, text, whole } from '../../../core/block/operation-fields.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { formatNextRoutes, formatWhy } from './format-why.ts'
 import { askGateway } from './gateway-admin.ts'
@@ -36,38 +36,33 @@ const explained = {
       startedMs: z
         .number()
         .describe('milliseconds from the arrival of the request to the start of the attempt'),
-      durationMs: z
-        .number()
-        .optional()
-        .describe('milliseconds until the response headers arrived or the attempt failed'),
+      durationMs: optional.number('milliseconds until the response headers arrived or the attempt failed'),
       failure: z.string().optional(),
     }),
   ),
-  refusal: z.string().optional().describe('why the gateway rejected the request'),
+  refusal: optional.string('why the gateway rejected the request'),
   status: whole.describe('HTTP status, or 0 if there was no response'),
-  end: z.string().optional().describe('how the request ended; absent while it is in flight'),
+  end: optional.string('how the request ended; absent while it is in flight'),
   durationMs: z.number(),
 }
 
-const whyAnswer = z.object({ ...answeredBy, ...explained }).meta({ id: 'RequestRoute' })
+const whyAnswer = namedObject('RequestRoute', { ...answeredBy, ...explained })
 
 export type WhyAnswer = z.output<typeof whyAnswer>
 
-const nextRoute = z
-  .object({
-    gateway: z.string(),
-    rule: z.string().optional(),
-    service: z.string().optional(),
-    identity: z.object({ kind: z.string(), key: z.string() }),
-    route: z.object({
-      kind: z.enum(['to', 'none']),
-      instance: z.object({ id: z.string(), address: z.string() }).optional(),
-      reason: z.string().optional(),
-      movedFrom: moved,
-      cause: z.string().optional().describe('why no instance can serve the request'),
-    }),
-  })
-  .meta({ id: 'NextRoute' })
+const nextRoute = namedObject('NextRoute', {
+  gateway: z.string(),
+  rule: z.string().optional(),
+  service: z.string().optional(),
+  identity: z.object({ kind: z.string(), key: z.string() }),
+  route: z.object({
+    kind: z.enum(['to', 'none']),
+    instance: z.object({ id: z.string(), address: z.string() }).optional(),
+    reason: z.string().optional(),
+    movedFrom: moved,
+    cause: optional.string('why no instance can serve the request'),
+  }),
+})
 
 export type NextRoute = z.output<typeof nextRoute>
 
@@ -86,15 +81,13 @@ export const operations = {
   next: read({
     summary: 'show where the next request of a client would be routed, and why',
     input: {
-      user: text(256).optional().describe('user id of the client'),
-      device: text(256).optional().describe('device id of the client'),
-      address: text(64).optional().describe('IP address of the client'),
+      user: optional.text(256, 'user id of the client'),
+      device: optional.text(256, 'device id of the client'),
+      address: optional.text(64, 'IP address of the client'),
       method: text(32)
         .default('GET')
         .describe('HTTP method of the hypothetical request, to match against the routing rules'),
-      host: text(253)
-        .optional()
-        .describe('Host header of the hypothetical request, such as shop.example.com'),
+      host: optional.text(253, 'Host header of the hypothetical request, such as shop.example.com'),
       path: text(1_024).default('/').describe('URL path of the hypothetical request, such as /orders'),
     },
     answer: z.array(nextRoute),

@@ -10,7 +10,7 @@ import {
   type ShardsStatus,
 } from '../../../core/contracts/shards.ts'
 import type { Describes } from '../../../core/block/operation.ts'
-import { whole } from '../../../core/block/operation-fields.ts'
+import { namedObject, optional, whole } from '../../../core/block/operation-fields.ts'
 
 export const shardSettings = z.object({
   name: z.string(),
@@ -46,13 +46,11 @@ const copyReport = z.object({
     .describe(
       "how stale this replica's non-linearizable reads were, measured by comparing a sample with other replicas",
     ),
-  conflicts: whole.optional().describe('number of conflicts between concurrent writes'),
-  tombstones: whole
-    .optional()
-    .describe('markers of deleted keys, kept until every replica has confirmed the deletion'),
-  hints: whole
-    .optional()
-    .describe('keys whose writes are held for delivery to a replica that was down (hinted handoff)'),
+  conflicts: optional.whole('number of conflicts between concurrent writes'),
+  tombstones: optional.whole('markers of deleted keys, kept until every replica has confirmed the deletion'),
+  hints: optional.whole(
+    'keys whose writes are held for delivery to a replica that was down (hinted handoff)',
+  ),
 }) satisfies Describes<CopyReport>
 
 const copy = z.object({
@@ -82,11 +80,9 @@ const transfer = z.object({
   sinceMs: z.number(),
 })
 
-export const shardsStatus = z
-  .object({
-    settings: shardSettings,
-    version: whole,
-    shards: z.array(shard),
-    transfers: z.array(transfer).describe('key transfers; the first is running, and the rest are queued'),
-  })
-  .meta({ id: 'ShardedStore' }) satisfies Describes<ShardsStatus>
+export const shardsStatus = namedObject('ShardedStore', {
+  settings: shardSettings,
+  version: whole,
+  shards: z.array(shard),
+  transfers: z.array(transfer).describe('key transfers; the first is running, and the rest are queued'),
+}) satisfies Describes<ShardsStatus>

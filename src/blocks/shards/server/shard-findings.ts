@@ -2,12 +2,13 @@ import { spaceOf } from '../../../cluster/store/store-admission.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { countedBytes } from '../../../core/model/store-size.ts'
 import { type Finding, problem, shownBytes, warning } from '../../../server/diagnosis/finding.ts'
+import { withClosing } from '../../../core/base/ending-with.ts'
 
 /** Reports the shards that are full or nearly full, for `althing doctor`. */
 export async function shardFindings(store: Store, quotaBytes: number): Promise<Finding[]> {
   const admin = await store.openShards?.()
   if (admin === undefined) return []
-  try {
+  return await withClosing(admin, async () => {
     const findings: Finding[] = []
     for (const { name } of await admin.list())
       for (const { id, copies } of (await admin.describe(name)).shards) {
@@ -23,7 +24,5 @@ export async function shardFindings(store: Store, quotaBytes: number): Promise<F
         )
       }
     return findings
-  } finally {
-    await admin.close()
-  }
+  })
 }

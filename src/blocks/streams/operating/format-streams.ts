@@ -1,22 +1,18 @@
 // Formats stream jobs and savepoints for the command line.
 import { formatDurationMs } from '../../../core/base/duration.ts'
-import { formatTable } from '../../../core/base/format-table.ts'
+import { formatList, formatTable } from '../../../core/base/format-table.ts'
 import { formatTime } from '../../../core/base/format-time.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { formatBytes } from '../../../core/contracts/byte-size.ts'
 import type { JobDescription, JobSummary, SavepointDescription, StageDescription } from '../stream-types.ts'
 
 export function formatJobs(jobs: readonly JobSummary[]): string {
-  if (jobs.length === 0) return 'there are no stream jobs\n'
-  return formatTable([
-    ['JOB', 'STATUS', 'PROCESSES', ''],
-    ...jobs.map(({ name, status, members, failure }) => [
-      name,
-      status,
-      members.length,
-      failure?.message ?? '',
-    ]),
-  ])
+  return formatList(jobs, 'there are no stream jobs\n', {
+    JOB: 'name',
+    STATUS: 'status',
+    PROCESSES: ({ members }) => members.length,
+    '': ({ failure }) => failure?.message ?? '',
+  })
 }
 
 export function formatJob({ name, status, members, checkpoints, failure, stages }: JobDescription): string {

@@ -2,6 +2,7 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import type { OperationContext } from '../../../core/block/operation.ts'
 import { TopicService } from '../../topics/topic-service.ts'
 import { streamRequirements, StreamService } from '../stream-service.ts'
+import { withClosing } from '../../../core/base/ending-with.ts'
 
 /** Runs one command or API call on services of its own, which have the caller's permissions. */
 export async function serveStreams<T>(
@@ -10,14 +11,9 @@ export async function serveStreams<T>(
 ): Promise<T> {
   const { store, world, openLog, openDisk = refuseFolder } = context
   const shared = { store, world, accept: streamRequirements.needs }
-  const topics = new TopicService({ ...shared, openLog })
-  const streams = new StreamService({ ...shared, topics, openDisk })
-  try {
-    return await work(streams)
-  } finally {
-    await streams.close()
-    await topics.close()
-  }
+  return await withClosing(new TopicService({ ...shared, openLog }), (topics) =>
+    withClosing(new StreamService({ ...shared, topics, openDisk }), work),
+  )
 }
 
 /** Anyone who may write a job's record chooses its folder, so a node must not open that on its own disk. */

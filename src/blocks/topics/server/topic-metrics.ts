@@ -12,6 +12,7 @@ import { type Finding, stuck } from '../../../server/diagnosis/finding.ts'
 import { counted } from '../../../core/base/counted.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { readSeals } from '../../../core/contracts/seals.ts'
+import { withClosing } from '../../../core/base/ending-with.ts'
 
 /** A group has stalled when its oldest unread message is this old. */
 const stalledMs = 300_000
@@ -32,8 +33,7 @@ export const plugin = blockMetrics({
   paired: {
     option: 'log',
     async probe({ store, world, openLog }, signal, onUnreadable) {
-      const log = await openLog?.()
-      try {
+      await withClosing(await openLog?.(), async (log) => {
         await log?.topics({ signal })
         if (log?.place === undefined) return
         await checkOwner(store, log, onUnreadable)
@@ -41,9 +41,7 @@ export const plugin = blockMetrics({
           if (isAlthingError(error, 'conflict')) throw error
           onUnreadable(error)
         })
-      } finally {
-        await log?.close()
-      }
+      })
     },
   },
   findings: (topics, nowMs) =>

@@ -3,21 +3,20 @@ import { formatTable } from '../../../../core/base/format-table.ts'
 import { type Describes, operationsOn } from '../../../../core/block/operation.ts'
 import type { CounterTotal } from '../../counters/counter-totals.ts'
 import { asker } from '../asker.ts'
+import { namedObject } from '../../../../core/block/operation-fields.ts'
 
 export const about = 'show application counters, such as orders per minute'
 export const tag = 'figures'
 
 const { read } = operationsOn(({ ask }) => asker(ask))
 
-const counter = z
-  .object({
-    name: z.string(),
-    service: z.string().describe('the application that reports the counter'),
-    labels: z.record(z.string(), z.string()),
-    lastMinute: z.number().describe('increase of the counter in the last minute'),
-    total: z.number().describe('total since the nodes started'),
-  })
-  .meta({ id: 'CountedFigure' }) satisfies Describes<CounterTotal>
+const counter = namedObject('CountedFigure', {
+  name: z.string(),
+  service: z.string().describe('the application that reports the counter'),
+  labels: z.record(z.string(), z.string()),
+  lastMinute: z.number().describe('increase of the counter in the last minute'),
+  total: z.number().describe('total since the nodes started'),
+}) satisfies Describes<CounterTotal>
 
 export const operations = {
   list: read({

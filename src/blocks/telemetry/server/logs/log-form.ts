@@ -2,21 +2,20 @@
 import { z } from 'zod'
 import type { Describes } from '../../../../core/block/operation.ts'
 import type { LogLine } from '../../logs/log-line.ts'
+import { optional, namedObject } from '../../../../core/block/operation-fields.ts'
 
 const level = z.enum(['debug', 'info', 'warn', 'error'])
 
-export const logLine = z
-  .object({
-    atMs: z.number().describe('time of the log line, in milliseconds since the Unix epoch'),
-    level,
-    message: z.string(),
-    service: z.string(),
-    instance: z.string().describe('the process that wrote the log line'),
-    fields: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])),
-    traceId: z.string().optional().describe('trace id of the request that wrote the line'),
-    spanId: z.string().optional(),
-  })
-  .meta({ id: 'LogLine' }) satisfies Describes<LogLine>
+export const logLine = namedObject('LogLine', {
+  atMs: z.number().describe('time of the log line, in milliseconds since the Unix epoch'),
+  level,
+  message: z.string(),
+  service: z.string(),
+  instance: z.string().describe('the process that wrote the log line'),
+  fields: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])),
+  traceId: optional.string('trace id of the request that wrote the line'),
+  spanId: z.string().optional(),
+}) satisfies Describes<LogLine>
 
 export const logQuestion = {
   text: z.string().max(256).optional().describe('text to find in the message or in a field'),

@@ -1,6 +1,6 @@
 // Formats traces, latency reports and the service map as text for the CLI.
 import { formatDurationMs } from '../../../../core/base/duration.ts'
-import { formatTable } from '../../../../core/base/format-table.ts'
+import { formatList, formatTable } from '../../../../core/base/format-table.ts'
 import { formatTime } from '../../../../core/base/format-time.ts'
 import { textLines } from '../../../../core/base/text-lines.ts'
 import type { Explanation } from '../../analysis/bottleneck.ts'
@@ -13,19 +13,15 @@ import type { TraceSummary } from './trace-summary.ts'
 const maxIndent = 40
 
 export function formatTraces(traces: readonly TraceSummary[]): string {
-  if (traces.length === 0) return 'no trace matches\n'
-  const rows = traces.map(
-    ({ traceId, name, subject = '', service, startMs, durationMs, spans, error = '' }) => [
-      traceId,
-      formatTime(startMs),
-      formatDurationMs(durationMs),
-      service,
-      `${name} ${subject}`.trim(),
-      spans,
-      error,
-    ],
-  )
-  return formatTable([['TRACE', 'BEGAN', 'TOOK', 'SERVICE', 'OPERATION', 'SPANS', 'ERROR'], ...rows])
+  return formatList(traces, 'no trace matches\n', {
+    TRACE: 'traceId',
+    BEGAN: ({ startMs }) => formatTime(startMs),
+    TOOK: ({ durationMs }) => formatDurationMs(durationMs),
+    SERVICE: 'service',
+    OPERATION: ({ name, subject = '' }) => `${name} ${subject}`.trim(),
+    SPANS: 'spans',
+    ERROR: ({ error = '' }) => error,
+  })
 }
 
 interface ShownTrace {
@@ -54,20 +50,15 @@ export function formatTrace({ explanation, spans }: ShownTrace): string {
 }
 
 export function formatLatency(reports: readonly RouteReport[]): string {
-  if (reports.length === 0) return 'no trace matches\n'
-  const rows = reports.map(({ service, route, requests, failed, p50Ms, p99Ms, slowest, isSampled }) => [
-    service,
-    route,
-    isSampled ? `${requests}*` : requests,
-    failed,
-    formatDurationMs(p50Ms),
-    formatDurationMs(p99Ms),
-    slowest[0]?.sentence ?? '',
-  ])
-  const table = formatTable([
-    ['SERVICE', 'ROUTE', 'REQUESTS', 'FAILED', 'P50', 'P99', 'THE SLOWEST'],
-    ...rows,
-  ])
+  const table = formatList(reports, 'no trace matches\n', {
+    SERVICE: 'service',
+    ROUTE: 'route',
+    REQUESTS: ({ requests, isSampled }) => (isSampled ? `${requests}*` : requests),
+    FAILED: 'failed',
+    P50: ({ p50Ms }) => formatDurationMs(p50Ms),
+    P99: ({ p99Ms }) => formatDurationMs(p99Ms),
+    'THE SLOWEST': ({ slowest }) => slowest[0]?.sentence ?? '',
+  })
   const note = '\n* Counts only the kept traces, which may overstate failures and slow requests.\n'
   return reports.some(({ isSampled }) => isSampled) ? table + note : table
 }
@@ -83,13 +74,11 @@ export function formatChanges({ before, after, isCompared, changes }: Comparison
 }
 
 export function formatServiceMap(links: readonly ServiceLink[]): string {
-  if (links.length === 0) return 'no service is known to have called another\n'
-  const rows = links.map(({ from, to, calls, failed, p50Ms }) => [
-    from,
-    to,
-    calls,
-    failed,
-    formatDurationMs(p50Ms),
-  ])
-  return formatTable([['FROM', 'TO', 'CALLS', 'FAILED', 'P50'], ...rows])
+  return formatList(links, 'no service is known to have called another\n', {
+    FROM: 'from',
+    TO: 'to',
+    CALLS: 'calls',
+    FAILED: 'failed',
+    P50: ({ p50Ms }) => formatDurationMs(p50Ms),
+  })
 }

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { type Describes, operationsOn } from '../../../../core/block/operation.ts'
-import { whole } from '../../../../core/block/operation-fields.ts'
+import { namedObject, optional, whole } from '../../../../core/block/operation-fields.ts'
 import { type Change, changeKinds } from '../../analysis/change.ts'
 import { explain, type Explanation, type Wait, waitKinds } from '../../analysis/bottleneck.ts'
 import { criticalPath, mainRoot } from '../../analysis/critical-path.ts'
@@ -21,39 +21,33 @@ const wait = z.object({
   spanId: z.string(),
 }) satisfies Describes<Wait>
 
-const explanation = z
-  .object({
-    traceId: z.string(),
-    totalMs: z.number(),
-    waits: z.array(wait).describe('what the request waited for, longest wait first'),
-    sentence: z.string().describe('a sentence that names the bottleneck'),
-  })
-  .meta({ id: 'Explanation' }) satisfies Describes<Explanation>
+const explanation = namedObject('Explanation', {
+  traceId: z.string(),
+  totalMs: z.number(),
+  waits: z.array(wait).describe('what the request waited for, longest wait first'),
+  sentence: z.string().describe('a sentence that names the bottleneck'),
+}) satisfies Describes<Explanation>
 
 const stretch = z.object({ spanId: z.string(), startMs: z.number(), endMs: z.number() })
 
-const trace = z
-  .object({
-    traceId: z.string(),
-    explanation: explanation.optional(),
-    path: z.array(stretch).describe('the critical path: the spans that the request waited for, in order'),
-    spans: z.array(spanForm),
-  })
-  .meta({ id: 'Trace' })
+const trace = namedObject('Trace', {
+  traceId: z.string(),
+  explanation: explanation.optional(),
+  path: z.array(stretch).describe('the critical path: the spans that the request waited for, in order'),
+  spans: z.array(spanForm),
+})
 
-const routeReport = z
-  .object({
-    service: z.string(),
-    route: z.string(),
-    requests: whole,
-    failed: whole,
-    p50Ms: z.number(),
-    p99Ms: z.number(),
-    isSampled: z.boolean().describe('true if the figures describe only the kept traces, not all requests'),
-    waits: z.array(wait).describe('what the slowest 10 % of requests waited for, longest wait first'),
-    slowest: z.array(z.object({ traceId: z.string(), totalMs: z.number(), sentence: z.string() })),
-  })
-  .meta({ id: 'RouteReport' }) satisfies Describes<RouteReport>
+const routeReport = namedObject('RouteReport', {
+  service: z.string(),
+  route: z.string(),
+  requests: whole,
+  failed: whole,
+  p50Ms: z.number(),
+  p99Ms: z.number(),
+  isSampled: z.boolean().describe('true if the figures describe only the kept traces, not all requests'),
+  waits: z.array(wait).describe('what the slowest 10 % of requests waited for, longest wait first'),
+  slowest: z.array(z.object({ traceId: z.string(), totalMs: z.number(), sentence: z.string() })),
+}) satisfies Describes<RouteReport>
 
 const measure = z.object({
   traces: whole.describe('kept traces that were compared'),
@@ -70,12 +64,9 @@ const change = wait
     change: z.enum(changeKinds),
     service: z.string(),
     routes: z.array(z.string()).describe('the affected routes, most affected first'),
-    where: z
-      .string()
-      .optional()
-      .describe('NAME=VALUE of the attribute or instance that sets the affected requests apart'),
+    where: optional.string('NAME=VALUE of the attribute or instance that sets the affected requests apart'),
     error: z.string().optional(),
-    response: z.string().optional().describe('size of the response, if it has become large'),
+    response: optional.string('size of the response, if it has become large'),
     before: measure,
     after: measure,
     traceId: z.string().describe('an affected trace'),
@@ -84,18 +75,20 @@ const change = wait
   .meta({ id: 'LatencyChange' }) satisfies Describes<Change>
 
 const period = z.object({ sinceMs: z.number(), untilMs: z.number(), traces: whole })
-const comparison = z
-  .object({
-    before: period,
-    after: period,
-    isCompared: z.boolean().describe('false if either period has too few traces'),
-    changes: z.array(change),
-  })
-  .meta({ id: 'LatencyComparison' }) satisfies Describes<Comparison>
+const comparison = namedObject('LatencyComparison', {
+  before: period,
+  after: period,
+  isCompared: z.boolean().describe('false if either period has too few traces'),
+  changes: z.array(change),
+}) satisfies Describes<Comparison>
 
-const serviceLink = z
-  .object({ from: z.string(), to: z.string(), calls: whole, failed: whole, p50Ms: z.number() })
-  .meta({ id: 'ServiceLink' }) satisfies Describes<ServiceLink>
+const serviceLink = namedObject('ServiceLink', {
+  from: z.string(),
+  to: z.string(),
+  calls: whole,
+  failed: whole,
+  p50Ms: z.number(),
+}) satisfies Describes<ServiceLink>
 
 const { service, sinceMs, untilMs, limit } = traceQuestion
 const since = z
