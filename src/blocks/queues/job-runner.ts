@@ -1,6 +1,10 @@
-// Runs one attempt of a claimed job: it checks the job, calls the user's handler, and stores the outcome. A `Claim`
-// is the worker's hold on the job and makes the writes. An `ActiveDelivery` is the job as the handler sees it. A
-// job's `note` is the JSON that is stored beside its payload, with details such as its last failure.
+// Runs one attempt of a claimed job: it checks the job, calls the user's handler, and stores the outcome.
+// - A `Claim` is the worker's right to the job. `claim.end(decide)` stores the update that `decide` builds from the
+//   stored job: a `completion`, a `death` (to the dead-letter queue), or a `failure` (a retry, or else a death).
+// - An `ActiveDelivery` is the job as the handler sees it. It collects the handler's `atEnd` writes.
+// - A job's `header` has the options that it was added with. Its `note` is JSON that changes, such as its last failure.
+// - The `QueueLink` is the queue's access to the store. A hold is a temporary pause of the queue, or of one job key.
+// - A budget is a limit on shared spending. A handler that waits for one lends its concurrency slot to another job.
 import { withinScope } from '../../core/block/call-scope.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
@@ -39,17 +43,18 @@ import type { WorkerSettings } from './worker-settings.ts'
 interface RunnerOptions<Payload> extends Pick<WorkerOptions<Payload>, 'timeoutMs' | 'type' | 'schema'> {
   readonly handler: JobHandler<Payload>
   readonly settings: WorkerSettings
-  /** Whether the start of a job's last attempt must be stored first: see `last-attempt.ts`. */
+  /** Whether to store that a last attempt starts, so that a crash does not dead-letter a job that never ran. */
   readonly recordsLastStarts: boolean
+  /** Lets a delivery wait for a budget. */
   readonly waitOf: WaitOf
-  /** Returns the tracker of handlers that wait for a budget (a limit on shared spending), once the first has waited. */
+  /** Returns the tracker of handlers that wait for a budget, once the first has waited. */
   waits(): JobWaits | undefined
   /** Returns a signal that fires when the worker closes. */
   closing(): AbortSignal
 }
 
-/** Resolves once the outcome is stored. It gives an error if the handler returned, but its attempt failed anyway. */
-type Stored = Promise<AlthingError | undefined>
+/** The error that failed an attempt although its handler returned, such as a rejected `atEnd` write. */
+type LateError = AlthingError | undefined
 
 const startRetryMs = 500
 const unknownVersionRetryMs = 10_000
@@ -65,7 +70,7 @@ export class JobRunner<Payload> {
   readonly #link: QueueLink
   readonly #settings: WorkerSettings
   readonly #options: RunnerOptions<Payload>
-  readonly #refusals: RefusalLog
+  readonly #blockedLog: RefusalLog
   /** The handlers that are still running after their timeout. */
   readonly #overruns = new WeakMap<Claim, Overrun>()
 
@@ -73,7 +78,7 @@ export class JobRunner<Payload> {
     this.#link = link
     this.#settings = options.settings
     this.#options = options
-    this.#refusals = new RefusalLog(link.world)
+    this.#blockedLog = new RefusalLog(link.world)
   }
 
   /** Runs the attempt, and stores its outcome. */
@@ -81,56 +86,59 @@ export class JobRunner<Payload> {
     const link = this.#link
     const settings = this.#settings
     if (this.#hasLostLastAttempt(claim.job)) return await this.#deadLetterLostJob(claim)
-    // A hold is a temporary pause of the queue or of the job's key.
     if (link.holds.mayApply(claim.job) && (await postponeIfHeld(link, claim, settings.current))) return
     let delivery: ActiveDelivery<Payload>
     try {
       delivery = new ActiveDelivery(link, claim, settings.current, this.#options.waitOf)
     } catch (error) {
-      // The job cannot be decoded, so no retry could help.
-      const deadLetter = (job: StoredJob) => death(link, job, failureFrom(error, job.worker, link.world))
-      return void (await claim.end((job) => logIfDead(link, deadLetter(job), error)))
+      return await this.#deadLetterUnreadableJob(claim, error)
     }
-    // This makes the queue's upkeep sweep the debounce ids.
+    // Tell the queue's upkeep that there are debounce ids to clean up.
     if (delivery.header.debounce !== undefined) link.hasDebounced = true
     const mustRecordStart =
       this.#options.recordsLastStarts && delivery.attempt >= settings.retriesOf(delivery.header).attempts
     if (mustRecordStart && !(await this.#recordStart(claim))) return
-    // `staged` is set if the handler called `job.complete(tx)`. That SQL transaction then decides the outcome.
-    let stored: Stored
+
+    // Call the handler. If it calls `job.complete(tx)`, `staged` is set, and that SQL transaction decides the outcome.
+    let storing: Promise<LateError>
     try {
       const result = await this.#callHandler(claim, delivery)
+      // Each check rejects if an `atEnd` write belongs to another store.
       for (const check of delivery.checks) await check
-      if (delivery.staged !== undefined) stored = this.#followSqlTransaction(claim, delivery)
-      else stored = this.#complete(claim, delivery, resultText(result, link))
+      if (delivery.staged !== undefined) storing = this.#followSqlTransaction(claim, delivery)
+      else storing = this.#complete(claim, delivery, resultText(result, link))
     } catch (error) {
-      if (delivery.staged !== undefined) stored = this.#followSqlTransaction(claim, delivery, { error })
-      else stored = this.#fail(claim, delivery, error)
+      if (delivery.staged !== undefined) storing = this.#followSqlTransaction(claim, delivery, { error })
+      else storing = this.#fail(claim, delivery, error)
     }
+
+    // A store error is not the handler's failure, so it has its own `try`. `stored` and `refused` settle `job.settled`.
     try {
-      const rejection = await stored
-      if (rejection === undefined) delivery.stored()
-      else delivery.refused(rejection)
+      const lateError = await storing
+      if (lateError === undefined) delivery.stored()
+      else delivery.refused(lateError)
     } catch (error) {
       delivery.refused(error)
       if (isAlthingError(error, 'stale-token') || this.#options.closing().aborted) return
       const message = 'could not store the outcome of a job; it will be delivered again'
       link.world.logger.log('warn', message, { job: delivery.id, error: String(error) })
     } finally {
-      // A handler that lent its slot while it waited for a budget may now take this one.
+      // This job's slot is free, so a handler whose wait for a budget is over may continue in it.
       this.#options.waits()?.slots.admit()
     }
   }
 
-  // Whether the job has no attempt left. A storage migration requeues the jobs of lost workers without knowing the
-  // queue's `attempts`, so that can happen. A retry by a worker, which does know them, sets `isPatient`.
+  // Whether the job was requeued although its last attempt was lost with a worker. Only a storage migration does that,
+  // as it does not know the queue's `attempts`. A worker knows them, and marks its retries with `isPatient`.
   #hasLostLastAttempt(job: StoredJob): boolean {
+    // Searching the note's text first saves parsing it for most jobs.
     if (job.attempts === 1 || !job.note.includes(workerLost.reason)) return false
     const { failure: lastFailure, isPatient: wasRetriedByWorker } = noteOf(job)
     const wasRequeuedBlindly = lastFailure?.reason === workerLost.reason && wasRetriedByWorker !== true
     return wasRequeuedBlindly && attemptsOf(job) > this.#settings.retriesOf(headerIn(job.body)).attempts
   }
 
+  /** Ends such a job without running it. The present claim does not count as an attempt. */
   async #deadLetterLostJob(claim: Claim): Promise<void> {
     await claim.end((job) => {
       const lost = noteOf(job).failure ?? workerLost
@@ -138,10 +146,18 @@ export class JobRunner<Payload> {
     })
   }
 
+  /** Ends a job that cannot be decoded, since no retry could help. */
+  async #deadLetterUnreadableJob(claim: Claim, error: unknown): Promise<void> {
+    const link = this.#link
+    await claim.end((job) =>
+      logIfDead(link, death(link, job, failureFrom(error, job.worker, link.world)), error),
+    )
+  }
+
   /** Stores that the job starts. If it cannot start now, this returns it to the queue and resolves with false. */
   async #recordStart(claim: Claim): Promise<boolean> {
     // If the store is full, the job starts without the record, because only finished jobs can free room.
-    const mayStart = await claim.change(recordedStart).catch(isStoreFull)
+    const mayStart = await claim.change(recordedStart).catch((error: unknown) => isStoreFull(error))
     if (mayStart && !claim.lost.signal.aborted) return true
     if (!mayStart) await pause(this.#link.world, startRetryMs, this.#options.closing())
     await claim.end((job) => ({ change: unclaimed(job) }))
@@ -151,31 +167,37 @@ export class JobRunner<Payload> {
   /** Checks the job's `ttl` and data, and calls the handler within its trace and timeout. */
   async #callHandler(claim: Claim, delivery: ActiveDelivery<Payload>): Promise<unknown> {
     const { clock } = this.#link.world
-    const { atMs, ttlMs, debounce, after } = delivery.header
-    if (ttlMs !== undefined && clock.wallMs() > atMs + ttlMs) throw expired(ttlMs)
+    const { atMs: addedAtMs, ttlMs, debounce, after: previousIds } = delivery.header
+    if (ttlMs !== undefined && clock.wallMs() > addedAtMs + ttlMs) throw expired(ttlMs)
     const { timeoutMs, type, schema, handler } = this.#options
     if (type !== undefined) delivery.data = await decodeData(delivery, type)
     else if (schema !== undefined)
       delivery.data = acceptedData(await checkReceived(schema, delivery.data, delivery.header))
-    // A debounced job has newer data than the job that it follows, so that one must not be replayed.
-    if (debounce !== undefined && after !== undefined) await markSuperseded(this.#link, after).catch(() => {})
-    // Nothing may be awaited between this check and the handler.
+    // A debounced job has newer data than the previous job. If that one is a dead letter, it must not be replayed.
+    if (debounce !== undefined && previousIds !== undefined)
+      await markSuperseded(this.#link, previousIds).catch(() => {})
+    // Never start a job that another worker may have by now. So nothing may be awaited between here and the handler.
     if (!claim.isHeld) throw retryAfter(0, 'its worker lost it before the handler began', { counts: false })
     if (timeoutMs !== undefined) delivery.endMs = clock.monotonicMs() + timeoutMs
     // The handler's own calls inherit the earlier of its timeout and the end of its `ttl`.
-    const ttlEndMs = ttlMs === undefined ? Infinity : clock.monotonicMs() + atMs + ttlMs - clock.wallMs()
+    const ttlEndMs = ttlMs === undefined ? Infinity : clock.monotonicMs() + addedAtMs + ttlMs - clock.wallMs()
     const scope = jobScope(delivery, ttlEndMs)
     const work = handleTraced(this.#traceFields(delivery), () => {
       // Remember the trace, so that a failure is logged in it.
       noteFailure(claim, currentOperation())
       return withinScope(scope, () => asAttempt(delivery, () => handler(delivery)))
     })
-    const timed = timeoutMs === undefined ? work : this.#timeOut(claim, delivery, Promise.resolve(work))
+    const timed = timeoutMs === undefined ? work : this.#withTimeout(claim, delivery, Promise.resolve(work))
+    // A handler that returns a failed HTTP response has failed too.
     return unlessFailedResponse(await timed)
   }
 
-  /** Settles as `work` does, or rejects with `timeout` at the delivery's deadline, which may move meanwhile. */
-  async #timeOut(claim: Claim, delivery: ActiveDelivery<Payload>, work: Promise<unknown>): Promise<unknown> {
+  /** Settles as `work` does, or rejects with `timeout` at `delivery.endMs`. Waiting for a budget moves that time. */
+  async #withTimeout(
+    claim: Claim,
+    delivery: ActiveDelivery<Payload>,
+    work: Promise<unknown>,
+  ): Promise<unknown> {
     const { world } = this.#link
     const { timeoutMs = 0 } = this.#options
     let isDone = false
@@ -183,12 +205,14 @@ export class JobRunner<Payload> {
     const ended = work.then(markDone, markDone)
     const leftMs = (): number => Math.max(0, delivery.endMs - world.clock.monotonicMs())
     do {
-      await settledWithin(world, work, leftMs(), false)
-      // The time that the handler waits for a budget does not count.
+      await settledWithin(world, work, leftMs(), /* keeps the process alive: */ false)
+      // If the handler is waiting for a budget, let it finish that wait, and then check the new deadline.
       const budgetWait = isDone ? undefined : this.#options.waits()?.untilOver(claim)
       if (budgetWait !== undefined) await Promise.race([budgetWait, ended])
     } while (!isDone && leftMs() > 0)
     if (isDone) return await work
+
+    // The time is up. Abort the handler's signal, and log any other error that the handler throws later.
     const message = `the handler took longer than ${timeoutMs} ms`
     const timeoutError = refusal('timeout', message)
     claim.lost.abort(timeoutError)
@@ -203,54 +227,57 @@ export class JobRunner<Payload> {
   }
 
   /** Stores the result together with the `atEnd` writes. If the store rejects those, the attempt fails instead. */
-  async #complete(claim: Claim, delivery: ActiveDelivery<Payload>, result: string): Stored {
+  async #complete(claim: Claim, delivery: ActiveDelivery<Payload>, result: string): Promise<LateError> {
     const link = this.#link
     const settings = this.#settings
-    const { id, compare, operations } = delivery
-    let rejection: AlthingError
+    const { id, compare: conditions, operations: writes } = delivery
+    let lateError: AlthingError
     try {
-      if (compare.length + operations.length > 0)
-        validateMutation({ type: 'txn', compare, then: operations, else: [] })
+      if (conditions.length + writes.length > 0)
+        validateMutation({ type: 'txn', compare: conditions, then: writes, else: [] })
       const completed = (job: StoredJob): JobUpdate =>
-        withWrites(completion(link, job, settings.current, result), compare, operations)
+        withWrites(completion(link, job, settings.current, result), conditions, writes)
       if (await claim.end(completed)) return undefined
-      rejection = refusal('conflict', 'a condition of the writes passed to atEnd did not hold')
+      lateError = refusal('conflict', 'a condition of the writes passed to atEnd did not hold')
     } catch (error) {
-      if (!isAlthingError(error) || !badWriteCodes.includes(error.code) || isStoreFull(error)) throw error
-      rejection = error
+      const isBadWrite = isAlthingError(error) && badWriteCodes.includes(error.code) && !isStoreFull(error)
+      if (!isBadWrite) throw error
+      lateError = error
       // The handler has returned, so it cannot catch this error.
       const message =
         'the store rejected the writes passed to atEnd(), so this attempt of the job counts as failed'
       link.world.logger.log('warn', message, { queue: link.keys.name, job: id, error: error.message })
     }
     await claim.end((job) => {
-      const failed = failureFrom(rejection, job.worker, link.world)
-      return logIfDead(link, failure(link, job, settings.retriesOf(headerIn(job.body)), failed), rejection)
+      const failed = failureFrom(lateError, job.worker, link.world)
+      return logIfDead(link, failure(link, job, settings.retriesOf(headerIn(job.body)), failed), lateError)
     })
-    return rejection
+    return lateError
   }
 
   /** After `job.complete(transaction)`: the job is completed if that transaction has committed, and fails if not. */
   async #followSqlTransaction(
     claim: Claim,
-    job: ActiveDelivery<Payload>,
+    delivery: ActiveDelivery<Payload>,
     thrown?: { error: unknown },
-  ): Stored {
-    const isCommitted = await job.staged?.then((end) => end.isCommitted()).catch(() => false)
+  ): Promise<LateError> {
+    const isCommitted = await delivery.staged?.then((end) => end.isCommitted()).catch(() => false)
     if (isCommitted !== true) {
       const message = 'the handler returned, but the transaction that completes its job has not committed'
       const uncommitted = refusal('conflict', message)
-      await this.#fail(claim, job, thrown === undefined ? uncommitted : thrown.error)
+      await this.#fail(claim, delivery, thrown === undefined ? uncommitted : thrown.error)
       return thrown === undefined ? uncommitted : undefined
     }
+    // The user's transaction has stored the outcome, so the claim has nothing left to write.
     claim.isOver = true
     const link = this.#link
     const message = 'a job handler threw after completing its job; the job stays completed'
     if (thrown)
-      logUserError(link.world, 'warn', message, thrown.error, { queue: link.keys.name, job: job.id })
+      logUserError(link.world, 'warn', message, thrown.error, { queue: link.keys.name, job: delivery.id })
     // Notify the job's `onEnd` hook and its dependents now. If that fails, the periodic sweeps do it later.
-    const owned = ownedJob(link.keys, claim.job)
-    if (owned) await sendNotice(link, owned, { state: 'completed', result: job.stagedResult }).catch(() => {})
+    const hookedJob = ownedJob(link.keys, claim.job)
+    if (hookedJob)
+      await sendNotice(link, hookedJob, { state: 'completed', result: delivery.stagedResult }).catch(() => {})
     if (noteOf(claim.job).dependents !== undefined)
       await new JobDependencies(link).sweep(claim.job.id).catch(() => {})
     return undefined
@@ -262,26 +289,27 @@ export class JobRunner<Payload> {
     const { world, keys } = link
     const failed = failureFrom(error, claim.job.worker, world)
     const policy = this.#settings.retriesOf(headerIn(claim.job.body))
-    // If a circuit breaker or a similar policy refused a call of the handler, wait until it may allow it.
-    const refusals = { maxAttempts: policy.attempts, refusedSinceMs: noteOf(claim.job).refusedSinceMs }
-    const refusalHint = refusalWait(world, refusalIn(error), refusals)
-    const decide = (job: StoredJob) => failure(link, job, policy, failed, refusalHint ?? retryHintFor(error))
-    const { change } = decide(claim.job)
+    // If a circuit breaker or a similar policy blocked a call that the handler made, the job waits until it may pass.
+    const history = { maxAttempts: policy.attempts, refusedSinceMs: noteOf(claim.job).refusedSinceMs }
+    const blockedHint = refusalWait(world, refusalIn(error), history)
+    const decide = (job: StoredJob) => failure(link, job, policy, failed, blockedHint ?? retryHintFor(error))
+
+    // Preview the update, to log what becomes of the job.
+    const { state: nextState, delayMs: retryDelayMs = 0 } = decide(claim.job).change
     const advice = policy.isDefault ? firstFailureHint(delivery.attempt) : {}
-    if (refusalHint === undefined)
-      inTraceOfFailure(claim, () => this.#logFailure(delivery, error, change.state, advice))
-    else this.#refusals.waits('a job', { queue: keys.name, job: delivery.id, error: failed.message })
-    // The handler may have asked to put the whole queue, or the job's key, on hold.
-    const { hold, delayMs: forMs = change.delayMs ?? 0 } = retryHintOf(error)
-    const key = hold === 'key' ? claim.job.key : ''
-    const wantsHold = forMs > 0 && (hold === 'queue' || key !== '')
+    if (blockedHint === undefined)
+      inTraceOfFailure(claim, () => this.#logFailure(delivery, error, nextState, advice))
+    else this.#blockedLog.waits('a job', { queue: keys.name, job: delivery.id, error: failed.message })
+
     const overrun = this.#overruns.get(claim)
+    const hold = requestedHold(error, claim.job, retryDelayMs)
     if (overrun !== undefined) await failAndAwait(link, claim, decide, overrun)
-    else if (wantsHold) await failAndHold(link, claim, decide, { key, forMs })
+    else if (hold !== undefined) await failAndHold(link, claim, decide, hold)
     else await claim.end(decide)
     return undefined
   }
 
+  /** Logs a handler's error, unless the worker stopped the handler or the attempt does not count. */
   #logFailure(delivery: Delivery, error: unknown, nextState?: string, advice: object = {}): void {
     const wasStopped = isAbortOf(delivery.signal, error) && !isAlthingError(error, 'timeout')
     if (wasStopped || retryHintOf(error).isUncounted === true) return
@@ -299,6 +327,13 @@ export class JobRunner<Payload> {
     const isRateLimited = this.#settings.current.rate !== undefined
     return { id, header, destination: keys.name, waitedMs, isOneOfMany, isRateLimited }
   }
+}
+
+/** Returns the hold that the handler's error asks for, if any. An empty `key` stands for the whole queue. */
+function requestedHold(error: unknown, job: StoredJob, retryDelayMs: number) {
+  const { hold, delayMs: forMs = retryDelayMs } = retryHintOf(error)
+  const key = hold === 'key' ? job.key : ''
+  return forMs > 0 && (hold === 'queue' || key !== '') ? { key, forMs } : undefined
 }
 
 /** Logs `error` if the update makes its job a dead letter. Returns the update. */

@@ -1,3 +1,6 @@
+// The part of the shard simulation that tests read consistency. Simulated client processes (users) put unique values
+// into a few keys, the `registers`, and read them at each consistency level. Checkers later judge the recorded calls.
+// A convergent store accepts writes on any replica, so it gets no transactions over several keys.
 import { isConvergent } from '../../../core/contracts/shards.ts'
 import type { ReadOptions } from '../../../core/contracts/store.ts'
 import { Session } from '../../../core/store/session.ts'
@@ -8,43 +11,53 @@ import { type Level, levelsOf, optionsOf } from './levels.ts'
 import type { ShardConfiguration } from './shard-configuration.ts'
 import { putting, type ShardUser, textOf } from './shard-user.ts'
 
-/** A simulated browser, which keeps a session token and has at most one request in flight. */
+/** One put of a transaction, as the history records it. */
+type PutStep = readonly [op: 'put', key: string, value: string]
+
+const firstValueOf = ([first]: readonly PutStep[]): string | undefined => first?.[2]
+
+/** A quorum read must be fresh without the help of a session. */
+const sessionFor = (level: Level, session: Session): ReadOptions => (level === 'quorum' ? {} : { session })
+
+/** A simulated browser with at most one request in flight. Between requests, its session is only its token. */
 interface Visitor {
   readonly name: string
   token?: string
   servedBy?: ShardUser
 }
 
-/** A workload that puts unique values, and reads them at every level. Between requests, a session is only its token. */
 export class Registers {
+  /** The history for the checkers. Each call is tagged with its read level, or as a write. */
   readonly calls = new Calls<Level | 'write'>()
   readonly counts = { tokensPassed: 0 }
   readonly #configuration: ShardConfiguration
+  readonly #isConvergent: boolean
   readonly #visitors: readonly Visitor[]
   readonly #revisionByValue = new Map<unknown, number>()
-  #values = 0
-  #newcomers = 0
+  #valueCount = 0
+  #sessionCount = 0
 
   constructor(configuration: ShardConfiguration) {
     this.#configuration = configuration
+    this.#isConvergent = isConvergent(configuration.settings.replication)
     this.#visitors = Array.from({ length: configuration.sessions }, (_, i) => ({ name: `session${i + 1}` }))
   }
 
-  /** Convergent stores order writes by their stamps, which follow clocks that faults may have skewed. */
+  /** Tells the checkers how to order writes: by real time, or on a convergent store by revision, as clocks may skew. */
   get writeOrder(): WriteOrderOptions {
-    if (!isConvergent(this.#configuration.settings.replication)) return {}
-    return { versionOf: ({ input }) => this.#revisionByValue.get((input as string[][])[0]?.[2]) as number }
+    if (!this.#isConvergent) return {}
+    return { versionOf: ({ input }) => this.#revisionByValue.get(firstValueOf(input as PutStep[])) as number }
   }
 
+  /** Runs one scenario, chosen at random. */
   async once(user: ShardUser): Promise<void> {
     const roll = user.random.float()
     if (roll < 0.2) await this.#readEffectThenCause(user)
-    else if (roll < 0.3 && !isConvergent(this.#configuration.settings.replication))
-      await this.#readDuringTxn(user)
-    else await this.#serve(user)
+    else if (roll < 0.3 && !this.#isConvergent) await this.#readDuringTxn(user)
+    else await this.#serveVisitor(user)
   }
 
-  /** Puts without pausing, so that writes land in each step of a transfer that has just begun. */
+  /** Puts without pausing after an operator's action, so that writes land in each step of a data transfer it began. */
   async burst(user: ShardUser): Promise<void> {
     const keys = user.random.shuffle(registers).slice(0, 3)
     const putMany = async (key: string): Promise<void> => {
@@ -54,40 +67,41 @@ export class Registers {
     await Promise.all(keys.map(putMany))
   }
 
-  /** Returns false if the read failed. */
+  /** Reads a key, and records the call under the name `caller`. Returns false if the read failed. */
   async get(
     user: ShardUser,
-    process: string,
+    caller: string,
     key: string,
     level: Level,
-    more?: ReadOptions,
+    extraOptions?: ReadOptions,
   ): Promise<boolean> {
-    const options = { ...optionsOf(level, this.#configuration), ...more }
-    const asked = { process, tag: level, steps: [['get', key]] }
+    const options = { ...optionsOf(level, this.#configuration), ...extraOptions }
+    const request = { process: caller, tag: level, steps: [['get', key]] }
     const read = () => user.store.range({ key }, options)
-    const reply = await this.calls.perform(user, asked, read, ({ kvs }) => [textOf(kvs[0])])
+    const reply = await this.calls.perform(user, request, read, ({ kvs }) => [textOf(kvs[0])])
     for (const kv of reply?.kvs ?? []) this.#revisionByValue.set(textOf(kv), kv.modRevision)
     return reply !== undefined
   }
 
-  /** Returns false if the write failed. */
+  /** Puts a new value into each key in one transaction, and records the call. Returns false if it failed. */
   async put(
     user: ShardUser,
-    process: string,
+    caller: string,
     keys: readonly string[],
     options?: ReadOptions,
   ): Promise<boolean> {
-    const steps = keys.map((key) => ['put', key, `v${++this.#values}`] as const)
-    const then = steps.map(([, key, value]) => putting(key, value))
-    const asked = { process, tag: 'write', steps } as const
-    const write = () => user.store.txn({ then }, options)
-    const reply = await this.calls.perform(user, asked, write, () => steps.map(() => null))
-    if (reply !== undefined) this.#revisionByValue.set(steps[0]?.[2], reply.revision)
+    const steps = keys.map((key) => ['put', key, `v${++this.#valueCount}`] as const)
+    const puts = steps.map(([, key, value]) => putting(key, value))
+    const request = { process: caller, tag: 'write', steps } as const
+    const write = () => user.store.txn({ then: puts }, options)
+    const emptyResults = () => steps.map(() => null)
+    const reply = await this.calls.perform(user, request, write, emptyResults)
+    if (reply !== undefined) this.#revisionByValue.set(firstValueOf(steps), reply.revision)
     return reply !== undefined
   }
 
   /** Serves one visitor's request. With few keys and one level, a read often follows a write that it could miss. */
-  async #serve(user: ShardUser): Promise<void> {
+  async #serveVisitor(user: ShardUser): Promise<void> {
     const { random } = user
     const visitor = random.shuffle(this.#visitors).find(({ servedBy }) => servedBy?.isAlive() !== true)
     if (visitor === undefined) return
@@ -95,20 +109,20 @@ export class Registers {
     if (visitor.token !== undefined) this.counts.tokensPassed++
     const session = new Session(visitor.token)
     const keys = random.shuffle(registers).slice(0, 2)
-    const { settings } = this.#configuration
-    const level = random.pick(levelsOf(settings))
+    const level = random.pick(levelsOf(this.#configuration.settings))
     for (let left = random.integer(1, 6); left > 0; left--) {
-      const putsBothKeys = !isConvergent(settings.replication) && random.chance(0.1)
+      const putsBothKeys = !this.#isConvergent && random.chance(0.1)
+      // `mayBeStruck` sometimes kills or stalls the process in the middle of the commit that follows.
       if (putsBothKeys) user.mayBeStruck()
       if (putsBothKeys || random.chance(0.3))
         await this.put(user, visitor.name, putsBothKeys ? keys : [random.pick(keys)], { session })
-      else await this.get(user, visitor.name, random.pick(keys), level, level === 'quorum' ? {} : { session })
+      else await this.get(user, visitor.name, random.pick(keys), level, sessionFor(level, session))
       visitor.token = session.token
     }
     visitor.servedBy = undefined
   }
 
-  /** One session puts a cause and its effect. Then fresh sessions read the effect, followed by the cause. */
+  /** Tests causality: one session puts two keys in turn, and fresh sessions read them in the opposite order. */
   async #readEffectThenCause(user: ShardUser): Promise<void> {
     const keys = user.random.shuffle(registers).slice(0, 2)
     const writer = this.#newSession()
@@ -118,12 +132,12 @@ export class Registers {
       levels.map(async (level) => {
         const { name, session } = this.#newSession()
         for (const key of keys.toReversed())
-          await this.get(user, name, key, level, level === 'quorum' ? {} : { session })
+          await this.get(user, name, key, level, sessionFor(level, session))
       }),
     )
   }
 
-  /** Sessions read two keys alternately while one transaction puts both. */
+  /** Tests atomicity: sessions read two keys alternately while one transaction puts both. */
   async #readDuringTxn(user: ShardUser): Promise<void> {
     const keys = user.random.shuffle(registers).slice(0, 2)
     let isDone = false
@@ -138,6 +152,6 @@ export class Registers {
   }
 
   #newSession(): { readonly name: string; readonly session: Session } {
-    return { name: `newcomer${++this.#newcomers}`, session: new Session() }
+    return { name: `newcomer${++this.#sessionCount}`, session: new Session() }
   }
 }

@@ -1,3 +1,5 @@
+// Erases a workflow and all the data that its runs have left. One workflow id, stored at a `path`, can have several
+// runs in turn, numbered from 1. The current run is at the path. Earlier runs, called periods, are stored separately.
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -13,8 +15,9 @@ import type { SqlSteps } from '../sql/sql-steps.ts'
 interface Erasure {
   readonly runs: RunStore
   readonly world: World
-  /** One for each of the caller's `databases`. */
+  /** The tables with the results of SQL steps: one for each of the caller's `databases`, if it passed that option. */
   readonly tables: readonly SqlSteps<unknown>[] | undefined
+  /** Erases the live stream to which a run wrote its output. */
   readonly eraseStream: EraseStream | undefined
   /** The names of the streams that are erased already, or that the caller erases. */
   readonly doneStreams: Set<string | undefined>
@@ -23,56 +26,64 @@ interface Erasure {
 const sqlTimeoutMs = 30_000
 
 /**
- * Deletes an ended run. Its earlier runs, children and replies go first, so that a repeat after a crash finds the
- * rest. With `mail`, the run is erased only if it is the child with that message id.
+ * Deletes the ended run at `path`, and returns whether there was anything to erase. The run's record goes last, so
+ * that a repeat after a crash still finds the rest.
+ *
+ * A parent that erases its child passes `childMail`, the id of the message by which that child reports its end. It
+ * tells the child apart from an unrelated run that has reused the path, which must stay.
  */
 export async function erase(
   erasure: Erasure,
   path: string,
   options: CallOptions,
-  mail?: string,
+  childMail?: string,
 ): Promise<boolean> {
   const { runs } = erasure
+  const isChild = childMail !== undefined
+  // Start over whenever the run changes between the read and the final commit.
   for (;;) {
     const run = await runs.read(path, options)
-    const mayHaveStrays = mail === undefined
-    if (run === undefined) return mayHaveStrays && (await erasePeriods(erasure, path, 1, options))
+    // Earlier runs may outlive the current one, if it had a shorter `keepFor`.
+    if (run === undefined) return !isChild && (await eraseEarlierRuns(erasure, path, 1, options))
     const { record } = run
-    if (mail !== undefined && record.origin.parent?.mail !== mail) return false
+    if (isChild && record.origin.parent?.mail !== childMail) return false
     const { name, id } = placeOf(path)
     if (!hasEnded(record))
       throw refusal('conflict', `cannot erase ${name} ${id}, because it has not ended; terminate it first`, {
         name,
         id,
       })
-    await eraseBelongings(erasure, record, options)
-    if (mayHaveStrays || runNumberOf(record) > 1)
-      await erasePeriods(erasure, path, runNumberOf(record), options)
+    await eraseDataOf(erasure, record, options)
+    // Even run 1 may have earlier runs, if the id expired and began again. But those are not a child's own.
+    const runNumber = runNumberOf(record)
+    if (!isChild || runNumber > 1) await eraseEarlierRuns(erasure, path, runNumber, options)
     if (await runs.commit(ifUnchanged(run, { do: 'erase', run }), options)) return true
   }
 }
 
-/** Erases an id's earlier runs, and returns whether there were any. They may outlive a run with a shorter `keepFor`. */
-async function erasePeriods(
+/** Erases the earlier runs that are still stored for a path, and returns whether there were any. */
+async function eraseEarlierRuns(
   erasure: Erasure,
   path: string,
-  current: number,
+  currentRunNumber: number,
   options: CallOptions,
 ): Promise<boolean> {
-  let hasFound = false
-  for await (const number of keptPeriods(erasure.runs, path, current)) {
+  let hasErased = false
+  for await (const number of keptPeriods(erasure.runs, path, currentRunNumber)) {
     const record = await readPeriod(erasure.runs, path, number)
-    if (record !== undefined) await eraseBelongings(erasure, record, options)
+    if (record !== undefined) await eraseDataOf(erasure, record, options)
     await erasePeriod(erasure.runs, path, number, options)
-    hasFound = true
+    hasErased = true
   }
-  return hasFound
+  return hasErased
 }
 
-async function eraseBelongings(erasure: Erasure, record: RunRecord, options: CallOptions): Promise<void> {
+/** Erases what a run has outside its record: SQL results, children, replies to updates, and its output stream. */
+async function eraseDataOf(erasure: Erasure, record: RunRecord, options: CallOptions): Promise<void> {
   await eraseSqlResults(erasure, record, options)
   for (const { kind, child, result = '' } of record.steps) {
     if (child !== undefined) await erase(erasure, child.path, options, child.mail)
+    // If a wait step received an update (a signal that gets a reply), its result has the id of the stored reply.
     const id = kind === 'wait' ? updateIdIn(result) : undefined
     if (id !== undefined) await erasure.runs.commit({ changes: [{ do: 'erase-reply', id }] }, options)
   }

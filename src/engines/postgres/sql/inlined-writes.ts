@@ -1,9 +1,19 @@
+// The PL/pgSQL function `apply_txn`, which applies one store transaction `{compare, then, else}`. It handles the common
+// cases inline, because calls of general functions are slow: PL/pgSQL sets up each expression again in every
+// transaction. In its JSON, keys and values are hexadecimal:
+//   a condition   [target, key, operator, operand], such as ["modRevision", "6b", "=", 7]
+//   an operation  {op, from, end, value?, lease?, previous?} on the keys from `from` up to `end`, which is `from`
+//                 plus "00" for a single key. `op` is put, delete or range. `previous` asks for the old values.
+// It writes two tables, in which a `lease` of 0 means none:
+//   keys     (key, value, create_revision, mod_revision, version, lease)
+//   history  (revision, key, create_revision, version, lease, value), where zeros and a null value record a delete
 import { hexOf } from '../command-json.ts'
 
 /** The prefix of the queues' keys, in hexadecimal. Some of them are rows of the job tables, and not of `keys`. */
 export const queueKeys = hexOf('/althing/queues/')
 
-/** SQL that evaluates the conditions into `v_held`. Only `compares_hold` can find the keys of queues' own tables. */
+// The start of `apply_txn`, which sets `v_held` to whether all conditions hold. It tests equal revisions and values
+// inline. At any other condition, or at a queue's key, the general `compares_hold` evaluates the whole list instead.
 const compares = (schema: string): string => `
   for i in 0 .. jsonb_array_length(p_txn->'compare') - 1 loop
     v_item := p_txn->'compare'->i;
@@ -23,13 +33,13 @@ const compares = (schema: string): string => `
   end loop;`
 
 /**
- * Creates `apply_txn`, which applies one transaction `{compare, then, else}` in the JSON of `command-json.ts`.
- * `p_meta` has the store's revisions, and `p_budget` is the most bytes of reply. It returns `{revision, succeeded,
- * replies}` or `{refused, ...}`. The revision rises by one if a key changed.
- *
- * The common cases are inline: equal revisions or values, and "plain" branches, which only put and delete, without a
- * lease or `previous`. Calls of general functions are slow, because PL/pgSQL sets up each expression again in every
- * transaction.
+ * Creates `apply_txn`, after dropping its older signatures. `p_meta` has the store's revisions, and `p_budget` is the
+ * most bytes of reply. It returns `{revision, succeeded, replies}` or `{refused, ...}`, in these steps:
+ * 1. The conditions select a branch. It is "plain" if it only puts and deletes, without a lease or `previous`.
+ * 2. Any other branch may be refused before it writes, for example for a missing lease.
+ * 3. The loop applies each operation. Its five arms are: a plain put and a plain delete of one key, both inline; any
+ *    other put; any other delete; and a range read, where `false` lets it see writes that are not yet flushed to disk.
+ * 4. If a key changed, the revision rises by one, to `v_next`.
  */
 export const applyTxn = (schema: string): string => `
 drop function if exists apply_txn(jsonb, meta, bigint), apply_txn(jsonb, store_head, bigint);

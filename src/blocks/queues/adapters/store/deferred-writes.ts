@@ -1,5 +1,6 @@
-// The end of a job writes about ten keys. If the user's `atEnd` writes leave no room for them in the transaction,
-// they are deferred: they commit inside the queue's head record, and a second transaction puts them in place.
+// The store limits the writes in one transaction, and the end of a job needs about ten. If the user's `atEnd` writes
+// leave no room for those, some are deferred. They commit as JSON inside the queue's `head`, the key with its counts
+// that every change writes. A second transaction then puts them in place. Until it does, the queue reads them there.
 import { textFromBytes } from '../../../../core/base/bytes.ts'
 import { deleteKey, writtenAt } from '../../../../core/block/key-operations.ts'
 import type { Operation } from '../../../../core/contracts/store.ts'
@@ -11,33 +12,42 @@ import { type Effects, type KeyView, textOf } from './backend.ts'
 const maxDeferred = 32
 
 const put = (key: string, text: string): Operation => ({ op: 'put', key, value: Buffer.from(text) })
-const sizeOf = (each: Operation): number => (each.op === 'put' ? each.value.length : 0)
+const sizeOf = (write: Operation): number => (write.op === 'put' ? write.value.length : 0)
 
-/** Moves the `count` smallest writes of a queue into its head, if that many can wait. Returns the new effects. */
+/**
+ * Shortens a transaction, whose writes are `effects.then`, by moving its `count` smallest deferrable writes into the
+ * head. If it cannot defer that many, it returns the transaction unchanged. `view` reads the keys as they are stored.
+ */
 export function deferring(effects: Effects, count: number, queue: QueueState, view: KeyView): Effects {
-  const { draft, head } = queue
-  const { prefix } = draft
-  // The head, fences (`held/`) and new jobs cannot wait, since others compare them. Notices to dependent jobs can.
-  const canWait = ({ key }: Operation): boolean => {
+  const { prefix, writes: queueWrites } = queue.draft
+  // A key that other transactions compare must be written at once. `name` is the key without the queue's prefix.
+  const canDefer = ({ key }: Operation): boolean => {
     const name = key.startsWith(prefix) ? key.slice(prefix.length) : ''
-    if (!draft.writes.has(name)) return /^after\/(due\/ended|awaited)\//.test(name)
-    return name.startsWith('job/') ? view.get(key) !== undefined : !/^(head|held\/)/.test(name)
+    // Of the writes that the queue's model did not make, only the notices to a job's dependents can wait.
+    if (!queueWrites.has(name))
+      return name.startsWith('after/due/ended/') || name.startsWith('after/awaited/')
+    // The record `job/ID` can wait unless the job is new. `held/ID` is the fence of an active job.
+    if (name.startsWith('job/')) return view.get(key) !== undefined
+    return !name.startsWith('head') && !name.startsWith('held/')
   }
-  const later = effects.then
-    .filter(canWait)
+  const moved = effects.then
+    .filter(canDefer)
     .sort((a, b) => sizeOf(a) - sizeOf(b))
     .slice(0, count)
-  if (later.length < count || count > maxDeferred) return effects
-  const valueOf = (write: Operation) => (write.op === 'put' ? textFromBytes(write.value) : null)
-  const deferred = Object.fromEntries(later.map((write) => [write.key.slice(prefix.length), valueOf(write)]))
-  const putHead = put(`${prefix}head`, JSON.stringify({ ...head, deferred }))
+  if (moved.length < count || count > maxDeferred) return effects
+  const textOrNull = (write: Operation) => (write.op === 'put' ? textFromBytes(write.value) : null)
+  const deferred = Object.fromEntries(
+    moved.map((write) => [write.key.slice(prefix.length), textOrNull(write)]),
+  )
+  const putHead = put(`${prefix}head`, JSON.stringify({ ...queue.head, deferred }))
   const then = effects.then
-    .filter((write) => !later.includes(write))
+    .filter((write) => !moved.includes(write))
     .map((write) => (write.key === putHead.key ? putHead : write))
+  // `defersIn` tells the caller which queue needs the second transaction.
   return { ...effects, then, defersIn: prefix }
 }
 
-/** Returns the second transaction. It is empty if another process has committed it. */
+/** Returns the second transaction, which applies the head's deferred writes. It is empty if there are none left. */
 export function deferredWrites(view: KeyView, prefix: string): Effects {
   const stored = view.get(`${prefix}head`)
   const { deferred, ...head } = JSON.parse(stored === undefined ? '{}' : textOf(stored)) as Head
