@@ -9,7 +9,7 @@ import type { Finding } from '../server/diagnosis/finding.ts'
 import type { MemberAnswer } from '../server/diagnosis/member-answer.ts'
 import type { MachineSim } from '../testing/machines/machine-run.ts'
 import type { RunReport } from '../testing/store-simulation/run-report.ts'
-import type { CreateWorkload } from '../testing/recipe-simulation/workload.ts'
+import type { WorkloadClass } from '../testing/recipe-simulation/workload.ts'
 import type { LateCommand, ServerModule } from './late-parts.ts'
 import type { BlockParts } from './service-parts.ts'
 import type { CreateNodePlugin } from '../cluster/node/node-plugin.ts'
@@ -132,5 +132,5 @@ export interface Block {
   /** These three are run by `althing sim NAME`. Most blocks need only a workload. */
   readonly simulations?: ByName<() => Promise<{ readonly simulation: BlockSimulation }>>
   readonly machines?: ByName<() => Promise<{ readonly machine: MachineSim }>>
-  readonly workloads?: ByName<() => Promise<{ readonly createWorkload: CreateWorkload }>>
+  readonly workloads?: ByName<() => Promise<WorkloadClass>>
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CacheWorkload } from '../../src/blocks/cache/sim/cache.ts'
-import { createWorkload as limitWorkload } from '../../src/blocks/resilience/sim/resilience.ts'
+import { ResilienceWorkload } from '../../src/blocks/resilience/sim/resilience.ts'
 import { overriding } from '../../src/core/block/test-bed.test-support.ts'
 import { simulateWorkload } from '../../src/programs/testing/recipe-simulation/simulate-recipe.ts'
 import type { Workload, WorkloadStage } from '../../src/testing/recipe-simulation/workload.ts'
@@ -22,11 +22,11 @@ function onPlainKeys(stage: WorkloadStage, recipe: 'cache' | 'resilience'): Work
   const { seed } = stage.configuration
   // An evicted bucket is full, so limits have their bound only without eviction.
   const server = new PlainServer(stage, seed % 2 === 0 ? 1 : 3, recipe === 'cache' && seed % 3 > 0)
-  const workload = recipe === 'cache' ? cacheWorkload(stage, server) : limitWorkload(stage)
+  const workload = recipe === 'cache' ? cacheWorkload(stage, server) : new ResilienceWorkload(stage)
   for (const role of ['use', 'take', 'takeOver'] as const) {
     const play = workload[role].bind(workload)
     workload[role] = (user) =>
-      play({ ...user, store: overriding(user.store, { plainKeys: server.clientOf(user) }) })
+      play(Object.assign(user, { store: overriding(user.store, { plainKeys: server.clientOf(user) }) }))
   }
   workload.reached = () => server.counts
   return workload

@@ -32,6 +32,6 @@ export const actors = {
       more: [async (): LateCommand => (await import('./cli/home-commands.ts')).registerHomeCommands],
     },
   },
-  workloads: { actors: () => import('./sim/actors.ts') },
+  workloads: { actors: async () => (await import('./sim/actors.ts')).ActorWorkload },
   metrics: { actors: (): ServerModule => import('./server/actor-metrics.ts') },
 } satisfies Block

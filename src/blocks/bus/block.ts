@@ -15,5 +15,8 @@ export const bus = {
   data: { bus: () => busInventory },
   reserve: { bus: { start: ['bus/live/'], inFlight: ['bus/live/heads/'] } },
   operations: { bus: () => import('./bus-operations.ts') },
-  workloads: { bus: () => import('./sim/bus.ts'), 'live-output': () => import('./sim/live.ts') },
+  workloads: {
+    bus: async () => (await import('./sim/bus.ts')).BusWorkload,
+    'live-output': async () => (await import('./sim/live.ts')).LiveWorkload,
+  },
 } satisfies Block

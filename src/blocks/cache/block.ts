@@ -16,7 +16,7 @@ export const cache = {
   data: { caches: () => cacheInventory },
   reserve: { cache: { upkeep: ['caches/changes$'] } },
   operations: { caches: () => import('./cache-operations.ts') },
-  workloads: { cache: () => import('./sim/cache.ts') },
+  workloads: { cache: async () => (await import('./sim/cache.ts')).CacheWorkload },
   metrics: { cache: (): ServerModule => import('./server/cache-metrics.ts') },
   machines: { 'replicated-cache': () => import('./sim/simulate-replicated-cache.ts') },
 } satisfies Block

@@ -20,7 +20,10 @@ export const compute = {
     },
   },
   operations: { compute: () => import('./compute-operations.ts') },
-  workloads: { compute: () => import('./sim/compute.ts'), 'map-reduce': () => import('./sim/map-reduce.ts') },
+  workloads: {
+    compute: async () => (await import('./sim/compute.ts')).ComputeWorkload,
+    'map-reduce': async () => (await import('./sim/map-reduce.ts')).MapReduceWorkload,
+  },
   metrics: { compute: (): ServerModule => import('./server/compute-metrics.ts') },
   commandGroups: {
     compute: {

@@ -29,7 +29,7 @@ export const config = {
     }),
   },
   operations: { config: () => import('./config-operations.ts') },
-  workloads: { config: () => import('./sim/config.ts') },
+  workloads: { config: async () => (await import('./sim/config.ts')).ConfigWorkload },
   operationContext: { secrets: (file?: string) => nodeSecrets(file) },
   commands: {
     config: {

@@ -32,5 +32,5 @@ export const cron = {
   },
   operations: { cron: () => import('./cron-operations.ts') },
   metrics: { cron: (): ServerModule => import('./server/cron-findings.ts') },
-  workloads: { cron: () => import('./sim/cron.ts') },
+  workloads: { cron: async () => (await import('./sim/cron.ts')).CronWorkload },
 } satisfies Block

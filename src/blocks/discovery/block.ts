@@ -31,7 +31,7 @@ export const discovery = {
   },
   reserve: { discovery: { start: ['services/'] } },
   operations: { service: () => import('./service-operations.ts') },
-  workloads: { discovery: () => import('./sim/discovery.ts') },
+  workloads: { discovery: async () => (await import('./sim/discovery.ts')).DiscoveryWorkload },
   background: { discovery: (): ServerModule => import('./server/node-services.ts') },
   http: { discovery: (): ServerModule => import('./server/discovery-plugin.ts') },
   commands: {

@@ -12,6 +12,6 @@ export const elections = {
   data: { elections: (): BlockData => ({ keys: [{ prefix: '/althing/elections/', lifetime: 'process' }] }) },
   reserve: { elections: { upkeep: ['elections/'] } },
   operations: { elections: () => import('./election-operations.ts') },
-  workloads: { election: () => import('./sim/election.ts') },
+  workloads: { election: async () => (await import('./sim/election.ts')).ElectionWorkload },
   http: { elections: (): ServerModule => import('./server/live-elections.ts') },
 } satisfies Block

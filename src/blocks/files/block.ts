@@ -38,7 +38,7 @@ export const files = {
   data: { files: () => fileInventory },
   reserve: { files: { upkeep: ['files/(swept|pair|[glqst]/)'] } },
   operations: { files: () => import('./file-operations.ts') },
-  workloads: { files: () => import('./sim/files.ts') },
+  workloads: { files: async () => (await import('./sim/files.ts')).FileWorkload },
   metrics: { files: (): ServerModule => import('./server/blob-metrics.ts') },
   http: { files: (): ServerModule => import('./server/http/content-routes.ts') },
   operationContext: {

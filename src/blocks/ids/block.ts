@@ -22,7 +22,7 @@ export const ids = {
     }),
   },
   reserve: { ids: { start: ['ids/'] } },
-  workloads: { ids: () => import('./sim/ids.ts') },
+  workloads: { ids: async () => (await import('./sim/ids.ts')).IdWorkload },
   commands: {
     id: { load: async (): LateCommand => (await import('./cli/id-command.ts')).registerIdCommand },
   },

@@ -21,9 +21,9 @@ export const locks = {
   reserve: { locks: { upkeep: ['locks/', 'audit/locks/'] } },
   operations: { locks: () => import('./lock-operations.ts') },
   workloads: {
-    lock: () => import('./sim/lock.ts'),
-    'read-write-lock': () => import('./sim/read-write-lock.ts'),
-    'multi-lock': () => import('./sim/multi-lock.ts'),
+    lock: async () => (await import('./sim/lock.ts')).LockWorkload,
+    'read-write-lock': async () => (await import('./sim/read-write-lock.ts')).ReadWriteLockWorkload,
+    'multi-lock': async () => (await import('./sim/multi-lock.ts')).MultiLockWorkload,
   },
   metrics: { locks: (): ServerModule => import('./server/lock-metrics.ts') },
   http: { locks: (): ServerModule => import('./server/live-locks.ts') },

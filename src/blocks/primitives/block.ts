@@ -32,5 +32,8 @@ export const primitives = {
     }),
     latches: (): BlockData => ({ keys: [{ prefix: '/althing/latches/', lifetime: 'expiring' }] }),
   },
-  workloads: { barriers: () => import('./sim/barriers.ts'), counters: () => import('./sim/counters.ts') },
+  workloads: {
+    barriers: async () => (await import('./sim/barriers.ts')).BarrierWorkload,
+    counters: async () => (await import('./sim/counters.ts')).CounterWorkload,
+  },
 } satisfies Block

@@ -29,7 +29,7 @@ export const queues = {
   data: { queues: () => queueInventory },
   reserve: { queues: queueReserve },
   operations: { queues: () => import('./queue-operations.ts') },
-  workloads: { queue: () => import('./sim/queue.ts') },
+  workloads: { queue: async () => (await import('./sim/queue.ts')).QueueWorkload },
   metrics: {
     queues: (): ServerModule => import('./server/queue-metrics.ts'),
     repeats: (): ServerModule => import('./server/repeat-findings.ts'),

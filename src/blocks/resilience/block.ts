@@ -24,7 +24,10 @@ export const resilience = {
   },
   data: { resilience: () => resilienceInventory, calls: () => ({ keys: [] }) },
   operations: { resilience: () => import('./resilience-operations.ts') },
-  workloads: { resilience: () => import('./sim/resilience.ts'), budgets: () => import('./sim/budgets.ts') },
+  workloads: {
+    resilience: async () => (await import('./sim/resilience.ts')).ResilienceWorkload,
+    budgets: async () => (await import('./sim/budgets.ts')).BudgetWorkload,
+  },
   metrics: {
     resilience: (): ServerModule => import('./server/policy-metrics.ts'),
     budgets: (): ServerModule => import('./server/budget-metrics.ts'),

@@ -21,7 +21,7 @@ export const semaphores = {
   },
   reserve: { semaphores: { upkeep: ['semaphores/', 'audit/semaphores/'] } },
   operations: { semaphores: () => import('./semaphore-operations.ts') },
-  workloads: { semaphore: () => import('./sim/semaphore.ts') },
+  workloads: { semaphore: async () => (await import('./sim/semaphore.ts')).SemaphoreWorkload },
   http: { semaphores: (): ServerModule => import('./server/live-semaphores.ts') },
   commands: {
     semaphores: {

@@ -32,6 +32,6 @@ export const sessions = {
   },
   reserve: { sessions: { start: ['sessions/ended/'] } },
   operations: { sessions: () => import('./session-operations.ts') },
-  workloads: { sessions: () => import('./sim/sessions.ts') },
+  workloads: { sessions: async () => (await import('./sim/sessions.ts')).SessionWorkload },
   metrics: { sessions: (): ServerModule => import('./server/session-metrics.ts') },
 } satisfies Block

@@ -16,6 +16,6 @@ export const streams = {
   data: { streams: () => streamInventory },
   reserve: { streams: { upkeep: ['streams/jobs/*/(job|pause)$'] } },
   operations: { streams: () => import('./stream-operations.ts') },
-  workloads: { streams: () => import('./sim/streams.ts') },
+  workloads: { streams: async () => (await import('./sim/streams.ts')).StreamWorkload },
   metrics: { streams: (): ServerModule => import('./server/stream-metrics.ts') },
 } satisfies Block

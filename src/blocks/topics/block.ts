@@ -33,10 +33,10 @@ export const topics = {
     },
   },
   workloads: {
-    log: () => import('./sim/log.ts'),
-    topics: () => import('./sim/topics.ts'),
-    events: () => import('./sim/events.ts'),
-    feeds: () => import('./sim/feeds.ts'),
+    log: async () => (await import('./sim/log.ts')).LogWorkload,
+    topics: async () => (await import('./sim/topics.ts')).TopicWorkload,
+    events: async () => (await import('./sim/events.ts')).EventWorkload,
+    feeds: async () => (await import('./sim/feeds.ts')).FeedWorkload,
   },
   metrics: { topics: (): ServerModule => import('./server/topic-metrics.ts') },
   serverChecks: {

@@ -30,5 +30,5 @@ export const transactions = {
       upkeep: ['transactions/(relays|outboxes)/'],
     },
   },
-  workloads: { transactions: () => import('./sim/transactions.ts') },
+  workloads: { transactions: async () => (await import('./sim/transactions.ts')).TransactionWorkload },
 } satisfies Block

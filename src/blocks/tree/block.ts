@@ -23,5 +23,5 @@ export const tree = {
     }),
   },
   reserve: { tree: { upkeep: ['tree/children/'] } },
-  workloads: { tree: () => import('./sim/tree.ts') },
+  workloads: { tree: async () => (await import('./sim/tree.ts')).TreeWorkload },
 } satisfies Block

@@ -55,6 +55,12 @@ export class EventLog {
   }
 }
 
+/** Every value that was ever put in `range`, oldest first. */
+export function everPut(log: EventLog, range: KeyRange): KeyValue[] {
+  const events = log.between(range, 0, Infinity).flatMap((each) => each.events)
+  return events.flatMap((event) => (event.type === 'put' ? [event.kv] : []))
+}
+
 export function applyEvent(state: Map<ByteString, KeyValue>, event: WatchEvent): void {
   if (event.type === 'put') state.set(event.kv.key, event.kv)
   else state.delete(event.key)

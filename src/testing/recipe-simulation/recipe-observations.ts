@@ -15,6 +15,16 @@ export interface WatchedRight extends ExclusiveRight {
   readonly fence?: Fence
 }
 
+/** Makes a right whose `isHeld` asks the given function at each sample. */
+export function heldWhile(isHeld: () => boolean, right: Omit<WatchedRight, 'isHeld'>): WatchedRight {
+  return {
+    ...right,
+    get isHeld() {
+      return isHeld()
+    },
+  }
+}
+
 /** Records what a workload's users believe that they hold, and when their processes stall, in true simulated time. */
 export class RecipeObservations {
   readonly rights = new LockWatcher()

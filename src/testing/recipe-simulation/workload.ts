@@ -1,7 +1,9 @@
+import { prefixRange } from '../../core/base/bytes.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 import type { InvariantViolation } from '../invariants/violation.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
-import { pause } from '../../core/contracts/waiting.ts'
 import type { RecipeObservations } from './recipe-observations.ts'
 import type { User } from './user.ts'
 import { type WorkloadConfiguration, workTtlMs } from './workload-configuration.ts'
@@ -34,6 +36,8 @@ export abstract class Workload<Present = unknown> {
   readonly unrenewedMs: number = 0
   /** True if it has workers of queues or workflows, whose leases outlast `maxOutage`. */
   readonly hasWorkers: boolean = false
+  /** How long the takeover may take. Default: the TTL. */
+  readonly takeOverMs: number
   /** How many full rounds of their work the users have completed. */
   rounds = 0
   protected readonly stage: WorkloadStage
@@ -44,6 +48,7 @@ export abstract class Workload<Present = unknown> {
 
   constructor(stage: WorkloadStage) {
     this.stage = stage
+    this.takeOverMs = stage.configuration.ttlMs
   }
 
   /** A user's program. It runs until it is asked to stop, and any fault may hit it at any moment. */
@@ -58,11 +63,6 @@ export abstract class Workload<Present = unknown> {
   /** Resolves once this user has taken over. On a cluster, it is called before the first user is killed. */
   takeOver(user: User): Promise<void> {
     return this.take(user)
-  }
-
-  /** How long the takeover may take. */
-  get takeOverMs(): number {
-    return this.stage.configuration.ttlMs
   }
 
   /** Called often, to check invariants. It must change nothing. */
@@ -82,13 +82,29 @@ export abstract class Workload<Present = unknown> {
     return undefined
   }
 
+  /** Names the resources that the users contend for, such as `lock1` and `lock2`. */
+  protected namesOf(kind: string): string[] {
+    return Array.from({ length: this.stage.configuration.things }, (_, i) => `${kind}${i + 1}`)
+  }
+
+  /** A key as the store has committed it by now. */
+  protected stored(key: string): KeyValue | undefined {
+    return this.stage.log.model.range({ key }).kvs[0]
+  }
+
+  /** The committed JSON values under a prefix, by the rest of their keys. */
+  protected storedUnder<Value>(prefix: string): Map<string, Value> {
+    const { kvs } = this.stage.log.model.range(prefixRange(prefix))
+    return new Map(kvs.map((kv) => [kv.key.slice(prefix.length), recordIn<Value>(kv)]))
+  }
+
   /** Runs one attempt of a job, step or method. A few are cut off from the store, and run until their signal fires. */
   protected attempt<T>(user: User, work: string, signal: AbortSignal, body: () => Promise<T>): Promise<T> {
     const { configuration, observations } = this.stage
     const ttlMs = this.hasWorkers ? workTtlMs(configuration) : configuration.ttlMs
     return observations.running(user, work, signal, async () => {
       const cutMs = user.random.chance(0.02) ? user.random.between(0, 2 * ttlMs) : 0
-      if (cutMs > 0 && this.stage.cutOff(user, cutMs)) await pause(user.world, cutMs + 1_000, signal)
+      if (cutMs > 0 && this.stage.cutOff(user, cutMs)) await user.pause(cutMs + 1_000, signal)
       return await body()
     })
   }
@@ -98,4 +114,6 @@ export abstract class Workload<Present = unknown> {
   }
 }
 
+/** The class that a block declares under `workloads`. */
+export type WorkloadClass = new (stage: WorkloadStage) => Workload
 export type CreateWorkload = (stage: WorkloadStage) => Workload

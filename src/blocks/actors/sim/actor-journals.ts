@@ -3,7 +3,7 @@
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import type { WatchEvent } from '../../../core/contracts/store.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
-import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import type { WorkloadStage } from '../../../testing/recipe-simulation/workload.ts'
 import { isParked } from './slow-tell.ts'
 
 export interface JournalState {
@@ -26,9 +26,10 @@ export interface JournalView {
 
 export const journalPrefix = '/journals/'
 
-/** Follows the committed log, and checks what actors store and answer. Checks throw {@link InvariantViolation}. */
+/** Follows the committed log, and checks what actors store and answer. A failed check fails the run. */
 export class ActorJournals {
   readonly #log: CommittedLog
+  readonly #violated: (invariant: string, message: string) => void
   readonly #journals = new Map<string, readonly number[]>()
   readonly #heads = new Map<string, JournalHead>()
   /** The changes that are in some journal. */
@@ -45,8 +46,9 @@ export class ActorJournals {
   #hasParked = false
   #commandsRead = 0
 
-  constructor(log: CommittedLog) {
+  constructor({ log, observations }: WorkloadStage) {
     this.#log = log
+    this.#violated = (invariant, message) => observations.violated(invariant, message)
   }
 
   /** The changes that a stored change has sent as tells (one-way calls), and that are not stored yet. */
@@ -86,7 +88,7 @@ export class ActorJournals {
   forbid(change: number): void {
     this.follow()
     this.#forbidden.add(change)
-    if (this.#stored.has(change)) throw failedButStored(change)
+    if (this.#stored.has(change)) this.#failedButStored(change)
   }
 
   /** Checks the answer of a read, or of the call that made `change`. `lengthBefore` was stored when it began. */
@@ -94,12 +96,12 @@ export class ActorJournals {
     this.follow()
     const stored = length === 0 ? 0 : this.#journals.get(id)?.[length - 1]
     if (stored !== last || (change !== undefined && change !== last))
-      throw new InvariantViolation(
+      this.#violated(
         change === undefined ? 'reads-are-stored' : 'acknowledged-writes',
         `actor ${id} reported ${last} as its state change number ${length}, but the store has ${stored ?? 'none'}`,
       )
     if (length < lengthBefore)
-      throw new InvariantViolation(
+      this.#violated(
         'reads-are-current',
         `actor ${id} returned stale state with ${length} changes, although ${lengthBefore} were stored before the call`,
       )
@@ -139,7 +141,7 @@ export class ActorJournals {
   #applyHead(id: string, head: JournalHead): void {
     const before = this.#heads.get(id)?.token ?? 0
     if (head.token < before)
-      throw new InvariantViolation(
+      this.#violated(
         'no-stale-write',
         `actor ${id} wrote with the stale fencing token ${head.token}, after a write with token ${before}`,
       )
@@ -151,21 +153,18 @@ export class ActorJournals {
     const before = this.#journals.get(id) ?? []
     const lost = before.find((change, place) => journal[place] !== change)
     if (lost !== undefined)
-      throw new InvariantViolation(
+      this.#violated(
         'no-stale-write',
         `actor ${id} has overwritten its state change ${lost}, which was already stored`,
       )
     for (const change of journal.slice(before.length)) {
       const cause = this.#causes.get(change)
       if (this.#stored.has(change))
-        throw new InvariantViolation(
-          'effects-once',
-          `actor ${id} has applied the state change ${change} twice`,
-        )
-      if (this.#forbidden.has(change)) throw failedButStored(change)
+        this.#violated('effects-once', `actor ${id} has applied the state change ${change} twice`)
+      if (this.#forbidden.has(change)) this.#failedButStored(change)
       const earlier = this.#awaitedTells.get(change)
       if (earlier !== undefined && !this.#stored.has(earlier) && !this.#hasParked)
-        throw new InvariantViolation(
+        this.#violated(
           'awaited-order',
           `actor ${id} has applied the change ${change} before the tell ${earlier}, which its caller had awaited first`,
         )
@@ -179,27 +178,27 @@ export class ActorJournals {
     const inJournal = this.#journals.get(id)?.length
     const inHead = this.#heads.get(id)?.length
     if (inJournal !== inHead)
-      throw new InvariantViolation(
+      this.#violated(
         'parts-together',
         `the state fields of actor ${id} were not saved atomically: one lists ${inJournal} changes, but another counts ${inHead}`,
       )
     if (String(this.#lists.get(id)) !== String(this.#journals.get(id)))
-      throw new InvariantViolation(
+      this.#violated(
         'collections-commit-with-state',
         `the stored list of actor ${id} differs from its state, although both must be saved atomically`,
       )
     for (const [told, cause] of this.#toldInRevision.splice(0))
       if (!this.#stored.has(cause))
-        throw new InvariantViolation(
+        this.#violated(
           'told-once-stored',
           `an actor received the message ${told}, although the state change that sent it (${cause}) was never stored`,
         )
   }
-}
 
-function failedButStored(change: number): InvariantViolation {
-  return new InvariantViolation(
-    'failed-calls-change-nothing',
-    `an actor's state change ${change} was stored, although the call that made it failed`,
-  )
+  #failedButStored(change: number): void {
+    this.#violated(
+      'failed-calls-change-nothing',
+      `an actor's state change ${change} was stored, although the call that made it failed`,
+    )
+  }
 }

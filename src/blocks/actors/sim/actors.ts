@@ -1,17 +1,16 @@
 import { actorKeys } from '../actor-keys.ts'
 import { actorLimits } from '../actor-parts.ts'
 import { ActorService } from '../actor-service.ts'
-import type { ActorContext, ActorHost } from '../actor-types.ts'
+import type { ActorContext } from '../actor-types.ts'
 import type { ActorQueue } from '../effect-types.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
 import { ActorJournals, journalPrefix, type JournalState, type JournalView } from './actor-journals.ts'
 import { replayParked, SlowTell } from './slow-tell.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { insisted, rest, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 import { epochMs } from '../../../testing/world/simulated-clock.ts'
 
 interface Change {
@@ -38,8 +37,9 @@ const maxRepeatMs = 25_000
 const maxToldMs = 12_000
 
 /** The simulation of actors: hosts come, go and die, while users change and read actors that send each other tells. */
-class ActorWorkload extends Workload {
+export class ActorWorkload extends Workload {
   readonly leavesNothingUnder = [keys.live, keys.metrics, keys.gates, keys.receipts, ...pending]
+  override readonly takeOverMs = this.stage.configuration.ttlMs + 1_500
   override readonly unrenewedMs = actorLimits.receiptMs
   readonly counts = {
     wakes: 0,
@@ -55,7 +55,7 @@ class ActorWorkload extends Workload {
     thrown: 0,
     hostsClosed: 0,
   }
-  readonly #journals = new ActorJournals(this.stage.log)
+  readonly #journals = new ActorJournals(this.stage)
   readonly #partitions = this.stage.random('partitions').pick([1, 3, 8])
   /** A minute needs only receipts. The default of a day would outlast the run. */
   readonly #keepKeysFor = this.stage.random('keys').pick(['60s', '61s'])
@@ -76,8 +76,8 @@ class ActorWorkload extends Workload {
     do {
       // Timers follow the host's clock, which a fault may have set back by hours.
       const behindMs = epochMs + user.nowMs() - user.world.clock.wallMs()
-      if (behindMs > 500) await Promise.all(ids.map((id) => tried(user, () => actors.skipTime(id, behindMs))))
-      await pause(user.world, 100)
+      if (behindMs > 500) await Promise.all(ids.map((id) => user.tried(() => actors.skipTime(id, behindMs))))
+      await user.pause(100)
       if (this.#journals.hasParked) await replayParked(user, actors)
     } while (pending.some(hasKeys) && user.nowMs() < endMs)
   }
@@ -91,11 +91,7 @@ class ActorWorkload extends Workload {
   override async takeOver(user: User): Promise<void> {
     const actors = await this.#serveAll(user)
     while (ids.some((id) => this.#newest.get(id)?.user !== user.name))
-      await Promise.all([pause(user.world, 50), ...ids.map((id) => this.#read(user, actors, id))])
-  }
-
-  override get takeOverMs(): number {
-    return this.stage.configuration.ttlMs + 1_500
+      await Promise.all([user.pause(50), ...ids.map((id) => this.#read(user, actors, id))])
   }
 
   async use(user: User): Promise<void> {
@@ -113,7 +109,7 @@ class ActorWorkload extends Workload {
   }
 
   override look(): void {
-    this.#reportViolation(() => this.#journals.follow())
+    this.#journals.follow()
   }
 
   override judge(): InvariantViolation | undefined {
@@ -144,7 +140,7 @@ class ActorWorkload extends Workload {
       partitions: this.#partitions,
       wake: async () => {
         this.counts.wakes++
-        if (user.random.chance(0.2)) await pause(user.world, user.random.exponential(20))
+        if (user.random.chance(0.2)) await user.pause(user.random.exponential(20))
         return undefined
       },
       methods: {
@@ -160,7 +156,7 @@ class ActorWorkload extends Workload {
           if (user.random.chance(0.01)) this.#strikeSoon(user)
           if (change.addsJob) self.addJob(queue, change.number)
           if (change.waitMs === 0) return applyChange(self, journal, change)
-          const wait = () => pause(user.world, change.waitMs)
+          const wait = () => user.pause(change.waitMs)
           return this.attempt(user, `a method of ${self.id}`, self.signal, wait).then(() =>
             applyChange(self, journal, change),
           )
@@ -172,10 +168,10 @@ class ActorWorkload extends Workload {
   /** Checks what the outbox hands over, and sometimes fails after it has taken a job. */
   #queueOf(user: User): ActorQueue<number> {
     const add = async (change: number, { id }: { id?: string } = {}): Promise<void> => {
-      if (this.#reportViolation(() => this.#journals.isStored(change)) === false)
-        user.observations.violated('effects-follow-commit', `change ${change} added a job, and is not stored`)
+      if (!this.#journals.isStored(change))
+        user.violated('effects-follow-commit', `change ${change} added a job, and is not stored`)
       if ((this.#jobs.get(change) ?? id) !== id)
-        user.observations.violated('effects-once', `change ${change} added its job under two ids`)
+        user.violated('effects-once', `change ${change} added its job under two ids`)
       this.#jobs.set(change, id)
       this.counts.jobs++
       if (user.random.chance(0.1)) throw refusal('unavailable', 'simulated failure: the queue did not answer')
@@ -185,32 +181,27 @@ class ActorWorkload extends Workload {
 
   async #serveAll(user: User): Promise<Journals> {
     const actors = this.open(new ActorService(user), user)
-    await insisted(user, () => actors.host({ ttl: user.configuration.ttlMs }))
+    await user.insisted(() => actors.host({ ttl: user.ttlMs }))
     await Promise.all(ids.map((id) => this.#read(user, actors, id)))
     return actors
   }
 
   async #keepHosting(user: User, actors: Journals): Promise<void> {
-    const { random, configuration, world } = user
-    while (!user.isStopping()) {
-      const host: ActorHost | undefined = await tried(user, () =>
-        actors.host({
-          ttl: configuration.ttlMs,
-          idle: random.pick([200, 60_000]),
-          maxAwake: random.pick([2, 1_000]),
-        }),
+    const { random, configuration } = user
+    await user.repeat(async () => {
+      const host = await user.tried(() =>
+        actors.host({ ttl: user.ttlMs, idle: random.pick([200, 60_000]), maxAwake: random.pick([2, 1_000]) }),
       )
       const endMs = user.nowMs() + random.exponential(4 * configuration.holdMsMean)
-      while (host !== undefined && user.nowMs() < endMs && !user.isStopping()) await pause(world, 100)
+      while (host !== undefined && user.nowMs() < endMs && !user.isStopping()) await user.pause(100)
       await host?.close()
       this.counts.hostsClosed++
-      await rest(user)
-    }
+    })
   }
 
   async #keepCalling(user: User, actors: Journals): Promise<void> {
     const { random } = user
-    while (!user.isStopping()) {
+    await user.repeat(async () => {
       // A burst meets at few actors, so that reads see changes that are not stored yet.
       const some = [random.pick(ids), random.pick(ids)]
       const calls = Array.from({ length: random.pick([1, 2, 6]) }, () =>
@@ -220,9 +211,8 @@ class ActorWorkload extends Workload {
       )
       await Promise.all(calls)
       if (random.chance(0.15)) await this.#tellAndGoOn(user, actors, random.pick(some))
-      await pause(user.world, 60)
-      await rest(user)
-    }
+      await user.pause(60)
+    })
   }
 
   async #read(
@@ -231,20 +221,20 @@ class ActorWorkload extends Workload {
     id: string,
     method: 'read' | 'peek' | 'tail' = 'read',
   ): Promise<void> {
-    const before = this.#reportViolation(() => this.#journals.lengthOf(id)) ?? 0
-    const view = await tried(user, () => actors.call(id, method, undefined, { timeout: 5_000 }))
-    if (view !== undefined) this.#reportViolation(() => this.#journals.checkAnswer(id, view, before))
+    const before = this.#journals.lengthOf(id)
+    const view = await user.tried(() => actors.call(id, method, undefined, { timeout: 5_000 }))
+    if (view !== undefined) this.#journals.checkAnswer(id, view, before)
   }
 
   /** Awaits a tell, and then sends the same actor another change. */
   async #tellAndGoOn(user: User, actors: Journals, id: string): Promise<void> {
     const earlier = this.#plainChange()
     const later = this.#plainChange()
-    if (!(await succeeded(user, () => actors.tell(id, 'change', earlier)))) return
+    if (!(await user.succeeded(() => actors.tell(id, 'change', earlier)))) return
     this.counts.awaitedTells++
     this.#journals.noteAwaitedTell(earlier.number, later.number)
-    if (user.random.chance(0.3)) await tried(user, () => actors.tell(id, 'change', later))
-    else await tried(user, () => actors.call(id, 'change', later, { timeout: 5_000 }))
+    if (user.random.chance(0.3)) await user.tried(() => actors.tell(id, 'change', later))
+    else await user.tried(() => actors.call(id, 'change', later, { timeout: 5_000 }))
   }
 
   /** Calls an actor with a change. If the call has a key, it is sometimes repeated, whatever its outcome. */
@@ -258,22 +248,21 @@ class ActorWorkload extends Workload {
       actors.call(id, 'change', change, options).catch((error: unknown) => {
         const { code, outcome } = asAlthingError(error)
         this.counts[code === 'conflict' ? 'thrown' : 'unanswered']++
-        if (outcome === 'none' && key === undefined)
-          this.#reportViolation(() => this.#journals.forbid(change.number))
+        if (outcome === 'none' && key === undefined) this.#journals.forbid(change.number)
         throw error
       })
     for (;;) {
-      const view = await tried(user, call, change.fails ? ['conflict'] : [])
+      const view = await user.tried(call, change.fails ? ['conflict'] : [])
       if (view !== undefined) {
-        this.#reportViolation(() => this.#journals.checkAnswer(id, view, 0, change.number))
+        this.#journals.checkAnswer(id, view, 0, change.number)
         this.rounds++
       }
       if (key === undefined || !random.chance(0.4)) return
-      await pause(user.world, random.exponential(200))
+      await user.pause(random.exponential(200))
       if (user.isStopping() || user.nowMs() - beganMs > maxRepeatMs) return
       this.counts.repeats++
       if (!change.fails && random.chance(0.3))
-        await tried(user, () => actors.tell(id, 'change', change, { key }))
+        await user.tried(() => actors.tell(id, 'change', change, { key }))
     }
   }
 
@@ -289,13 +278,13 @@ class ActorWorkload extends Workload {
     const change = { number, waitMs, fails: random.chance(0.05), addsJob: random.chance(0.1) }
     if (isSlow) this.counts.slow++
     if (change.addsJob) this.#jobs.set(number, undefined)
-    if (change.fails) this.#reportViolation(() => this.#journals.forbid(number))
+    if (change.fails) this.#journals.forbid(number)
     if (!random.chance(0.4)) return change
     const told = this.#drawChange(user)
     if (!told.fails) this.#journals.noteTell(number, told.number)
     if (!told.fails && random.chance(0.25)) {
       const replaced = this.#plainChange()
-      this.#reportViolation(() => this.#journals.forbid(replaced.number))
+      this.#journals.forbid(replaced.number)
       this.counts.timers++
       // Use the true time: a clock that has jumped ahead would set the timer beyond the end of the run.
       const atMs = epochMs + user.nowMs() + random.pick([0, 50, 1_000])
@@ -307,7 +296,7 @@ class ActorWorkload extends Workload {
 
   /** Kills the host, or pauses it beyond its TTL, at about the time when its write is stored but not answered. */
   #strikeSoon(user: User): void {
-    const pauseMs = user.random.pick([undefined, user.configuration.ttlMs + 1_000])
+    const pauseMs = user.random.pick([undefined, user.ttlMs + 1_000])
     this.stage.after(user.random.integer(1, 12), () => this.stage.strike(user, pauseMs))
   }
 
@@ -315,23 +304,13 @@ class ActorWorkload extends Workload {
   #viewOf(user: User, { id, token, state: { journal } }: Self): JournalView {
     const newest = this.#newest.get(id) ?? { token, user: user.name }
     if (token < newest.token || (token === newest.token && newest.user !== user.name))
-      user.observations.violated(
+      user.violated(
         'one-active-copy',
         `${user.name} runs ${id} under token ${token}, after ${newest.user} under ${newest.token}`,
       )
     if (token > newest.token) this.counts.moves++
     this.#newest.set(id, { token, user: user.name })
     return { length: journal.length, last: journal.at(-1) ?? 0 }
-  }
-
-  #reportViolation<T>(check: () => T): T | undefined {
-    try {
-      return check()
-    } catch (error) {
-      if (!(error instanceof InvariantViolation)) throw error
-      this.stage.observations.report(error)
-      return undefined
-    }
   }
 }
 
@@ -351,5 +330,3 @@ function applyChange(
   if (fails) throw reject(refusal('conflict', `simulated failure of actor call ${number}`))
   return { length, last: number }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new ActorWorkload(stage)

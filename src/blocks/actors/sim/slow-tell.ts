@@ -1,5 +1,4 @@
-import { pause } from '../../../core/contracts/waiting.ts'
-import { insisted, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
 import { ActorService } from '../actor-service.ts'
 import type { Actors } from '../actor-types.ts'
 
@@ -19,21 +18,21 @@ export class SlowTell {
         load: async (self) => {
           if (self.state.isDone) return
           if (this.#tokens.has(self.token))
-            user.observations.violated(
+            user.violated(
               'slow-work-runs-once',
               'a slow tell was begun again, although it has no timeout and its host has kept the actor',
             )
           this.#tokens.add(self.token)
-          await pause(user.world, workMs, self.signal)
+          await user.pause(workMs, self.signal)
           self.set('isDone', true)
         },
       },
     })
-    await insisted(user, () => imports.tell('ada', 'load'))
-    await insisted(user, () => imports.host({ ttl: user.configuration.ttlMs }))
-    while ((await tried(user, () => imports.peek([{ id: 'ada', field: 'isDone' }])))?.[0] !== true) {
+    await user.insisted(() => imports.tell('ada', 'load'))
+    await user.insisted(() => imports.host({ ttl: user.ttlMs }))
+    while ((await user.tried(() => imports.peek([{ id: 'ada', field: 'isDone' }])))?.[0] !== true) {
       await replayParked(user, imports)
-      await pause(user.world, 2_000)
+      await user.pause(2_000)
     }
     await service.close()
   }
@@ -44,9 +43,9 @@ export async function replayParked(
   user: User,
   actors: Pick<Actors<never>, 'deadLetters' | 'replayDeadLetter'>,
 ): Promise<void> {
-  const letters = await tried(user, async () => await actors.deadLetters({ limit: 1_000 }))
+  const letters = await user.tried(async () => await actors.deadLetters({ limit: 1_000 }))
   for (const { id, error } of letters ?? [])
-    if (isParked(error)) await tried(user, () => actors.replayDeadLetter(id), ['not-found'])
+    if (isParked(error)) await user.tried(() => actors.replayDeadLetter(id), ['not-found'])
 }
 
 export function isParked(text: string): boolean {

@@ -1,7 +1,7 @@
 // The invariants that the simulation of live streams checks.
 import { recordIn } from '../../../core/block/key-operations.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
-import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { liveHeadsPrefix } from '../bus-keys.ts'
 import type { Head } from '../live/live-records.ts'
 import type { LiveEvent } from '../live/live-types.ts'
@@ -34,28 +34,23 @@ export function checkWriters(
 ): InvariantViolation | undefined {
   const current = new Map<string, number>()
   const highest = new Map<string, number>()
-  for (const event of log.commands.flatMap(({ change }) => change?.events ?? [])) {
+  const events = log.commands.flatMap(({ change }) => change?.events ?? [])
+  const staleWrite = firstViolation('live-rules', events, (event) => {
     if (event.type === 'delete') current.delete(event.key)
-    else if (event.kv.key.startsWith(liveHeadsPrefix)) {
-      const { key } = event.kv
-      const { token } = recordIn<Head>(event.kv)
-      if (token < (current.get(key) ?? 0))
-        return violated(
-          `a replaced producer with fencing token ${token} wrote ${key} after the newer producer with token ${current.get(key)}`,
-        )
-      // A stream that expired and started again may have refused any attempt.
-      const hasExpired = highest.has(key) && !current.has(key)
-      highest.set(key, hasExpired ? Infinity : Math.max(token, highest.get(key) ?? 0))
-      current.set(key, token)
-    }
-  }
-  const wrong = refused.find(({ name, token }) => token >= (highest.get(liveHeadsPrefix + name) ?? 0))
-  if (wrong === undefined) return undefined
-  return violated(
-    `a write to the live stream ${wrong.name} was refused, although its fencing token ${wrong.token} is the newest`,
-  )
-}
-
-function violated(message: string): InvariantViolation {
-  return new InvariantViolation('live-rules', message)
+    if (event.type === 'delete' || !event.kv.key.startsWith(liveHeadsPrefix)) return undefined
+    const { key } = event.kv
+    const { token } = recordIn<Head>(event.kv)
+    if (token < (current.get(key) ?? 0))
+      return `a replaced producer with fencing token ${token} wrote ${key} after the newer producer with token ${current.get(key)}`
+    // A stream that expired and started again may have refused any attempt.
+    const hasExpired = highest.has(key) && !current.has(key)
+    highest.set(key, hasExpired ? Infinity : Math.max(token, highest.get(key) ?? 0))
+    current.set(key, token)
+    return undefined
+  })
+  if (staleWrite !== undefined) return staleWrite
+  return firstViolation('live-rules', refused, ({ name, token }) => {
+    if (token < (highest.get(liveHeadsPrefix + name) ?? 0)) return undefined
+    return `a write to the live stream ${name} was refused, although its fencing token ${token} is the newest`
+  })
 }

@@ -1,66 +1,77 @@
+// Simulates live streams. A producer writes a stream's chunks in an attempt. A producer with a higher fencing token
+// replaces it, and followers then get a `reset` and the new attempt's chunks. Users are simulated server processes,
+// which produce streams and relay them to browsers, while faults kill and pause them.
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { insisted, repeatedly, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 import { BusService } from '../bus.ts'
 import { livePrefix } from '../bus-keys.ts'
 import type { LiveEvent, LiveOutput } from '../live/live-types.ts'
 import { checkWriters, type NumberedChunk, problemOfEvent } from './live-rules.ts'
 
-const retention = 20_000
+const retentionMs = 20_000
+const maxBrowsers = 20
+const appendAttempts = 4
 
-/** A client that outlives the processes, and resumes through whichever serves it next. */
+/** A client that follows one stream. It outlives the processes, and resumes through whichever serves it next. */
 interface Browser {
-  readonly name: string
+  readonly streamName: string
   shown: NumberedChunk[]
-  after?: string
-  through?: string | undefined
+  lastEventId?: string
+  /** The user that serves it now, named `PROCESS.RUN`. */
+  servedBy?: string | undefined
 }
 
-/** The simulation of live streams: users take over each other's, while browsers follow through changing processes. */
-class LiveWorkload extends Workload {
+export class LiveWorkload extends Workload {
   readonly leavesNothingUnder = [livePrefix]
-  override readonly unrenewedMs = retention
+  /** The lease of a stream that nobody writes any more expires after this time. */
+  override readonly unrenewedMs = retentionMs
   readonly counts = { produced: 0, fenced: 0, resumed: 0, chunk: 0, reset: 0, interrupted: 0, end: 0 }
   readonly #browsers = new Set<Browser>()
-  readonly #refused: { name: string; token: number }[] = []
-  #streams = 0
-  #tokens = 0
+  /** The producers that got `stale-token`. `judge` checks that a newer one had replaced each. */
+  readonly #fencedProducers: { name: string; token: number }[] = []
+  #streamCount = 0
+  #lastToken = 0
 
+  /** For the takeover test: leaves a stream open, which the next user must be able to produce after this one dies. */
   async take(user: User): Promise<void> {
-    const live = new BusService(user).live('succession', { retention })
-    await insisted(user, () => live.produce({}, ({ write }) => write(user.name), { end: false }))
+    const live = new BusService(user).live('succession', { retention: retentionMs })
+    await user.insisted(() => live.produce({}, ({ write }) => write(user.name), { end: false }))
   }
 
+  /** A user's main loop. Each round produces the newest stream, at times against a rival, and serves two browsers. */
   async use(user: User): Promise<void> {
-    await repeatedly(user, new BusService(user), async (bus) => {
-      if (user.random.chance(0.7)) this.#streams += 1
-      const name = `s${this.#streams}`
-      if (this.#browsers.size < 20) this.#browsers.add({ name, shown: [] })
+    await user.repeatWith(new BusService(user), async (bus) => {
+      // If the count stays, this round competes for the stream of an earlier round or another user.
+      if (user.random.chance(0.7)) this.#streamCount += 1
+      const name = `s${this.#streamCount}`
+      if (this.#browsers.size < maxBrowsers) this.#browsers.add({ streamName: name, shown: [] })
       const rival = user.random.chance(0.2) ? this.#produce(user, bus, name) : undefined
       await Promise.all([
         rival,
-        user.random.chance(0.3) ? this.#append(user, bus) : undefined,
+        user.random.chance(0.3) ? this.#appendParts(user, bus) : undefined,
         this.#produce(user, bus, name),
-        this.#serve(user, bus),
-        this.#serve(user, bus),
+        this.#serveBrowser(user, bus),
+        this.#serveBrowser(user, bus),
       ])
-      await pause(user.world, 100)
+      await user.pause(100)
     })
   }
 
-  override died(user: string): void {
+  override died(process: string): void {
     for (const browser of this.#browsers)
-      if (browser.through?.startsWith(`${user}.`)) browser.through = undefined
+      if (browser.servedBy?.startsWith(`${process}.`)) browser.servedBy = undefined
   }
 
   override judge(): InvariantViolation | undefined {
-    return checkWriters(this.stage.log, this.#refused)
+    return checkWriters(this.stage.log, this.#fencedProducers)
   }
 
+  /** Makes one attempt to write a stream. It may be replaced, lose its lease, or fail on purpose. */
   async #produce({ world, random }: User, bus: BusService, name: string): Promise<void> {
-    const token = ++this.#tokens
+    const token = ++this.#lastToken
     const count = random.integer(1, 12)
     const work = async ({ write }: LiveOutput<NumberedChunk>): Promise<void> => {
       for (let index = 0; index < count; index++) {
@@ -71,66 +82,72 @@ class LiveWorkload extends Workload {
     }
     try {
       await pause(world, random.exponential(100))
-      const live = bus.live<NumberedChunk>(name, { retention })
+      const live = bus.live<NumberedChunk>(name, { retention: retentionMs })
       await live.produce({ token }, work)
       this.counts.produced += 1
     } catch (error) {
+      const isPlannedFailure = error instanceof RangeError
       if (isAlthingError(error, 'stale-token')) {
-        this.#refused.push({ name, token })
+        this.#fencedProducers.push({ name, token })
         this.counts.fenced += 1
-      } else if (!(error instanceof RangeError) && !isAlthingError(error, 'lost')) throw error
+      } else if (!isPlannedFailure && !isAlthingError(error, 'lost')) throw error
     }
   }
 
-  /** Appends parts in order, some of them repeatedly. The stream must end with the last attempt of each. */
-  async #append(user: User, bus: BusService): Promise<void> {
-    const live = bus.live<{ delta: string }>(`parts${++this.#tokens}`, { retention })
-    const wanted = new Map<string, string>()
+  /** Appends named parts to a new stream. Repeating a name must drop that part's old text, and append the new one. */
+  async #appendParts(user: User, bus: BusService): Promise<void> {
+    const live = bus.live<{ delta: string }>(`parts${++this.#lastToken}`, { retention: retentionMs })
+    const textByPart = new Map<string, string>()
     try {
-      for (let attempt = 1; attempt <= 4; attempt++) {
-        const append = user.random.pick(['a', 'b', 'c'])
+      for (let attempt = 1; attempt <= appendAttempts; attempt++) {
+        const part = user.random.pick(['a', 'b', 'c'])
         const text = `${attempt}`.repeat(400)
         const deltas = [0, 100, 200, 300].map((at) => ({ delta: text.slice(at, at + 100) }))
-        await live.produce({}, ({ write }) => deltas.forEach(write), { append })
-        wanted.delete(append)
-        wanted.set(append, text)
+        await live.produce({}, ({ write }) => deltas.forEach(write), { append: part })
+        // Deleting first moves the part to the end of the map's order.
+        textByPart.delete(part)
+        textByPart.set(part, text)
       }
     } catch (error) {
       if (isAlthingError(error, 'stale-token'))
-        user.observations.violated('live-rules', `${live.name} refused its only producer`)
+        user.violated('live-rules', `${live.name} refused its only producer`)
       else if (!isAlthingError(error, 'lost')) throw error
     }
-    const found = await insisted(user, () => live.read())
-    const text = found?.chunks.map(({ delta }) => delta).join('')
-    if (found?.attempt === 4 && text !== [...wanted.values()].join(''))
-      user.observations.violated('live-rules', `${live.name} has lost or repeated a part`)
+    const snapshot = await user.insisted(() => live.read())
+    const text = snapshot?.chunks.map(({ delta }) => delta).join('')
+    // With fewer attempts, a fault has cut the loop short or the stream has expired, so the text is unknown.
+    if (snapshot?.attempt === appendAttempts && text !== [...textByPart.values()].join(''))
+      user.violated('live-rules', `${live.name} has lost or repeated a part`)
   }
 
-  async #serve(user: User, bus: BusService): Promise<void> {
+  /** Relays events to an idle browser for a short time. The browser sometimes disconnects early, or reads slowly. */
+  async #serveBrowser(user: User, bus: BusService): Promise<void> {
     const { world, random } = user
-    const idle = [...this.#browsers].filter(({ through }) => through === undefined)
+    const idle = [...this.#browsers].filter(({ servedBy }) => servedBy === undefined)
     if (idle.length === 0) return
     const browser = random.pick(idle)
-    const { name, after } = browser
-    browser.through = user.name
+    const { streamName, lastEventId: after } = browser
+    browser.servedBy = user.name
     if (after !== undefined) this.counts.resumed += 1
     const leaving = new AbortController()
     const timer = world.timers.after(random.integer(100, 1_500), () => leaving.abort())
-    for await (const event of bus.live<NumberedChunk>(name).follow({ after, signal: leaving.signal })) {
+    for await (const event of bus.live<NumberedChunk>(streamName).follow({ after, signal: leaving.signal })) {
       this.#show(user, browser, event)
       if (random.chance(0.1)) break
       if (random.chance(0.1)) await pause(world, 200)
     }
     timer.cancel()
-    browser.through = undefined
-    if (browser.after === after && random.chance(0.5)) this.#browsers.delete(browser)
+    browser.servedBy = undefined
+    // A browser that got no event may give up, since its stream may never end.
+    if (browser.lastEventId === after && random.chance(0.5)) this.#browsers.delete(browser)
   }
 
+  /** Checks an event against the chunks that the browser shows, and applies it. */
   #show(user: User, browser: Browser, event: LiveEvent<NumberedChunk>): void {
     const problem = problemOfEvent(browser.shown, event)
-    if (problem !== undefined) user.observations.violated('live-rules', `${browser.name}: ${problem}`)
+    if (problem !== undefined) user.violated('live-rules', `${browser.streamName}: ${problem}`)
     this.counts[event.type] += 1
-    browser.after = event.id
+    browser.lastEventId = event.id
     if (event.type === 'reset') browser.shown = []
     if (event.type === 'chunk') browser.shown.push(event.data)
     if (event.type !== 'end') return
@@ -138,5 +155,3 @@ class LiveWorkload extends Workload {
     if (event.error === undefined) this.rounds += 1
   }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new LiveWorkload(stage)

@@ -1,11 +1,10 @@
-import { pause } from '../../../core/contracts/waiting.ts'
 import { CacheKeys } from '../cache-keys.ts'
 import { CacheService } from '../cache-service.ts'
 import type { Cache, LoadContext, SourceContext } from '../cache-types.ts'
 import { type CacheInvalidation, type CacheRead, checkCacheStaleness } from './cache-staleness.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { insisted, repeatedly, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const name = 'numbers'
 const tag = 'all'
@@ -21,7 +20,7 @@ interface RunningLoad {
 
 /** A dead loader is replaced after the TTL. */
 function cachesOf(user: User): CacheService {
-  return new CacheService({ ...user, ttl: user.configuration.ttlMs })
+  return new CacheService({ ...user.parts, ttl: user.ttlMs })
 }
 
 /** The simulation of caches: users read one source through a cache, and change it by `set` or by invalidating. */
@@ -29,7 +28,8 @@ export class CacheWorkload extends Workload<RunningLoad> {
   readonly leavesNothingUnder = ['entries', 'loads', 'tags', 'reports'].map(
     (kind) => `/althing/caches/${kind}/`,
   )
-  readonly counts = { loads: 0, alone: 0, failed: 0, saved: 0, deleted: 0 }
+  override readonly takeOverMs = this.stage.configuration.ttlMs + 1_000
+  readonly counts = { loads: 0, alone: 0, failed: 0, saved: 0, deleted: 0, reads: 0, invalidated: 0 }
   /** The source of the values, which outlives all users. */
   readonly #source = new Map<string, number>()
   /** The position of each value in the order of all writes to the source. */
@@ -48,17 +48,13 @@ export class CacheWorkload extends Workload<RunningLoad> {
           return new Promise<never>(() => {})
         },
       })
-      void insisted(user, () => cache.get('succession'))
+      void user.insisted(() => cache.get('succession'))
     })
   }
 
   override async takeOver(user: User): Promise<void> {
     const cache = cachesOf(user).open<number>(name, { ...longWaitOptions, load: () => 1 })
-    await insisted(user, () => cache.get('succession'))
-  }
-
-  override get takeOverMs(): number {
-    return this.stage.configuration.ttlMs + 1_000
+    await user.insisted(() => cache.get('succession'))
   }
 
   async use(user: User): Promise<void> {
@@ -75,14 +71,14 @@ export class CacheWorkload extends Workload<RunningLoad> {
       load: (key, context) => this.#load(user, key, context),
       save: (key, value, context) => this.#save(user, key, value, context),
     })
-    await repeatedly(user, caches, async () => {
-      const key = `key${random.integer(1, user.configuration.things)}`
+    await user.repeatWith(caches, async () => {
+      const key = random.pick(this.namesOf('key'))
       if (random.chance(0.15)) await this.#change(user, cache, key)
       for (let reads = random.integer(1, 10); reads > 0; reads--) {
         await this.#read(user, cache, key)
-        await pause(user.world, random.integer(0, 100))
+        await user.pause(random.integer(0, 100))
       }
-      await rest(user)
+      await user.rest()
     })
   }
 
@@ -90,34 +86,31 @@ export class CacheWorkload extends Workload<RunningLoad> {
     return checkCacheStaleness(this.#reads, this.#invalidations, allowedMs)
   }
 
-  override reached(): Readonly<Record<string, number>> {
-    return { ...this.counts, reads: this.#reads.length, invalidated: this.#invalidations.length }
-  }
-
   /** The token of the claim that is current when this load begins. */
   protected standingToken({ key }: RunningLoad): number | undefined {
-    return this.stage.log.model.range({ key: new CacheKeys(name).load(key) }).kvs[0]?.createRevision
+    return this.stored(new CacheKeys(name).load(key))?.createRevision
   }
 
   async #read(user: User, cache: Cache<number>, key: string): Promise<void> {
     const atMs = user.nowMs()
-    const number = await tried(user, () => cache.get(key), ['internal'])
+    const number = await user.tried(() => cache.get(key), ['internal'])
     if (number === undefined) return
     this.#reads.push({ reader: user.name, key, atMs, number: this.#positions.get(number) ?? 0 })
+    this.counts.reads++
     this.rounds++
   }
 
   async #change(user: User, cache: Cache<number>, key: string): Promise<void> {
     const number = ++this.#lastValue
     if (user.random.chance(0.4)) {
-      const set = (): Promise<boolean> => cache.set(key, number, { tags: [tag] }).then(() => true)
-      if ((await tried(user, set)) !== true) return
+      if (!(await user.succeeded(() => cache.set(key, number, { tags: [tag] })))) return
     } else {
       this.#write(key, number)
       const isTagged = user.random.chance(0.3)
-      await insisted(user, async () => void (await (isTagged ? cache.invalidateTag(tag) : cache.delete(key))))
+      await user.insisted(async () => void (await (isTagged ? cache.invalidateTag(tag) : cache.delete(key))))
       this.counts.deleted++
     }
+    this.counts.invalidated++
     this.#invalidations.push({ key, number: this.#positions.get(number) ?? 0, atMs: user.nowMs() })
   }
 
@@ -131,9 +124,9 @@ export class CacheWorkload extends Workload<RunningLoad> {
     this.counts[token === undefined ? 'alone' : 'loads']++
     keep({ tags: [tag] })
     try {
-      await pause(user.world, user.random.exponential(50))
+      await user.pause(user.random.exponential(50))
       const number = this.#source.get(key) ?? 0
-      await pause(user.world, user.random.exponential(50))
+      await user.pause(user.random.exponential(50))
       if (user.random.chance(0.05)) {
         this.counts.failed++
         throw new Error("simulated failure of the cache's data source")
@@ -149,20 +142,18 @@ export class CacheWorkload extends Workload<RunningLoad> {
     const currentToken = this.standingToken({ key, token })
     for (const [other, by] of this.present)
       if (other.key === key && other.token === currentToken)
-        user.observations.violated('one-loader', `${user.name} and ${by} load ${key} at the same time`)
+        user.violated('one-loader', `${user.name} and ${by} load ${key} at the same time`)
     const running = { key, token }
     this.present.set(running, user.name)
     return running
   }
 
   async #save(user: User, key: string, number: number, { token }: SourceContext): Promise<void> {
-    await pause(user.world, user.random.exponential(50))
+    await user.pause(user.random.exponential(50))
     this.#write(key, number)
     this.counts.saved++
     if (token === undefined)
-      user.observations.violated('one-loader', `${user.name} saves ${key} concurrently with another writer`)
-    await pause(user.world, user.random.exponential(50))
+      user.violated('one-loader', `${user.name} saves ${key} concurrently with another writer`)
+    await user.pause(user.random.exponential(50))
   }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new CacheWorkload(stage)

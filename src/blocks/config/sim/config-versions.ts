@@ -7,8 +7,8 @@ import {
   type StoredVersion,
 } from '../config-record.ts'
 import { versionFor } from '../staged-release.ts'
-import type { EventLog } from '../../../testing/checkers/event-log.ts'
-import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { type EventLog, everPut } from '../../../testing/checkers/event-log.ts'
+import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 /** A configuration state that a reader received during a simulation. */
 export interface SeenConfig {
@@ -37,18 +37,16 @@ export function checkConfigVersions(
     released.set(`${scope}/${instance}`, versions)
     return versions
   }
-  for (const state of seen) {
+  return firstViolation('config-versions', seen, (state) => {
     const { reader, service, instance, version, globalVersion } = state
     const global = releasedTo(globalScope, instance).get(globalVersion)
     const serviceVersion = releasedTo(service, instance).get(version)
     const previous = latest.get(reader)
     latest.set(reader, state)
     const problem = problemOf(state, previous, global, serviceVersion) ?? forbidden(serviceVersion, isAllowed)
-    if (problem === undefined) continue
-    const what = `${reader} received configuration version ${version} (global layer version ${globalVersion}), ${problem}`
-    return new InvariantViolation('config-versions', what)
-  }
-  return undefined
+    if (problem === undefined) return undefined
+    return `${reader} received configuration version ${version} (global layer version ${globalVersion}), ${problem}`
+  })
 }
 
 function problemOf(
@@ -79,12 +77,10 @@ function forbidden(
 function versionsFor(scope: string, instance: string, events: EventLog): ReadonlyMap<number, StoredVersion> {
   const versions = new Map([[0, emptyVersion]])
   const key = currentKey(scope)
-  for (const { events: changes } of events.between({ key }, 0, Infinity))
-    for (const event of changes) {
-      if (event.type !== 'put') continue
-      const chosen = versionFor(scope, decodeRecord(key, event.kv.value), { instance, labels: {} })
-      versions.set(chosen.version, chosen)
-    }
+  for (const { value } of everPut(events, { key })) {
+    const chosen = versionFor(scope, decodeRecord(key, value), { instance, labels: {} })
+    versions.set(chosen.version, chosen)
+  }
   return versions
 }
 

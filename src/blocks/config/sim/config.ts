@@ -1,6 +1,4 @@
-import { pause } from '../../../core/contracts/waiting.ts'
 import {
-  type ConfigRecord,
   currentKey,
   decodeRecord,
   emptyVersion,
@@ -13,16 +11,8 @@ import { ConfigService } from '../config.ts'
 import { versionFor } from '../staged-release.ts'
 import { checkConfigVersions, type SeenConfig } from './config-versions.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import {
-  partsOf,
-  insisted,
-  repeatedly,
-  succeeded,
-  tried,
-  untilClosing,
-  type User,
-} from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 /** The lease TTL of the instances' version reports. */
 const reportTtlMs = 15_000
@@ -35,48 +25,43 @@ const schema = {
 }
 const isAllowed = (values: Readonly<Record<string, unknown>>): boolean => Number(values['a'] ?? 0) >= 0
 
-const serviceName = (number: number): string => `service${number}`
 const instanceOf = (name: string): string => name.split('.')[0] as string
 
 async function isListed(user: User): Promise<boolean> {
-  const config = new ConfigService(partsOf(user))
-  return (await insisted(user, () => config.instances('succession'))).length > 0
+  const config = new ConfigService(user.parts)
+  return (await user.insisted(() => config.instances('succession'))).length > 0
 }
 
 /** Simulated users write, stage, promote, abort, roll back and try invalid values. Observers read with local copies. */
-class ConfigWorkload extends Workload<ConfigReader> {
+export class ConfigWorkload extends Workload<ConfigReader> {
   readonly leavesNothingUnder = [instancesRange(globalScope).key]
+  override readonly takeOverMs = reportTtlMs
   readonly #seen: SeenConfig[] = []
-  readonly counts = { written: 0, staged: 0, ended: 0, fromCopies: 0, stale: 0 }
+  readonly counts = { written: 0, staged: 0, ended: 0, fromCopies: 0, stale: 0, seen: 0 }
   #writeCount = 0
 
   /** For the takeover test: lists an instance. Its process is killed, and `takeOver` waits until it is gone. */
   async take(user: User): Promise<void> {
-    new ConfigService(partsOf(user)).open('succession', { instance: 'mortal' })
-    while (!(await isListed(user))) await pause(user.world, 50)
+    new ConfigService(user.parts).open('succession', { instance: 'mortal' })
+    while (!(await isListed(user))) await user.pause(50)
   }
 
   override async takeOver(user: User): Promise<void> {
-    while (await isListed(user)) await pause(user.world, 20)
-  }
-
-  override get takeOverMs(): number {
-    return reportTtlMs
+    while (await isListed(user)) await user.pause(20)
   }
 
   async use(user: User): Promise<void> {
-    const config = new ConfigService({ ...partsOf(user), maxHistory: 1_000 })
-    await repeatedly(user, config, async () => {
-      if (await succeeded(user, () => this.#write(user, config), refusals)) this.rounds++
-      await pause(user.world, 200)
+    const config = new ConfigService({ ...user.parts, maxHistory: 1_000 })
+    await user.repeatWith(config, async () => {
+      if (await user.succeeded(() => this.#write(user, config), refusals)) this.rounds++
+      await user.pause(200)
     })
   }
 
   override async observe(user: User): Promise<void> {
-    const config = new ConfigService(partsOf(user))
+    const config = new ConfigService(user.parts)
     const instance = instanceOf(user.name)
-    for (let i = 1; i <= user.configuration.things; i++) {
-      const service = serviceName(i)
+    for (const service of this.namesOf('service')) {
       const localCopy = `copies/${instance}-${service}`
       const pullEvery = user.random.pick([2_000, 10_000, 60_000])
       const openedAt = {
@@ -91,11 +76,11 @@ class ConfigWorkload extends Workload<ConfigReader> {
         if (state.stale) this.counts.stale++
         const { version, globalVersion, values, source } = state
         const observed = { reader: name, service, instance, version, globalVersion, values }
+        this.counts.seen++
         this.#seen.push(source === 'store' ? { ...observed, openedAt } : observed)
       })
     }
-    await untilClosing(user)
-    await config.close()
+    await user.observeWith(config)
   }
 
   /** Whether every reader runs the versions that the store has released to it. */
@@ -117,23 +102,19 @@ class ConfigWorkload extends Workload<ConfigReader> {
     return checkConfigVersions(this.#seen, isAllowed, this.stage.log.events)
   }
 
-  override reached(): Readonly<Record<string, number>> {
-    return { ...this.counts, seen: this.#seen.length }
-  }
-
   #versionFor(scope: string, instance: string): StoredVersion {
     const key = currentKey(scope)
-    const [kv] = this.stage.log.model.range({ key }).kvs
-    const record: ConfigRecord | undefined = kv && decodeRecord(key, kv.value)
+    const kv = this.stored(key)
+    const record = kv && decodeRecord(key, kv.value)
     return record === undefined ? emptyVersion : versionFor(scope, record, { instance, labels: {} })
   }
 
   /** Makes one random change. Rejects if another writer came first. */
   async #write(user: User, config: ConfigService): Promise<unknown> {
-    const { random, configuration } = user
+    const { random } = user
     const signed = { author: user.name }
-    const scope = serviceName(random.integer(1, configuration.things))
-    const document = await tried(user, () => config.get(scope))
+    const scope = random.pick(this.namesOf('service'))
+    const document = await user.tried(() => config.get(scope))
     if (document === undefined) return undefined
     const { latest, staged, stable } = document
     if (latest === 0) return await config.setSchema(scope, schema, signed)
@@ -162,5 +143,3 @@ class ConfigWorkload extends Workload<ConfigReader> {
     return written
   }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new ConfigWorkload(stage)

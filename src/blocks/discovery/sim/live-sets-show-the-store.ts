@@ -1,6 +1,6 @@
 import type { KeyRange } from '../../../core/contracts/store.ts'
 import type { EventLog } from '../../../testing/checkers/event-log.ts'
-import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 /** An instance list that a service watcher received. */
 export interface ObservedSet {
@@ -20,7 +20,7 @@ export function checkLiveSets(
 ): InvariantViolation | undefined {
   const newest = new Map<string, number>()
   const storedByRevision = new Map<number, string>()
-  for (const { observer, service, revision, entries } of observed) {
+  return firstViolation('live-sets-show-the-store', observed, ({ observer, service, revision, entries }) => {
     const before = newest.get(observer) ?? 0
     newest.set(observer, revision)
     let problem = revision < before ? `of revision ${revision} after ${before}` : undefined
@@ -31,13 +31,8 @@ export function checkLiveSets(
       .sort()
       .join()
     if (shown !== stored) problem ??= `[${shown}] of revision ${revision}, which was [${stored}]`
-    if (problem === undefined) continue
-    return new InvariantViolation(
-      'live-sets-show-the-store',
-      `${observer} received a wrong instance list for ${service} ${problem}`,
-    )
-  }
-  return undefined
+    return problem && `${observer} received a wrong instance list for ${service} ${problem}`
+  })
 }
 
 function textOf(events: EventLog, range: KeyRange, revision: number): string {

@@ -1,11 +1,9 @@
 import { isAlthingError, ifError } from '../../../core/contracts/errors.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
 import { FileService } from '../file-service.ts'
 import type { FileData } from '../file-types.ts'
 import { contentOf, FileHistory } from './file-rules.ts'
-import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { insisted, repeatedly, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import { lossCodes, type User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const blockSize = 512
 const quota = { bytes: 1_500, names: 4 }
@@ -16,26 +14,18 @@ const sharedLog = '/top/log'
 const movers = ['a', 'b', 'c']
 const homes = ['/top/free', '/top/quota']
 /** The errors that this workload expects, beyond those common to all workloads. */
-const mayFail = ['conflict', 'not-found', 'lost', 'stale-token', 'lease-not-found', 'disk-failed']
+const mayFail = ['conflict', 'not-found', 'disk-failed', ...lossCodes]
 
 function serviceOf(user: User): FileService {
-  const { store, world, keeper, configuration } = user
   // Deleted contents are collected at once, so that readers race with the collector.
-  return new FileService({
-    store,
-    world,
-    keeper,
-    blockSize,
-    ttl: configuration.ttlMs,
-    keepDeletedFor: 0,
-    collectEvery: '3s',
-  })
+  return new FileService({ ...user.parts, blockSize, ttl: user.ttlMs, keepDeletedFor: 0, collectEvery: '3s' })
 }
 
 // A simulation workload. Users replace files, append with and without a lock, move directories into each other, and
 // remove many small files, while collectors run. At the end all is read and removed: no key or blob may remain.
-class FileWorkload extends Workload {
+export class FileWorkload extends Workload {
   readonly leavesNothingUnder = ['n', 'b', 'g', 'q', 't'].map((kind) => `/althing/files/${kind}/`)
+  override readonly takeOverMs = 60_000
   readonly counts = {
     writes: 0,
     unknownWrites: 0,
@@ -51,25 +41,21 @@ class FileWorkload extends Workload {
   #isSetUp = false
   #bursts = 0
 
-  override get takeOverMs(): number {
-    return 60_000
-  }
-
   async use(user: User): Promise<void> {
     const actions = [this.#replace, this.#read, this.#append, this.#writeAlone, this.#move, this.#burst]
-    await repeatedly(user, serviceOf(user), async (files) => {
-      if (!this.#isSetUp) return await tried(user, () => this.#setUp(files), mayFail)
+    await user.repeatWith(serviceOf(user), async (files) => {
+      if (!this.#isSetUp) return await user.tried(() => this.#setUp(files), mayFail)
       const action = user.random.pick(actions)
-      if (await succeeded(user, () => action.call(this, user, files), mayFail)) this.rounds++
-      if (user.random.chance(0.1)) await tried(user, () => files.collect(), mayFail)
-      return await pause(user.world, 300)
+      if (await user.succeeded(() => action.call(this, user, files), mayFail)) this.rounds++
+      if (user.random.chance(0.1)) await user.tried(() => files.collect(), mayFail)
+      return await user.pause(300)
     })
   }
 
   /** The first process opens the journal's writer, and is then killed. */
   async take(user: User): Promise<void> {
     const files = serviceOf(user)
-    await insisted(user, () => files.openWriter(journal))
+    await user.insisted(() => files.openWriter(journal))
     // Start an upload that this process's death will interrupt.
     async function* endless(): AsyncGenerator<Uint8Array> {
       yield new Uint8Array(2 * blockSize)
@@ -82,22 +68,21 @@ class FileWorkload extends Workload {
   override async takeOver(user: User): Promise<void> {
     const files = serviceOf(user)
     // The first process holds the file by now, so this waits for its death.
-    const writer = await insisted(user, () => files.openWriter(journal))
-    await insisted(user, () => writer.close())
-    await insisted(user, () => files.collect())
-    await insisted(user, () => this.#readAll(user, files))
-    await insisted(user, () => files.remove('/top', { recursive: true }))
-    const blobs = await insisted(user, async () => await user.store.openBlobs?.())
+    const writer = await user.insisted(() => files.openWriter(journal))
+    await user.insisted(() => writer.close())
+    await user.insisted(() => files.collect())
+    await user.insisted(() => this.#readAll(user, files))
+    await user.insisted(() => files.remove('/top', { recursive: true }))
+    const blobs = await user.insisted(async () => await user.store.openBlobs?.())
     for (let tries = 0; ; tries++) {
-      await insisted(user, () => files.collect())
-      const [left] = (await insisted(user, async () => await blobs?.list()))?.blobs ?? []
+      await user.insisted(() => files.collect())
+      const [left] = (await user.insisted(async () => await blobs?.list()))?.blobs ?? []
       const isEmpty = this.leavesNothingUnder.every(
         (key) => this.stage.log.model.range({ key, end: `${key}\u00ff` }).count === 0,
       )
       if (left === undefined && isEmpty) break
-      if (tries === 20)
-        return user.observations.violated('nothing-left-behind', `${left?.key ?? 'a key'} is left`)
-      await pause(user.world, 1_000)
+      if (tries === 20) return user.violated('nothing-left-behind', `${left?.key ?? 'a key'} is left`)
+      await user.pause(1_000)
     }
     await blobs?.close()
     await files.close()
@@ -128,19 +113,12 @@ class FileWorkload extends Workload {
 
   /** Appends as the exclusive writer. It ignores `lost` on purpose, to test the fencing. */
   async #writeAlone(user: User, files: FileService): Promise<void> {
-    const { ttlMs } = user.configuration
-    const writer = await files.openWriter(journal, { waitTimeout: 2 * ttlMs })
+    const writer = await files.openWriter(journal, { waitTimeout: 2 * user.ttlMs })
     try {
       for (let left = user.random.integer(1, 3); left > 0; left--) {
-        const appending = this.#written(
-          user,
-          files,
-          journal,
-          (data) => writer.append(data),
-          [9, 40, 600],
-          writer.token,
-        )
-        if (user.random.chance(0.05)) this.stage.strike(user, 2 * ttlMs)
+        const append = (data: FileData) => writer.append(data)
+        const appending = this.#written(user, files, journal, append, [9, 40, 600], writer.token)
+        if (user.random.chance(0.05)) this.stage.strike(user, 2 * user.ttlMs)
         await appending
       }
     } finally {
@@ -156,8 +134,7 @@ class FileWorkload extends Workload {
     const startMs = user.nowMs()
     const bytes = await bytesOf(files, path)
     this.counts.reads++
-    report(
-      user,
+    user.observations.report(
       wholeFiles.includes(path)
         ? this.#history.checkWhole(path, bytes, startMs)
         : this.#history.checkAppended(path, bytes ?? new Uint8Array(), startMs),
@@ -211,13 +188,12 @@ class FileWorkload extends Workload {
     async function* slowly(): AsyncGenerator<Uint8Array> {
       for (let at = 0; at < bytes.length; at += 300) {
         yield bytes.subarray(at, at + 300)
-        await pause(user.world, user.random.exponential(30))
+        await user.pause(user.random.exponential(30))
       }
       // By now a large file's first blocks are stored, and no file refers to them. Try to have them collected.
       if (bytes.length <= blockSize) return
-      if (user.random.chance(0.5)) await tried(user, () => files.collect(), mayFail)
-      if (user.random.chance(0.15))
-        stage.strike(user, user.random.pick([undefined, 2 * user.configuration.ttlMs]))
+      if (user.random.chance(0.5)) await user.tried(() => files.collect(), mayFail)
+      if (user.random.chance(0.15)) stage.strike(user, user.random.pick([undefined, 2 * user.ttlMs]))
     }
     try {
       await write(user.random.chance(0.5) ? bytes : slowly())
@@ -235,22 +211,22 @@ class FileWorkload extends Workload {
   }
 
   async #readAll(user: User, files: FileService): Promise<void> {
-    const violated = (invariant: string, what: string) => user.observations.violated(invariant, what)
     const [problem] = (await files.check('/', { deep: true })).problems
-    if (problem !== undefined) return violated('files-keep-writes', `${problem.path}: ${problem.problem}`)
+    if (problem !== undefined)
+      return user.violated('files-keep-writes', `${problem.path}: ${problem.problem}`)
     for (const path of [...wholeFiles, journal, sharedLog]) await this.#read(user, files, path)
     for (const [path, written] of this.#kept)
-      report(user, this.#history.checkWhole(written, await bytesOf(files, path), user.nowMs()))
+      user.observations.report(this.#history.checkWhole(written, await bytesOf(files, path), user.nowMs()))
     const paths = await moverPaths(files)
     const found = paths.map((path) => path.slice(-1)).sort()
     if (found.join() !== movers.join())
-      violated(
+      user.violated(
         'files-rename-atomic',
         `of the directories ${movers.join(', ')} there are: ${paths.join(', ')}`,
       )
     const { bytes, names } = await files.usage('/top/quota')
     if (bytes > quota.bytes || names > quota.names)
-      violated('files-within-quota', `the directory holds ${bytes} bytes and ${names} names`)
+      user.violated('files-within-quota', `the directory holds ${bytes} bytes and ${names} names`)
     for (const { path } of (await files.list('/')).entries)
       if (path !== '/top') await files.remove(path, { recursive: true })
   }
@@ -279,9 +255,3 @@ async function moverPaths(files: FileService, above: readonly string[] = homes):
   }
   return paths
 }
-
-function report(user: User, violation: InvariantViolation | undefined): void {
-  if (violation !== undefined) user.observations.report(violation)
-}
-
-export const createWorkload: CreateWorkload = (stage) => new FileWorkload(stage)

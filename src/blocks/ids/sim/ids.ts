@@ -1,41 +1,33 @@
 import { isAlthingError } from '../../../core/contracts/errors.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
 import { IdService } from '../id-service.ts'
 import type { SnowflakeGenerator } from '../snowflake-types.ts'
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
-import {
-  partsOf,
-  insisted,
-  repeatedly,
-  succeeded,
-  tried,
-  type User,
-} from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import { lossCodes, type User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 /** At times there are more generators than worker IDs, so that worker IDs change hands. */
 const layout = { workerBits: 2, sequenceBits: 6 } as const
-const refusals = ['lost', 'lease-not-found', 'stale-token', 'conflict']
+const refusals = [...lossCodes, 'conflict']
 const policies = ['wait', 'borrow', 'throw'] as const
 
 /** The simulation's workload for IDs. Users draw Snowflake and segment IDs in bursts, while clocks jump by hours. */
-class IdWorkload extends Workload {
+export class IdWorkload extends Workload {
   readonly leavesNothingUnder: readonly string[] = []
   readonly #given = new Map<string, bigint[]>()
   readonly counts = { generators: 0, ids: 0, segmentIds: 0, refused: 0, clockBack: 0 }
 
   /** For the takeover test: holds the only worker ID, which the next user gets only after this one is killed. */
   async take(user: User): Promise<void> {
-    const service = new IdService(partsOf(user))
-    const oneWorker = { layout: { workerBits: 0 }, ttl: user.configuration.ttlMs, reserve: '100ms' } as const
-    const generator = await insisted(user, () => service.snowflake('succession', oneWorker))
-    this.#note('succession', await insisted(user, () => generator.nextAsync()))
+    const service = new IdService(user.parts)
+    const oneWorker = { layout: { workerBits: 0 }, ttl: user.ttlMs, reserve: '100ms' } as const
+    const generator = await user.insisted(() => service.snowflake('succession', oneWorker))
+    this.#note('succession', await user.insisted(() => generator.nextAsync()))
   }
 
   async use(user: User): Promise<void> {
-    const service = new IdService(partsOf(user))
-    const closing = { close: () => service.close().catch(() => {}) }
-    await repeatedly(user, closing, () => this.#generate(user, service))
+    const service = new IdService(user.parts)
+    await user.repeat(() => this.#generate(user, service))
+    await service.close().catch(() => {})
   }
 
   override judge(): InvariantViolation | undefined {
@@ -43,33 +35,24 @@ class IdWorkload extends Workload {
   }
 
   async #generate(user: User, service: IdService): Promise<void> {
-    const { random, configuration } = user
-    const options = {
-      layout,
-      ttl: configuration.ttlMs,
-      reserve: '400ms',
-      onClockBack: random.pick(policies),
-      maxSpin: 0,
-    } as const
-    const generator = await tried(
-      user,
-      () => this.#open(() => service.snowflake('orders', options)),
-      refusals,
-    )
+    const { random } = user
+    const onClockBack = random.pick(policies)
+    const options = { layout, ttl: user.ttlMs, reserve: '400ms', onClockBack, maxSpin: 0 } as const
+    const generator = await user.tried(() => this.#open(() => service.snowflake('orders', options)), refusals)
     if (generator === undefined) return
     const segment = service.segment('tag', { step: 5, maxStepSize: 40 })
     for (let bursts = random.integer(1, 10); bursts > 0 && !user.isStopping(); bursts--) {
       if (generator !== 'clock-back') await this.#burst(user, generator)
-      const id = await tried(user, () => segment.nextAsync({ timeout: '2s' }), refusals)
+      const id = await user.tried(() => segment.nextAsync({ timeout: '2s' }), refusals)
       if (id !== undefined) {
         this.#note('segment', id)
         this.counts.segmentIds++
       }
-      await pause(user.world, random.exponential(100))
+      await user.pause(random.exponential(100))
     }
     await segment.close()
     if (generator !== 'clock-back') {
-      const closing = succeeded(user, () => generator.close(), refusals)
+      const closing = user.succeeded(() => generator.close(), refusals)
       if (random.chance(0.7)) await closing
     }
     this.rounds++
@@ -90,13 +73,13 @@ class IdWorkload extends Workload {
 
   async #burst(user: User, generator: SnowflakeGenerator): Promise<void> {
     const { random } = user
-    const first = await tried(user, () => generator.nextAsync({ timeout: '2s' }), refusals)
+    const first = await user.tried(() => generator.nextAsync({ timeout: '2s' }), refusals)
     if (first === undefined) {
       this.counts.refused++
       return
     }
     const more: bigint[] = [first]
-    await tried(user, async () => {
+    await user.tried(async () => {
       for (let i = random.integer(0, 70); i > 0; i--) more.push(generator.next())
     })
     for (const id of more) this.#note('snowflake', id)
@@ -121,5 +104,3 @@ function checkIdsUnique(given: ReadonlyMap<string, readonly bigint[]>): Invarian
     return undefined
   })
 }
-
-export const createWorkload: CreateWorkload = (stage) => new IdWorkload(stage)

@@ -1,22 +1,20 @@
-import { partsOf } from '../../../testing/recipe-simulation/user.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
 import { LockService } from '../lock.ts'
-import type { CreateWorkload } from '../../../testing/recipe-simulation/workload.ts'
-import { type Holding, holdingOf, type SharedKind, SharedRightsWorkload } from './shared-rights.ts'
+import { type Client, type Holding, SharedRightsWorkload } from './shared-rights.ts'
 
 const lockNames = ['lock1', 'lock2', 'lock3'] as const
 
-const multiLocks: SharedKind = {
-  prefix: '/althing/locks/',
-  rule: { kind: 'permits', limit: 1 },
-  open: (user) => {
-    const service = new LockService(partsOf(user))
+/** Simulates users that acquire several locks together. Each lock may have only one holder. */
+export class MultiLockWorkload extends SharedRightsWorkload {
+  readonly leavesNothingUnder = ['/althing/locks/']
+  protected readonly rule = { kind: 'permits', limit: 1 } as const
+
+  protected open(user: User): Client {
+    const service = new LockService(user.parts)
     const take = async (names: readonly string[], waitTimeout: string | number): Promise<Holding> => {
-      const locks = await service.acquireAll(names, { ttl: user.configuration.ttlMs, waitTimeout })
-      return holdingOf(
-        locks,
-        locks.fences,
-        locks.fences.map(({ name }) => ({ name, weight: 1 })),
-      )
+      const locks = await service.acquireAll(names, { ttl: user.ttlMs, waitTimeout })
+      const parts = locks.fences.map(({ name }) => ({ name, weight: 1 }))
+      return { handle: locks, fences: locks.fences, parts }
     }
     return {
       take: () => {
@@ -26,7 +24,5 @@ const multiLocks: SharedKind = {
       takeAll: (waitTimeout) => take(lockNames, waitTimeout),
       close: () => service.close(),
     }
-  },
+  }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new SharedRightsWorkload(stage, multiLocks)

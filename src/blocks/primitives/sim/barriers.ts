@@ -2,17 +2,10 @@ import { barrierRange, Barriers, type DoubleBarrier } from '../barriers.ts'
 import type { Passage } from '../gathering.ts'
 import { checkBarrierGenerations, type ObservedPassage, type WatchedBarrier } from './barrier-generations.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import {
-  insisted,
-  rest,
-  succeeded,
-  tried,
-  type User,
-  useWhile,
-} from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import { leaseLossCodes, type User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
+import { heldWhile } from '../../../testing/recipe-simulation/recipe-observations.ts'
 
-const leaseErrors = ['lost', 'lease-not-found']
 const roomParties = 2
 /** For this long after a stall, a process's timers may not have fired, so its beliefs are not checked. */
 const wakingMs = 100
@@ -25,7 +18,7 @@ interface Inside {
 }
 
 /** Simulated users meet at a plain barrier (the gate), and stay for a while inside a double barrier (the room). */
-class BarrierWorkload extends Workload<Inside> {
+export class BarrierWorkload extends Workload<Inside> {
   readonly leavesNothingUnder = ['/althing/barriers/', '/althing/double-barriers/']
   readonly #gate = barrierOf('gate', Math.min(this.stage.configuration.users, 3), false)
   readonly #room = barrierOf('room', roomParties, true)
@@ -34,24 +27,21 @@ class BarrierWorkload extends Workload<Inside> {
 
   async take(user: User): Promise<void> {
     const barriers = new Barriers(user)
-    const options = { parties: roomParties, ttl: user.configuration.ttlMs }
+    const options = { parties: roomParties, ttl: user.ttlMs }
     // Two parties enter as a generation of their own, which the next one must wait for.
-    const enter = (): Promise<unknown> => insisted(user, () => barriers.enter('succession', options))
+    const enter = (): Promise<unknown> => user.insisted(() => barriers.enter('succession', options))
     await Promise.all([enter(), enter()])
   }
 
   async use(user: User): Promise<void> {
-    const barriers = new Barriers(user)
     let timeoutsInARow = 0
-    while (!user.isStopping()) {
+    await user.repeatWith(new Barriers(user), async (barriers) => {
       // A user whose wait timed out goes to the gate next, so that such users meet there.
       const isAtGate = timeoutsInARow > 0 || user.random.chance(0.5)
       const hasPassed = await (isAtGate ? this.#pass(user, barriers) : this.#stay(user, barriers))
       if (!hasPassed) this.counts.waitedInVain++
       timeoutsInARow = hasPassed ? 0 : timeoutsInARow + 1
-      await rest(user)
-    }
-    await barriers.close()
+    })
   }
 
   override judge(): InvariantViolation | undefined {
@@ -65,7 +55,7 @@ class BarrierWorkload extends Workload<Inside> {
   async #pass(user: User, barriers: Barriers): Promise<boolean> {
     const cameMs = user.nowMs()
     const { name, parties } = this.#gate
-    const passage = await tried(user, () => barriers.wait(name, this.#options(user, parties)), leaseErrors)
+    const passage = await user.tried(() => barriers.wait(name, this.#options(user, parties)), leaseLossCodes)
     if (passage === undefined) return false
     this.#passed(user, this.#gate, cameMs, passage)
     return true
@@ -74,22 +64,21 @@ class BarrierWorkload extends Workload<Inside> {
   async #stay(user: User, barriers: Barriers): Promise<boolean> {
     const cameMs = user.nowMs()
     const { name, parties } = this.#room
-    const stay = await tried(user, () => barriers.enter(name, this.#options(user, parties)), leaseErrors)
+    const stay = await user.tried(() => barriers.enter(name, this.#options(user, parties)), leaseLossCodes)
     if (stay === undefined) return false
     this.#passed(user, this.#room, cameMs, stay)
     this.counts.entered++
     const inside = this.#goIn(user, stay)
-    await useWhile(user, () => !stay.lost.aborted)
+    await user.useWhile(() => !stay.lost.aborted)
     inside.hasLeft = true
-    const isAlone = await succeeded(user, () => stay.leave({ waitTimeout: '12s' }), leaseErrors)
+    const isAlone = await user.succeeded(() => stay.leave({ waitTimeout: '12s' }), leaseLossCodes)
     this.present.delete(inside)
     if (isAlone) this.#allHaveLeft(inside)
     return true
   }
 
   #options(user: User, parties: number): { parties: number; ttl: number; waitTimeout: number } {
-    const { ttlMs: ttl } = user.configuration
-    return { parties, ttl, waitTimeout: user.random.pick([3_000, 6_000]) }
+    return { parties, ttl: user.ttlMs, waitTimeout: user.random.pick([3_000, 6_000]) }
   }
 
   #passed(user: User, barrier: WatchedBarrier, cameMs: number, { generation, index }: Passage): void {
@@ -101,14 +90,9 @@ class BarrierWorkload extends Workload<Inside> {
 
   #goIn(user: User, stay: DoubleBarrier): Inside {
     const inside: Inside = { user, stay, hasLeft: false }
-    user.observations.shared(user, {
-      name: stay.name,
-      token: stay.generation,
-      lost: stay.lost,
-      get isHeld() {
-        return !inside.hasLeft && !stay.lost.aborted
-      },
-    })
+    const isHeld = () => !inside.hasLeft && !stay.lost.aborted
+    const right = { name: stay.name, token: stay.generation, lost: stay.lost }
+    user.observations.shared(user, heldWhile(isHeld, right))
     const former = this.#others(inside).find((each) => each.stay.generation !== stay.generation)
     if (former !== undefined)
       this.#violated(inside, `while ${former.user.name} of ${former.stay.generation} was told that it stays`)
@@ -145,5 +129,3 @@ class BarrierWorkload extends Workload<Inside> {
 function barrierOf(name: string, parties: number, isDouble: boolean): WatchedBarrier {
   return { name, parties, isDouble, range: barrierRange(name, isDouble) }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new BarrierWorkload(stage)

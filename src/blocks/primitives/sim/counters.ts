@@ -1,12 +1,11 @@
-import { pause } from '../../../core/contracts/waiting.ts'
 import type { AtomicValue } from '../atomic-value.ts'
 import { Atomics } from '../atomics.ts'
 import { Counters } from '../counters.ts'
 import { Latches } from '../latches.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { Tally } from '../../../testing/recipe-simulation/tally.ts'
-import { insisted, rest, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const counterName = 'count'
 const valueOf = (user: User): AtomicValue<number> => new Atomics(user).value<number>('value')
@@ -16,8 +15,9 @@ const parties = 5
  * Simulated users add to one counter, compare-and-set one atomic value, and count down latches with retries. Every
  * acknowledged change must be in the sum exactly once, and no change that certainly failed.
  */
-class CounterWorkload extends Workload {
+export class CounterWorkload extends Workload {
   readonly leavesNothingUnder: readonly string[] = []
+  override readonly takeOverMs = 5_000
   readonly #additions = new Tally()
   readonly #changes = new Tally()
   readonly counts = { latchesOpened: 0 }
@@ -27,12 +27,8 @@ class CounterWorkload extends Workload {
   async take(user: User): Promise<void> {
     const counters = new Counters(user)
     const value = valueOf(user)
-    this.#last.count = await insisted(user, () => counters.get(counterName))
-    this.#last.value = (await insisted(user, () => value.get())) ?? 0
-  }
-
-  override get takeOverMs(): number {
-    return 5_000
+    this.#last.count = await user.insisted(() => counters.get(counterName))
+    this.#last.value = (await user.insisted(() => value.get())) ?? 0
   }
 
   async use(user: User): Promise<void> {
@@ -45,8 +41,8 @@ class CounterWorkload extends Workload {
       await Promise.all(Array.from({ length: burst }, () => this.#change(user, value)))
       if (user.random.chance(0.2)) await this.#openLatch(user, latches, round)
       this.rounds++
-      await pause(user.world, 400)
-      await rest(user)
+      await user.pause(400)
+      await user.rest()
     }
   }
 
@@ -70,7 +66,7 @@ class CounterWorkload extends Workload {
   async #add(user: User, counters: Counters): Promise<void> {
     const delta = BigInt(user.random.integer(1, 9))
     const add = (): Promise<unknown> => counters.add(counterName, delta)
-    await tried(user, () => this.#additions.add(delta, add), ['conflict'])
+    await user.tried(() => this.#additions.add(delta, add), ['conflict'])
   }
 
   /** Adds one to the value, by a random one of `update`, `compareAndSet` and `setIfRevision`. */
@@ -86,29 +82,22 @@ class CounterWorkload extends Workload {
         return await value.setIfRevision(state?.revision ?? 0, (state?.value ?? 0) + 1)
       },
     ])
-    await tried(user, () => this.#changes.add(1n, call), ['conflict'])
+    await user.tried(() => this.#changes.add(1n, call), ['conflict'])
   }
 
   async #openLatch(user: User, latches: Latches, round: number): Promise<void> {
     const name = `${user.name}-${round}`
-    if (
-      !(await succeeded(user, () => latches.create(name, parties, { keepFor: '20s' }), ['lease-not-found']))
-    )
-      return
+    const create = () => latches.create(name, parties, { keepFor: '20s' })
+    if (!(await user.succeeded(create, ['lease-not-found']))) return
     for (let i = 1; i <= parties && !user.isStopping(); i++) {
       // A repeated call by the same party must count once.
       for (let calls = user.random.integer(1, 2); calls > 0; calls--)
-        await tried(user, () => latches.countDown(name, { party: `party${i}` }), ['not-found', 'conflict'])
-      const state = await tried(user, () => latches.state(name), ['not-found'])
+        await user.tried(() => latches.countDown(name, { party: `party${i}` }), ['not-found', 'conflict'])
+      const state = await user.tried(() => latches.state(name), ['not-found'])
       if (state === undefined) return
       if (state.count < parties - i)
-        user.observations.violated(
-          'counted-once',
-          `${name} was counted down ${i} times, and has ${state.count} left`,
-        )
+        user.violated('counted-once', `${name} was counted down ${i} times, and has ${state.count} left`)
       if (state.count === 0) this.counts.latchesOpened++
     }
   }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new CounterWorkload(stage)

@@ -2,7 +2,6 @@
 // each job, `rated` has a rate limit, and `edits` is debounced. On `succession`, one user takes over another's job.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import type { TxnReply } from '../../../core/contracts/store.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import type { Delivery } from '../delivery.ts'
 import type { Queue } from '../queue.ts'
@@ -10,8 +9,8 @@ import { QueueKeys } from '../queue-keys.ts'
 import { QueueService } from '../queue-service.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { checkQueueRules, checkRate } from './queue-rules.ts'
-import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 import { workTtlMs } from '../../../testing/recipe-simulation/workload-configuration.ts'
 
 const effects = '/effects/'
@@ -20,10 +19,12 @@ const rate = { max: 3, perMs: 5_000 }
 /** By how much the simulated clocks may differ. */
 const clockErrorMs = 2_500
 
-class QueueWorkload extends Workload {
+export class QueueWorkload extends Workload {
   readonly leavesNothingUnder = ['work', 'rated', 'edits', 'succession'].flatMap((name) =>
     ['job', 'held', 'members', 'inbox', 'after'].map((kind) => `${new QueueKeys(name).prefix}${kind}/`),
   )
+  /** The next worker must also take the job back, and wait out its backoff. */
+  override readonly takeOverMs = this.stage.configuration.ttlMs + 2_500
   override readonly hasWorkers = true
   readonly #acknowledged = new Set<string>()
   readonly #newest = new Map<string, number>()
@@ -41,13 +42,8 @@ class QueueWorkload extends Workload {
     return heldJob(user, 2)
   }
 
-  /** The next worker must also take the job back, and wait out its backoff. */
-  override get takeOverMs(): number {
-    return super.takeOverMs + 2_500
-  }
-
   async use(user: User): Promise<void> {
-    const service = serviceOf(user)
+    const service = new QueueService({ ...user.parts, ttl: user.ttlMs })
     const queue = open(service, 'work')
     const handler = (job: Delivery<number>) =>
       this.attempt(user, `job ${job.id}`, job.signal, () => this.#runJob(user, job))
@@ -58,14 +54,13 @@ class QueueWorkload extends Workload {
     rated.process(() => {}, { concurrency: 5 })
     if (!this.#isRated) {
       this.#isRated = true
-      await tried(user, () => rated.addMany(Array.from({ length: 9 }, (_, data) => ({ data, key: 'slow' }))))
+      await user.tried(() => rated.addMany(Array.from({ length: 9 }, (_, data) => ({ data, key: 'slow' }))))
     }
     const page = `page of ${user.name} ${this.#edits++}`
-    while (!user.isStopping()) {
+    await user.repeat(async () => {
       await this.#add(user, queue)
-      if (user.random.chance(0.5)) await tried(user, () => edits.debounce(page, this.#edits++, { delay: 20 }))
-      await rest(user)
-    }
+      if (user.random.chance(0.5)) await user.tried(() => edits.debounce(page, this.#edits++, { delay: 20 }))
+    })
     await untilEmpty(user, queue)
     await untilEmpty(user, rated)
     await untilEmpty(user, edits)
@@ -87,7 +82,7 @@ class QueueWorkload extends Workload {
   #freezing(user: User): StandardSchema<number> {
     const validate = async (value: unknown) => {
       const pauseMs = 2 * workTtlMs(this.stage.configuration) + 2_000
-      if (user.random.chance(0.01) && this.stage.strike(user, pauseMs)) await pause(user.world, 1)
+      if (user.random.chance(0.01) && this.stage.strike(user, pauseMs)) await user.pause(1)
       return { value: value as number }
     }
     return { '~standard': { version: 1, vendor: 'simulation', validate } }
@@ -98,7 +93,7 @@ class QueueWorkload extends Workload {
       this.#checkNewest(`job ${id}`, fence.token, `a handler of ${user.name}`)
       this.#checkNewest(header.debounce?.id ?? '', data, `job ${id}`)
     }
-    await pause(user.world, user.random.between(0, 300))
+    await user.pause(user.random.between(0, 300))
     if (user.random.chance(0.3)) throw new Error('simulated random failure of a job')
   }
 
@@ -118,7 +113,7 @@ class QueueWorkload extends Workload {
     const after = key === undefined && parent !== undefined && random.chance(0.3) ? [parent] : undefined
     const { revision } = this.stage.log.model
     const options = { key, delay, after, afterAny: true }
-    const job = await tried(user, async (): Promise<{ readonly id: string }> => {
+    const job = await user.tried(async (): Promise<{ readonly id: string }> => {
       if (random.chance(0.7)) return await queue.add(revision, options)
       const { id, then } = await queue.writes(revision, options)
       await user.store.txn({ then })
@@ -128,7 +123,7 @@ class QueueWorkload extends Workload {
     this.#lastId = job.id
     this.counts.added++
     if (delay !== undefined) this.counts.delayed++
-    if (random.chance(0.05) && (await tried(user, () => queue.cancel(job.id))) !== false)
+    if (random.chance(0.05) && (await user.tried(() => queue.cancel(job.id))) !== false)
       this.counts.cancelled++
     else this.#acknowledged.add(job.id)
   }
@@ -136,7 +131,7 @@ class QueueWorkload extends Workload {
   async #runJob(user: User, job: Delivery<number>): Promise<void> {
     this.counts.begun++
     if (job.attempt > 1) this.counts.again++
-    await pause(user.world, Math.min(user.random.exponential(50), 500))
+    await user.pause(Math.min(user.random.exponential(50), 500))
     if (user.random.chance(0.1)) {
       this.counts.failed++
       throw new Error('simulated random failure of a job')
@@ -144,10 +139,6 @@ class QueueWorkload extends Workload {
     job.atEnd([{ op: 'put', key: effects + job.id, value: Buffer.from(String(job.fence.token)) }])
     this.rounds++
   }
-}
-
-function serviceOf(user: User): QueueService {
-  return new QueueService({ ...user, ttl: user.configuration.ttlMs })
 }
 
 function open(service: QueueService, name: string, schema?: StandardSchema<number>): Queue<number> {
@@ -167,13 +158,13 @@ async function untilEmpty(user: User, queue: Queue<number>): Promise<void> {
     (kind) => ({ op: 'range', ...prefixRange(`${prefix}${kind}/`), countOnly: true }) as const,
   )
   const hasKeys = ({ replies }: TxnReply) => replies.some((reply) => reply.op === 'range' && reply.count > 0)
-  while (hasKeys(await insisted(user, () => user.store.txn({ then })))) await pause(user.world, 100)
+  while (hasKeys(await user.insisted(() => user.store.txn({ then })))) await user.pause(100)
 }
 
 /** Runs a job whose first attempt never ends. Resolves when this user has it, or another attempt has finished it. */
 async function heldJob(user: User, attempt: number): Promise<void> {
-  const queue = open(serviceOf(user), 'succession')
-  if (attempt === 1) await insisted(user, () => queue.add(0))
+  const queue = open(new QueueService({ ...user.parts, ttl: user.ttlMs }), 'succession')
+  if (attempt === 1) await user.insisted(() => queue.add(0))
   await new Promise<void>((resolve) => {
     queue.process(async (job) => {
       resolve()
@@ -182,5 +173,3 @@ async function heldJob(user: User, attempt: number): Promise<void> {
   })
   if (attempt > 1) await untilEmpty(user, queue)
 }
-
-export const createWorkload: CreateWorkload = (stage) => new QueueWorkload(stage)

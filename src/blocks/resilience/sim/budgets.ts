@@ -1,8 +1,8 @@
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { partsOf, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 import type { Budget } from '../budgets/budget.ts'
 import { ResilienceService } from '../resilience-service.ts'
 import { checkLimitOvershoot } from './limit-overshoot.ts'
@@ -16,8 +16,9 @@ const hogCallers = 4
  * Simulates a shared budget, and checks that it is never exceeded and that no key starves. In each process, one key
  * (the hog) always has calls waiting, and another makes one call of any size at a time.
  */
-class BudgetWorkload extends Workload {
+export class BudgetWorkload extends Workload {
   readonly leavesNothingUnder = ['/althing/resilience/']
+  override readonly takeOverMs = 3 * bounds.everyMs
   override readonly unrenewedMs = 150_000
   readonly counts = { waited: 0, throttled: 0, cancelled: 0 }
   readonly #timesMs: number[] = []
@@ -30,10 +31,6 @@ class BudgetWorkload extends Workload {
   async take(user: User): Promise<void> {
     const budget = serviceOf(user).budget('succession', rules)
     await budget.run({ tokens: rules.tokens }, () => {})
-  }
-
-  override get takeOverMs(): number {
-    return 3 * bounds.everyMs
   }
 
   async use(user: User): Promise<void> {
@@ -79,10 +76,7 @@ class BudgetWorkload extends Workload {
       const fair = caller.priority > 0 ? 0 : (estimate / rules.tokens) * rules.requests + 2
       const ahead = served.hog - before
       if (ahead > Math.ceil(fair) + hogCallers * Number(caller.priority > 0))
-        this.stage.observations.violated(
-          'budget-starvation',
-          `${ahead} calls of one key overtook a call of ${estimate} tokens`,
-        )
+        user.violated('budget-starvation', `${ahead} calls of one key overtook a call of ${estimate} tokens`)
       this.rounds++
     })
     timer?.cancel()
@@ -111,7 +105,7 @@ class BudgetWorkload extends Workload {
         .catch((error: unknown) =>
           error === throttle ? void this.counts.throttled++ : Promise.reject(error),
         )
-    await tried(user, run, ['aborted'])
+    await user.tried(run, ['aborted'])
     if (signal.aborted) this.counts.cancelled++
   }
 }
@@ -119,7 +113,5 @@ class BudgetWorkload extends Workload {
 /** The guarantee assumes synchronized wall clocks. Monotonic clocks still drift. */
 function serviceOf(user: User): ResilienceService {
   const clock = { monotonicMs: () => user.world.clock.monotonicMs(), wallMs: () => user.nowMs() }
-  return new ResilienceService({ ...partsOf(user), world: { ...user.world, clock }, program: user.name })
+  return new ResilienceService({ ...user.parts, world: { ...user.world, clock }, program: user.name })
 }
-
-export const createWorkload: CreateWorkload = (stage) => new BudgetWorkload(stage)

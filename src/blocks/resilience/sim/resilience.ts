@@ -1,13 +1,11 @@
-import { prefixRange } from '../../../core/base/bytes.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
 import type { Policy } from '../policy.ts'
 import { ResilienceService } from '../resilience-service.ts'
 import { BreakerKeys, isOpenIn } from '../cluster/breaker-agreement.ts'
 import { chunkLifeShare } from '../cluster/shared-limit.ts'
 import { checkLimitOvershoot } from './limit-overshoot.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { partsOf, insisted, repeatedly, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const policyName = 'orders'
 const limit = { calls: 20, every: '1s', shared: true, aloneShare: 0 } as const
@@ -17,8 +15,9 @@ const callerTtlMs = 10_000
 const drift = 0.1
 
 /** Simulates calls through a shared breaker and limit, to a dependency that fails for all users or for just one. */
-class ResilienceWorkload extends Workload {
+export class ResilienceWorkload extends Workload {
   readonly leavesNothingUnder = ['/althing/resilience/']
+  override readonly takeOverMs = callerTtlMs + 1_000
   readonly counts = { refused: 0, failed: 0, opened: 0, closed: 0 }
   readonly #passedMs = new Map<string, number[]>()
   /** Whether the dependency has outages for everybody. Otherwise only the first user's calls fail. */
@@ -27,37 +26,31 @@ class ResilienceWorkload extends Workload {
 
   /** Calls the dependency until this user is registered as a caller. */
   async take(user: User): Promise<void> {
-    const policy = new ResilienceService(partsOf(user)).policy('succession', { breaker })
+    const policy = new ResilienceService(user.parts).policy('succession', { breaker })
     while ((await callersOf(user)) === 0) {
       await policy.run(() => true)
-      await pause(user.world, 100)
+      await user.pause(100)
     }
   }
 
   /** Waits until the crashed user no longer counts as a caller. */
   override async takeOver(user: User): Promise<void> {
-    while ((await callersOf(user)) > 0) await pause(user.world, 100)
-  }
-
-  override get takeOverMs(): number {
-    return callerTtlMs + 1_000
+    while ((await callersOf(user)) > 0) await user.pause(100)
   }
 
   async use(user: User): Promise<void> {
-    const resilience = new ResilienceService({ ...partsOf(user), program: user.name })
+    const resilience = new ResilienceService({ ...user.parts, program: user.name })
     const policy = resilience.policy(policyName, { breaker, limit })
-    await repeatedly(user, resilience, async () => {
+    await user.repeatWith(resilience, async () => {
       for (let calls = user.random.integer(1, 30); calls > 0 && !user.isStopping(); calls--) {
         await this.#call(user, policy)
-        await pause(user.world, user.random.exponential(20))
+        await user.pause(user.random.exponential(20))
       }
     })
   }
 
   override look(): void {
-    const keys = new BreakerKeys(policyName)
-    const { kvs } = this.stage.log.model.range({ key: keys.decision })
-    const isOpen = isOpenIn(kvs[0])
+    const isOpen = isOpenIn(this.stored(new BreakerKeys(policyName).decision))
     if (isOpen === this.#isOpen) return
     this.#isOpen = isOpen
     this.counts[isOpen ? 'opened' : 'closed']++
@@ -78,7 +71,7 @@ class ResilienceWorkload extends Workload {
   }
 
   async #call(user: User, policy: Policy): Promise<void> {
-    const key = `customer${user.random.integer(1, user.configuration.things)}`
+    const key = user.random.pick(this.namesOf('customer'))
     const passed = this.#passedMs.get(key) ?? []
     this.#passedMs.set(key, passed)
     const work = (): true => {
@@ -99,9 +92,6 @@ class ResilienceWorkload extends Workload {
   }
 }
 
-async function callersOf(user: User): Promise<number> {
-  const { callers } = new BreakerKeys('succession')
-  return (await insisted(user, () => user.store.range({ ...prefixRange(callers), countOnly: true }))).count
+function callersOf(user: User): Promise<number> {
+  return user.insisted(() => user.countKeys(new BreakerKeys('succession').callers))
 }
-
-export const createWorkload: CreateWorkload = (stage) => new ResilienceWorkload(stage)

@@ -1,16 +1,11 @@
 import { SessionSocket } from '../client/session-socket.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
 import type { LiveSession } from '../live-session.ts'
 import { SessionService } from '../session-service.ts'
 import type { Session, Sessions } from '../session-types.ts'
 import type { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import { BrowserSocket, type SocketServer } from './browser-socket.ts'
-import { rest, type User } from '../../../testing/recipe-simulation/user.ts'
-import {
-  type CreateWorkload,
-  Workload,
-  type WorkloadStage,
-} from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload, type WorkloadStage } from '../../../testing/recipe-simulation/workload.ts'
 
 /** A session's state: the last number that its client sent. Each message carries the next number. */
 interface Counted {
@@ -32,8 +27,9 @@ const keepMs = 15_000
 const maxAwayMs = 10_000
 
 /** Simulates workers that start, drain and die while clients count up. No number may be lost or handled twice. */
-class SessionWorkload extends Workload<Worker> {
+export class SessionWorkload extends Workload<Worker> {
   readonly leavesNothingUnder = ['/althing/sessions/']
+  override readonly takeOverMs = this.stage.configuration.ttlMs + 4_000
   readonly counts = { moved: 0, lost: 0, breaks: 0, begunAnew: 0, reconnected: 0 }
   readonly clients: CountingClient[] = []
   /** The owner of each session, as reported by its `arrive` handler. */
@@ -46,20 +42,15 @@ class SessionWorkload extends Workload<Worker> {
     const client = new CountingClient(this, this.stage, 'durable', 'successor')
     this.#successor = client
     client.count()
-    await until(user, () => client.answered === 1)
+    while (client.answered !== 1) await user.pause(20)
   }
 
   override async takeOver(user: User): Promise<void> {
     const client = this.#successor as CountingClient
-    const service = serviceOf(user)
-    this.#open(service, user, 'durable')
-    await until(user, () => !client.isWith('first'))
+    this.#open(serviceOf(user), user, 'durable')
+    while (client.isWith('first')) await user.pause(20)
     client.count()
-    await until(user, () => client.answered === 2)
-  }
-
-  override get takeOverMs(): number {
-    return this.stage.configuration.ttlMs + 4_000
+    while (client.answered !== 2) await user.pause(20)
   }
 
   async use(user: User): Promise<void> {
@@ -68,7 +59,7 @@ class SessionWorkload extends Workload<Worker> {
     for (const kind of ['durable', 'plain'] as const) workers.set(kind, this.#open(service, user, kind))
     if (this.clients.length === 0) this.#startClients(user)
     while (!user.isStopping() || this.clients.some((client) => !client.hasEnded)) {
-      await rest(user)
+      await user.rest()
       if (!user.random.chance(0.1)) continue
       const kind = user.random.pick(['durable', 'plain'] as const)
       const worker = workers.get(kind) as Worker
@@ -130,21 +121,15 @@ class SessionWorkload extends Workload<Worker> {
     const previous = this.#owners.get(session.id)
     const mayLinger = kind === 'durable' && previous?.session.ownership.share.isValid !== true
     if (previous?.session.isHere === true && !mayLinger)
-      user.observations.violated(
-        'one-owner',
-        `${user.name} and ${previous.user.name} have session ${session.id}`,
-      )
+      user.violated('one-owner', `${user.name} and ${previous.user.name} have session ${session.id}`)
     this.#owners.set(session.id, { session, user })
   }
 
   async #receive(user: User, session: Session<Counted>, number: number): Promise<void> {
     const { state } = session
-    if (user.random.chance(0.3)) await pause(user.world, user.random.exponential(20))
+    if (user.random.chance(0.3)) await user.pause(user.random.exponential(20))
     if (number !== state.last + 1)
-      user.observations.violated(
-        'effects-once',
-        `${number} came after ${state.last} in session ${session.id}`,
-      )
+      user.violated('effects-once', `${number} came after ${state.last} in session ${session.id}`)
     state.last = number
     if (!session.signal.aborted) session.send(number)
   }
@@ -256,11 +241,5 @@ class CountingClient {
 }
 
 function serviceOf(user: User): SessionService {
-  return new SessionService({ ...user, ttl: user.configuration.ttlMs })
+  return new SessionService({ ...user.parts, ttl: user.ttlMs })
 }
-
-async function until(user: User, condition: () => boolean): Promise<void> {
-  while (!condition()) await pause(user.world, 20)
-}
-
-export const createWorkload: CreateWorkload = (stage) => new SessionWorkload(stage)

@@ -1,6 +1,6 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
-import { pause, pollUntil, settledWithin } from '../../../core/contracts/waiting.ts'
+import { pollUntil, settledWithin } from '../../../core/contracts/waiting.ts'
 import { TopicService } from '../../topics/topic-service.ts'
 import { type Checkpoint, jobKeys, type JobRecord, JobView } from '../jobs/job-records.ts'
 import { timeOf } from '../state/state-keys.ts'
@@ -16,12 +16,8 @@ import {
   publishClosing,
   readHistory,
 } from './click-job.ts'
-import { insisted, rest, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import {
-  type CreateWorkload,
-  Workload,
-  type WorkloadStage,
-} from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload, type WorkloadStage } from '../../../testing/recipe-simulation/workload.ts'
 
 /** The second job continues from a savepoint of the first. */
 const jobs = ['first', 'second'] as const
@@ -54,7 +50,7 @@ function drawPlan({ random: randomOf, configuration }: WorkloadStage) {
 
 // The simulation of streams. Every user publishes clicks and prices, and joins and leaves one job. In some runs the
 // job is stopped at a savepoint, and another continues from there.
-class StreamWorkload extends Workload {
+export class StreamWorkload extends Workload {
   readonly leavesNothingUnder = jobs.flatMap((name) => [jobKeys(name).members, jobKeys(name).pause])
   readonly counts = { memberships: 0, expulsions: 0, upgrades: 0, events: 0, lateEvents: 0, results: 0 }
   readonly #plan = drawPlan(this.stage)
@@ -66,16 +62,11 @@ class StreamWorkload extends Workload {
     const publishing = async (): Promise<void> => {
       while (!user.isStopping()) {
         const id = `e${++this.#names}`
-        await succeeded(user, () => publishClicks(program.topics, user.random, id, user.nowMs()), noRoom)
-        await pause(user.world, user.random.exponential(150 * user.configuration.users))
+        await user.succeeded(() => publishClicks(program.topics, user.random, id, user.nowMs()), noRoom)
+        await user.pause(user.random.exponential(150 * user.configuration.users))
       }
     }
-    const working = async (): Promise<void> => {
-      while (!user.isStopping()) {
-        await this.#beMember(user)
-        await rest(user)
-      }
-    }
+    const working = () => user.repeat(() => this.#beMember(user))
     await Promise.all([publishing(), working(), this.#expel(user), this.#upgrade(program)])
     await program.close()
   }
@@ -84,31 +75,31 @@ class StreamWorkload extends Workload {
   async take(user: User): Promise<void> {
     const program = this.#program(user)
     const { topics, streams } = program
-    await insisted(user, () => publishClosing(topics))
-    await insisted(user, () => this.#join(program))
+    await user.insisted(() => publishClosing(topics))
+    await user.insisted(() => this.#join(program))
     const isPassed = (checkpoint?: Checkpoint): boolean => timeOf(checkpoint?.frontier ?? '') >= closingMs
-    while (!this.#checkpoints.every(isPassed)) await pause(user.world, 100)
-    const history = await insisted(user, () => readHistory(topics))
+    while (!this.#checkpoints.every(isPassed)) await user.pause(100)
+    const history = await user.insisted(() => readHistory(topics))
     this.#violation = checkStreamResults(history, this.#plan.branches)
     this.counts.events = history.clicks.flat().length + history.prices.flat().length
     this.counts.results = history.results.length
     this.counts.lateEvents = history.results.filter((result) => result.startsWith('late')).length
     if (this.#jobName === 'second') {
       this.counts.upgrades++
-      await insisted(user, () => streams.removeSavepoint(savepoint))
-      await insisted(user, () => streams.remove('first'))
+      await user.insisted(() => streams.removeSavepoint(savepoint))
+      await user.insisted(() => streams.remove('first'))
     }
     await this.#checkState(user)
   }
 
   override async takeOver(user: User): Promise<void> {
     const program = this.#program(user)
-    await insisted(user, () => this.#join(program))
+    await user.insisted(() => this.#join(program))
     const hasAll = (view: JobView): boolean =>
       view.instances.every(
         (id) => view.record<{ program: string }>(view.keys.owner(id))?.program === program.name,
       )
-    while (!hasAll(this.#view(this.#jobName))) await pause(user.world, 20)
+    while (!hasAll(this.#view(this.#jobName))) await user.pause(20)
   }
 
   override judge(): InvariantViolation | undefined {
@@ -134,8 +125,8 @@ class StreamWorkload extends Workload {
 
   #program(user: User): Program {
     const name = `${user.name}-${++this.#names}`
-    const service = new TopicService({ ...user, program: name })
-    const streams = new StreamService({ ...user, program: name, topics: service })
+    const service = new TopicService({ ...user.parts, program: name })
+    const streams = new StreamService({ ...user.parts, program: name, topics: service })
     const close = async (): Promise<void> => {
       await streams.close()
       await service.close()
@@ -144,19 +135,19 @@ class StreamWorkload extends Workload {
   }
 
   async #join({ user, name, streams, topics }: Program): Promise<StreamJob> {
-    const { random, configuration, observations } = user
+    const { random } = user
     const jobName = this.#jobName
     const job = await streams.run(jobName, clickJob(topics, this.#plan), {
       partitions: this.#plan.partitions,
       checkpoints: this.#plan.hasFiles ? `file:${folder}` : 'store',
       commitEvery: random.pick([100, 250, 500]),
       memory: random.pick([500, 4_000, 1_000_000]),
-      ttl: configuration.ttlMs,
+      ttl: user.ttlMs,
       ...(jobName === 'second' && { savepoint }),
     })
     this.counts.memberships++
     job.done.catch((error: unknown) =>
-      observations.violated('expected-failures', `the job has ended in ${name}: ${errorText(error)}`),
+      user.violated('expected-failures', `the job has ended in ${name}: ${errorText(error)}`),
     )
     return job
   }
@@ -168,7 +159,7 @@ class StreamWorkload extends Workload {
       this.#checkpoints.reduce((sum, each) => sum + (each?.figures.eventsIn ?? 0), 0)
     const before = taken()
     // `conflict` means that the job was stopped just now.
-    const job = await tried(user, () => this.#join(program), ['conflict', ...noRoom])
+    const job = await user.tried(() => this.#join(program), ['conflict', ...noRoom])
     const stayMs = Math.min(user.random.exponential(5_000), 8_000)
     if (job !== undefined) await settledWithin(user.world, job.done, stayMs)
     await program.close()
@@ -178,11 +169,11 @@ class StreamWorkload extends Workload {
   /** Revokes a member's lease now and then. That member still tries a last commit while others take its instances. */
   async #expel(user: User): Promise<void> {
     while (!user.isStopping()) {
-      await pause(user.world, 250)
+      await user.pause(250)
       const { members } = this.#view(this.#jobName)
       if (members.length < 2 || !user.random.chance(0.1 / user.configuration.users)) continue
       const { lease } = user.random.pick(members)
-      if (await succeeded(user, () => user.store.revokeLease(lease), ['lease-not-found']))
+      if (await user.succeeded(() => user.store.revokeLease(lease), ['lease-not-found']))
         this.counts.expulsions++
     }
   }
@@ -193,8 +184,8 @@ class StreamWorkload extends Workload {
     const stop = () => streams.savepoint('first', savepoint, { stop: true, timeoutMs: 4_000 })
     while (this.#jobName === 'first' && !user.isStopping()) {
       if (user.nowMs() >= upgradeAtMs)
-        await succeeded(user, stop, ['conflict', 'not-found', 'timeout', 'lost'])
-      await pause(user.world, user.random.exponential(2_000))
+        await user.succeeded(stop, ['conflict', 'not-found', 'timeout', 'lost'])
+      await user.pause(user.random.exponential(2_000))
     }
   }
 
@@ -215,7 +206,7 @@ class StreamWorkload extends Workload {
       return stray.length + gone.length === 0
     }
     if (!(await pollUntil(user.world, isTidy, { everyMs: 200, timeoutMs: 4_000 })))
-      user.observations.violated('nothing-left-behind', problem)
+      user.violated('nothing-left-behind', problem)
   }
 
   async #storedRuns({ world: { disk } }: User): Promise<string[]> {
@@ -230,5 +221,3 @@ class StreamWorkload extends Workload {
     return runs
   }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new StreamWorkload(stage)

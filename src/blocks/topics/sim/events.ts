@@ -1,15 +1,12 @@
-import { prefixRange } from '../../../core/base/bytes.ts'
 import { asAlthingError } from '../../../core/contracts/errors.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
-import { recordIn } from '../../../core/block/key-operations.ts'
 import type { EventStore, Fold } from '../events/event-store.ts'
 import type { Projection } from '../events/projection.ts'
 import { projectionKeys } from '../events/read-model.ts'
 import { topicPrefix } from '../topic-keys.ts'
 import { TopicService } from '../topic-service.ts'
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const topic = 'ledger'
 const prefix = `${topicPrefix(topic)}events/`
@@ -31,8 +28,9 @@ interface Program {
 }
 
 /** Simulates an event store. Every user sends commands to a few streams, retries some, and shares one projection. */
-class EventWorkload extends Workload {
+export class EventWorkload extends Workload {
   readonly leavesNothingUnder = [`${prefix}pending/`]
+  override readonly takeOverMs = this.stage.configuration.ttlMs + 2_000
   readonly counts = { commands: 0, unanswered: 0, repeated: 0, projected: 0, messagesTwice: 0 }
   /** The longest history of each stream that any user has seen. */
   readonly #known = new Map<string, readonly string[]>()
@@ -41,22 +39,17 @@ class EventWorkload extends Workload {
 
   async use(user: User): Promise<void> {
     const { service, events } = this.#start(user)
-    while (!user.isStopping()) {
-      await this.#command(user, events, user.random.pick(streams))
-      await rest(user)
-      await pause(user.world, 100)
-    }
-    await service.close()
+    await user.repeatWith(service, () => this.#command(user, events, user.random.pick(streams)), 100)
   }
 
   /** The run's last phase: reads everything once more, without snapshots. */
   async take(user: User): Promise<void> {
     const { service, events, projection } = this.#start(user)
-    await insisted(user, () => projection.caughtUp())
+    await user.insisted(() => projection.caughtUp())
     const whole = { ...history, snapshot: undefined }
-    for (const stream of streams) await insisted(user, () => this.#load(user, events, stream, whole))
+    for (const stream of streams) await user.insisted(() => this.#load(user, events, stream, whole))
     const appends = new Set<string>()
-    await insisted(user, async () => {
+    await user.insisted(async () => {
       appends.clear()
       this.counts.messagesTwice = 0
       for await (const { data } of service.open<{ id: string }>(topic).read({ until: 'end' }))
@@ -67,20 +60,14 @@ class EventWorkload extends Workload {
 
   override async takeOver(user: User): Promise<void> {
     const { events, projection } = this.#start(user)
-    await pause(user.world, 1_000)
+    await user.pause(1_000)
     await Promise.all(streams.map((stream) => this.#command(user, events, stream)))
-    await insisted(user, () => projection.caughtUp())
-  }
-
-  override get takeOverMs(): number {
-    return super.takeOverMs + 2_000
+    await user.insisted(() => projection.caughtUp())
   }
 
   override judge(): InvariantViolation | undefined {
-    const state = projectionKeys(prefix, 'copy').state(1, '')
-    const { kvs } = this.stage.log.model.range(prefixRange(state))
-    const projected = new Map(kvs.map((kv) => [kv.key.slice(state.length), recordIn<string[]>(kv)]))
-    const total = kvs.length === 0 ? 0 : Number(projected.get('total'))
+    const projected = this.storedUnder<string[]>(projectionKeys(prefix, 'copy').state(1, ''))
+    const total = projected.size === 0 ? 0 : Number(projected.get('total'))
     const histories = streams.map((stream) => [stream, projected.get(stream) ?? []] as const)
     this.counts.projected = histories.reduce((sum, [, names]) => sum + names.length, 0)
     return (
@@ -109,7 +96,7 @@ class EventWorkload extends Workload {
         state.put('total', ((await state.get<number>('total')) ?? 0) + 1)
       },
     })
-    projection.start({ ttl: user.configuration.ttlMs })
+    projection.start({ ttl: user.ttlMs })
     return { service, events, projection }
   }
 
@@ -126,7 +113,7 @@ class EventWorkload extends Workload {
       return noted()
     }
     const execute = () => events.execute(stream, history, decide, hasId ? { id } : {})
-    const attempt = () => tried(user, () => execute().catch(recordUnknownOutcome), ['conflict'])
+    const attempt = () => user.tried(() => execute().catch(recordUnknownOutcome), ['conflict'])
     const recordUnknownOutcome = (error: unknown): never => {
       mayBeStored ||= asAlthingError(error).outcome === 'unknown'
       throw error
@@ -142,30 +129,27 @@ class EventWorkload extends Workload {
     this.#checkHistory(user, stream, [...(decidedOn.get(version - names.length) ?? ['nothing']), ...names])
     if (hasId && user.random.chance(0.3)) {
       const options = { id, expectedVersion: version }
-      const again = await tried(user, () => events.append(stream, noted(), options), ['conflict'])
+      const again = await user.tried(() => events.append(stream, noted(), options), ['conflict'])
       if (again !== undefined && again !== version)
-        user.observations.violated('one-history', `${id} was stored at versions ${version} and ${again}`)
+        user.violated('one-history', `${id} was stored at versions ${version} and ${again}`)
     }
     this.counts.commands++
     this.rounds++
-    await tried(user, () => this.#load(user, events, stream, history))
+    await user.tried(() => this.#load(user, events, stream, history))
   }
 
   async #load(user: User, events: EventStore<Types>, stream: string, fold: typeof history): Promise<void> {
     const before = this.#known.get(stream)?.length ?? 0
     const { state, version } = await events.load(stream, fold)
     const problem = `${stream} had ${before} events, then ${state.length} at version ${version}`
-    if (version < before || state.length !== version) user.observations.violated('one-history', problem)
+    if (version < before || state.length !== version) user.violated('one-history', problem)
     this.#checkHistory(user, stream, state)
   }
 
-  #checkHistory({ observations }: User, stream: string, names: readonly string[]): void {
+  #checkHistory(user: User, stream: string, names: readonly string[]): void {
     const known = this.#known.get(stream) ?? []
     const at = names.findIndex((name, i) => i < known.length && known[i] !== name)
-    if (at >= 0)
-      observations.violated('one-history', `event ${at + 1} of ${stream} is ${known[at]} and ${names[at]}`)
+    if (at >= 0) user.violated('one-history', `event ${at + 1} of ${stream} is ${known[at]} and ${names[at]}`)
     if (names.length > known.length) this.#known.set(stream, names)
   }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new EventWorkload(stage)

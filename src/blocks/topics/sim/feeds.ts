@@ -1,13 +1,13 @@
 import { decorated } from '../../../core/base/decorated.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import type { Store, WatchEvent } from '../../../core/contracts/store.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
+import type { Store } from '../../../core/contracts/store.ts'
 import { deleteKey, putJson, recordIn } from '../../../core/block/key-operations.ts'
 import { topicPrefix } from '../topic-keys.ts'
 import { TopicService } from '../topic-service.ts'
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { insisted, rest, succeeded, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
+import { everPut } from '../../../testing/checkers/event-log.ts'
 
 const topic = 'changes'
 const source = '/data/'
@@ -22,8 +22,9 @@ interface Change {
 }
 
 /** Simulates change feeds. Every user changes a few keys, and runs their feed and a sink that copies them back. */
-class FeedWorkload extends Workload {
+export class FeedWorkload extends Workload {
   readonly leavesNothingUnder = []
+  override readonly takeOverMs = this.stage.configuration.ttlMs + 2_500
   readonly counts = { writes: 0, published: 0, resyncs: 0 }
   /** The ranges of revisions that a watch skipped in a resync. */
   readonly #gaps: { readonly fromRevision: number; readonly revision: number }[] = []
@@ -31,17 +32,14 @@ class FeedWorkload extends Workload {
   #lastValue = 0
 
   async use(user: User): Promise<void> {
-    const service = this.#start(user)
-    while (!user.isStopping()) {
+    const write = async (): Promise<void> => {
       const chosen = user.random.shuffle(keys).slice(0, user.random.integer(1, 2))
       const then = chosen.map((key) =>
         user.random.chance(0.3) ? deleteKey(key) : putJson(key, ++this.#lastValue),
       )
-      if (await succeeded(user, () => user.store.txn({ then }))) this.counts.writes = ++this.rounds
-      await rest(user)
-      await pause(user.world, 50)
+      if (await user.succeeded(() => user.store.txn({ then }))) this.counts.writes = ++this.rounds
     }
-    await service.close()
+    await user.repeatWith(this.#start(user), write, 50)
   }
 
   async take(user: User): Promise<void> {
@@ -50,12 +48,8 @@ class FeedWorkload extends Workload {
 
   override async takeOver(user: User): Promise<void> {
     const service = this.#start(user)
-    await pause(user.world, 1_000)
+    await user.pause(1_000)
     await this.#untilCopied(user, service)
-  }
-
-  override get takeOverMs(): number {
-    return super.takeOverMs + 2_500
   }
 
   override judge(): InvariantViolation | undefined {
@@ -69,7 +63,7 @@ class FeedWorkload extends Workload {
   #start(user: User): TopicService {
     const store = decorated(user.store, { watch: this.#watchOf(user.store) })
     const { ttlMs: ttl, things: partitions } = user.configuration
-    const service = new TopicService({ ...user, store })
+    const service = new TopicService({ ...user.parts, store })
     service.feed(topic, { prefix: source, partitions, ttl })
     service.sink(topic, { prefix: copy, ttl })
     return service
@@ -99,19 +93,19 @@ class FeedWorkload extends Workload {
     const key = `${source}last`
     const value = ++this.#lastValue
     const changes = service.open<number | undefined>(topic, { create: false })
-    await insisted(user, () => user.store.txn({ then: [putJson(key, value)] }))
+    await user.insisted(() => user.store.txn({ then: [putJson(key, value)] }))
     const isCopied = async (): Promise<boolean> => {
       const [kv] = (await user.store.range({ key: copy + key })).kvs
       return kv !== undefined && recordIn(kv) === value
     }
-    while (!(await insisted(user, isCopied))) await pause(user.world, 50)
-    this.#published = await insisted(user, async () => {
+    while (!(await user.insisted(isCopied))) await user.pause(50)
+    this.#published = await user.insisted(async () => {
       const published: Change[] = []
       for await (const { key = '', headers, data } of changes.read({ until: 'end' }))
         published.push({ key, revision: Number(headers['revision']), value: data })
       return published
     })
-    while ((await insisted(user, () => changes.lag(`sink.${copy}`))).total > 0) await pause(user.world, 50)
+    while ((await user.insisted(() => changes.lag(`sink.${copy}`))).total > 0) await user.pause(50)
   }
 
   #wrongInTopic(key: string): string | undefined {
@@ -152,13 +146,9 @@ class FeedWorkload extends Workload {
 
   /** The revision at which the feed first read the whole range. Earlier changes need not be in the topic. */
   #firstContent(): number {
-    const savedIn = (event: WatchEvent): number | undefined =>
-      event.type === 'put' && event.kv.key.endsWith('/position')
-        ? recordIn<{ revision?: number }>(event.kv).revision
-        : undefined
-    const writes = this.stage.log.events.between(prefixRange(`${topicPrefix(topic)}feeds/`), 0, Infinity)
-    return writes.flatMap(({ events }) => events.map(savedIn)).find((each) => each !== undefined) ?? 0
+    const writes = everPut(this.stage.log.events, prefixRange(`${topicPrefix(topic)}feeds/`))
+    const positions = writes.filter(({ key }) => key.endsWith('/position'))
+    const revisions = positions.map((kv) => recordIn<{ revision?: number }>(kv).revision)
+    return revisions.find((revision) => revision !== undefined) ?? 0
   }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new FeedWorkload(stage)

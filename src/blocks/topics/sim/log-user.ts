@@ -11,7 +11,7 @@ import type {
   TransactionMarker,
 } from '../../../core/contracts/log.ts'
 import type { PartitionHistory } from './partition-history.ts'
-import { insisted, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
 
 export interface WatchedPartition extends Partition {
   readonly history: PartitionHistory
@@ -36,7 +36,7 @@ export class LogUser {
   #drafts = 0
 
   static async open(user: User): Promise<LogUser> {
-    return new LogUser(user, await insisted(user, () => user.store.openLog?.() as Promise<Log>))
+    return new LogUser(user, await user.insisted(() => user.store.openLog?.() as Promise<Log>))
   }
 
   private constructor(user: User, log: Log) {
@@ -67,7 +67,7 @@ export class LogUser {
         throw error
       })
     draft.attempts++
-    const reply = await tried(this.user, call, codes)
+    const reply = await this.user.tried(call, codes)
     if (reply !== undefined && (request.acks ?? 'quorum') === 'quorum')
       history.acknowledged(id, reply.offset as number)
     return reply !== undefined
@@ -80,13 +80,13 @@ export class LogUser {
 
   async end({ topic, partition, history }: WatchedPartition, marker: TransactionMarker): Promise<void> {
     history.ending(marker)
-    await insisted(this.user, async () => this.log.endTransaction?.({ topic, partition }, marker))
+    await this.user.insisted(async () => this.log.endTransaction?.({ topic, partition }, marker))
     history.ended(marker)
   }
 
   async state({ topic, partition, history }: WatchedPartition): Promise<PartitionState | undefined> {
     const before = history.known
-    const state = await tried(this.user, () => this.log.state({ topic, partition }))
+    const state = await this.user.tried(() => this.log.state({ topic, partition }))
     if (state !== undefined) history.stated(state, before)
     return state
   }
@@ -101,7 +101,7 @@ export class LogUser {
         if (code === 'compacted') return Number(details?.['start'])
         throw error
       })
-    const reply = await tried(this.user, call)
+    const reply = await this.user.tried(call)
     if (typeof reply === 'number') history.started(reply)
     else if (reply !== undefined) history.read(offset, reply)
     return typeof reply === 'number' ? undefined : reply
@@ -109,7 +109,7 @@ export class LogUser {
 
   async trim({ topic, partition, history }: WatchedPartition, offset: number): Promise<void> {
     history.trimming(offset)
-    if (await succeeded(this.user, () => this.log.trim({ topic, partition }, offset))) history.started(offset)
+    if (await this.user.succeeded(() => this.log.trim({ topic, partition }, offset))) history.started(offset)
   }
 }
 

@@ -1,10 +1,9 @@
 import type { ProducerStamp, TopicSettings } from '../../../core/contracts/log.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
 import { PartitionHistory } from './partition-history.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { LogUser, type WatchedPartition } from './log-user.ts'
-import { insisted, rest, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const retentionMs = 4_000
 /** A reader aborts a transaction that has been open this long. */
@@ -29,7 +28,7 @@ class Producers {
 }
 
 /** Simulates the log contract alone. Users append in every mode, trim and read; observers tail every partition. */
-class LogWorkload extends Workload {
+export class LogWorkload extends Workload {
   readonly leavesNothingUnder = []
   readonly counts = {
     appends: 0,
@@ -56,13 +55,8 @@ class LogWorkload extends Workload {
   async use(user: User): Promise<void> {
     const client = await this.#open(user)
     const producers = new Producers(user)
-    const work = async (partition: WatchedPartition): Promise<void> => {
-      while (!user.isStopping()) {
-        await this.#step(client, partition, producers)
-        await rest(user)
-        await pause(user.world, 100)
-      }
-    }
+    const work = (partition: WatchedPartition) =>
+      user.repeat(() => this.#step(client, partition, producers), 100)
     await Promise.all([...this.#partitions.map(work), this.#recreateTopic(client)])
   }
 
@@ -76,7 +70,7 @@ class LogWorkload extends Workload {
     const client = await this.#open(user)
     for (let replica = 0; replica < user.configuration.nodes; replica++) {
       this.stage.handOverPartitions()
-      await pause(user.world, 200)
+      await user.pause(200)
       await Promise.all(this.#partitions.map((partition) => this.#readAll(client, partition)))
     }
     const draft = client.draft(this.#plain, {
@@ -114,7 +108,7 @@ class LogWorkload extends Workload {
 
   async #open(user: User): Promise<LogUser> {
     const client = await LogUser.open(user)
-    await Promise.all(this.#topics.map((topic) => insisted(user, () => client.log.create(topic))))
+    await Promise.all(this.#topics.map((topic) => user.insisted(() => client.log.create(topic))))
     return client
   }
 
@@ -160,13 +154,13 @@ class LogWorkload extends Workload {
   }
 
   async #transact(client: LogUser, partition: WatchedPartition, producers: Producers): Promise<void> {
-    const { random, world } = client.user
+    const { random } = client.user
     const { id, sequence: transaction } = producers.next('transactional')
     for (let left = random.integer(1, 2); left > 0; left--) {
       const draft = client.draft(partition, { producer: producers.next('transactional'), transaction })
       await client.send(draft, ['stale-token'])
       client.drop(draft)
-      await pause(world, random.exponential(random.pick([10, 400])))
+      await client.user.pause(random.exponential(random.pick([10, 400])))
     }
     const outcome = random.chance(0.6) ? 'commit' : 'abort'
     await client.end(partition, { producer: id, transaction, outcome })
@@ -180,15 +174,15 @@ class LogWorkload extends Workload {
     const partition = { topic: topic.name, partition: 0 }
     const records = [{ value: user.random.bytes(500) }]
     // An embedded store stops when it has no space for a partition's directory.
-    const create = (): Promise<boolean> => succeeded(user, () => log.create(topic), ['disk-failed'])
+    const create = (): Promise<boolean> => user.succeeded(() => log.create(topic), ['disk-failed'])
     if (!(await create())) return
-    if (!(await succeeded(user, () => log.append(partition, { records })))) return
-    if (!(await succeeded(user, () => log.remove(topic.name), ['not-found']))) return
+    if (!(await user.succeeded(() => log.append(partition, { records })))) return
+    if (!(await user.succeeded(() => log.remove(topic.name), ['not-found']))) return
     if (!(await create())) return
-    const state = await tried(user, () => log.state(partition))
+    const state = await user.tried(() => log.state(partition))
     if (state === undefined) return
     this.counts.topicsMadeAgain++
-    if (state.highWatermark > 0) user.observations.violated('stored-once', `${topic.name} is not empty`)
+    if (state.highWatermark > 0) user.violated('stored-once', `${topic.name} is not empty`)
   }
 
   async #follow(client: LogUser, partition: WatchedPartition): Promise<void> {
@@ -199,7 +193,7 @@ class LogWorkload extends Workload {
       offset = Math.max(offset, partition.history.known.start)
       const reply = await client.read(partition, offset, 500)
       this.counts.recordsRead += reply?.records.length ?? 0
-      if (reply === undefined) await pause(user.world, 50)
+      if (reply === undefined) await user.pause(50)
       else if (reply.next > offset) [offset, movedMs] = [reply.next, user.nowMs()]
       else if (user.nowMs() - movedMs > timeoutMs) {
         await this.#abortOpen(client, partition)
@@ -227,5 +221,3 @@ class LogWorkload extends Workload {
     }
   }
 }
-
-export const createWorkload: CreateWorkload = (stage) => new LogWorkload(stage)

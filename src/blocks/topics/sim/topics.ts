@@ -1,8 +1,7 @@
-import { prefixRange } from '../../../core/base/bytes.ts'
+import { sum } from '../../../core/base/sum.ts'
 import { asAlthingError, ifError, refusal } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import type { Consumer } from '../consumer.ts'
 import type { Topic } from '../topic.ts'
@@ -18,8 +17,8 @@ import {
   type SentMessage,
 } from './topic-rules.ts'
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { insisted, rest, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const partitions = 3
 const assignments = ['cooperative', 'sticky', 'range', 'round-robin'] as const
@@ -40,7 +39,7 @@ interface Shop {
 
 // Simulates consumer groups. Every user publishes orders, and joins and leaves two groups. One group writes an
 // invoice for each order, and counts it in the store. Observers read the invoices.
-class TopicWorkload extends Workload<{ seen: number }> {
+export class TopicWorkload extends Workload<{ seen: number }> {
   readonly leavesNothingUnder = [...groups, 'succession'].flatMap((group) =>
     (['members', 'owners'] as const).map((kind) => keysOf(group).range(kind).key),
   )
@@ -75,10 +74,8 @@ class TopicWorkload extends Workload<{ seen: number }> {
     const publishing = this.#publishAll(this.#shop(user)).then(() => (isPublishing = false))
     const consuming = groups.map(async (group) => {
       while (isPublishing) {
-        await this.#runMember(user, group, () =>
-          pause(user.world, Math.min(user.random.exponential(3_000), 6_000)),
-        )
-        await rest(user)
+        await this.#runMember(user, group, () => user.pause(Math.min(user.random.exponential(3_000), 6_000)))
+        await user.rest()
       }
       await this.#catchUp(user, group)
     })
@@ -94,16 +91,16 @@ class TopicWorkload extends Workload<{ seen: number }> {
       const offsets = new Map<number, number>()
       progress.seen = 0
       for await (const { data } of invoices.read({ signal: closing.signal })) {
-        if (this.#get(`billed/${data.id}`) === undefined)
-          user.observations.violated('read-committed', `the invoice of ${data.id} was read before its commit`)
+        if (this.stored(`billed/${data.id}`) === undefined)
+          user.violated('read-committed', `the invoice of ${data.id} was read before its commit`)
         if (data.offset <= (offsets.get(data.partition) ?? -1))
-          user.observations.violated('exactly-once', `the invoice of ${data.id} comes again, or too late`)
+          user.violated('exactly-once', `the invoice of ${data.id} comes again, or too late`)
         offsets.set(data.partition, data.offset)
         progress.seen++
       }
     }
-    const reading = insisted(user, read)
-    while (!user.isClosing()) await pause(user.world, 100)
+    const reading = user.insisted(read)
+    await user.untilClosing()
     closing.abort()
     await reading
     await service.close()
@@ -124,8 +121,8 @@ class TopicWorkload extends Workload<{ seen: number }> {
   }
 
   override async takeOver(user: User): Promise<void> {
-    const consumer = this.#shop(user).orders.consume('succession', { ttl: user.configuration.ttlMs })
-    while (consumer.partitions.length < partitions) await pause(user.world, 20)
+    const consumer = this.#shop(user).orders.consume('succession', { ttl: user.ttlMs })
+    while (consumer.partitions.length < partitions) await user.pause(20)
   }
 
   override judge(): InvariantViolation | undefined {
@@ -137,7 +134,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
       checkCommits(this.stage.log, keysOf('mail'), 'mailer/') ??
       checkPublished(this.#sent, orders) ??
       firstViolation('all-or-nothing', this.#signed, (id) =>
-        stored.has(id) === (this.#get(`signed/${id}`) !== undefined)
+        stored.has(id) === (this.stored(`signed/${id}`) !== undefined)
           ? undefined
           : `${id} or its key is missing`,
       ) ??
@@ -152,17 +149,12 @@ class TopicWorkload extends Workload<{ seen: number }> {
   }
 
   get #total(): number {
-    const { kvs } = this.stage.log.model.range(prefixRange('totals/'))
-    return kvs.reduce((sum, kv) => sum + recordIn<number>(kv), 0)
-  }
-
-  #get(key: string): KeyValue | undefined {
-    return this.stage.log.model.range({ key }).kvs[0]
+    return sum([...this.storedUnder<number>('totals/').values()])
   }
 
   #shop(user: User): Shop {
     const program = `${user.name}-${++this.#programs}`
-    const service = new TopicService({ ...user, program, openLog: () => this.#openLog(user) })
+    const service = new TopicService({ ...user.parts, program, openLog: () => this.#openLog(user) })
     const partitioner = user.random.pick(['key', 'round-robin'] as const)
     const orders = service.open<string>('orders', { partitions, partitioner })
     return { user, program, service, orders, invoices: service.open<FoundMessage>('invoices') }
@@ -170,19 +162,17 @@ class TopicWorkload extends Workload<{ seen: number }> {
 
   /** Opens a log whose process sometimes pauses before a transaction's decision, or dies before its marker. */
   async #openLog(user: User): Promise<Log> {
-    const { world, random, configuration } = user
     const log = (await user.store.openLog?.()) as Required<Log>
     const append = log.append.bind(log)
     const endTransaction = log.endTransaction.bind(log)
     const maybeStrike = async (count: 'pausesBeforeDecisions' | 'deathsBeforeMarkers', pauseMs?: number) => {
-      if (!random.chance(0.02) || !this.stage.strike(user, pauseMs)) return
+      if (!user.random.chance(0.02) || !this.stage.strike(user, pauseMs)) return
       this.counts[count]++
-      await pause(world, 1)
+      await user.pause(1)
     }
     log.append = async (to, request, call) => {
       const reply = await append(to, request, call)
-      if (request.transaction !== undefined)
-        await maybeStrike('pausesBeforeDecisions', configuration.ttlMs + 1_000)
+      if (request.transaction !== undefined) await maybeStrike('pausesBeforeDecisions', user.ttlMs + 1_000)
       return reply
     }
     log.endTransaction = (...args) => maybeStrike('deathsBeforeMarkers').then(() => endTransaction(...args))
@@ -191,13 +181,11 @@ class TopicWorkload extends Workload<{ seen: number }> {
 
   async #publishAll(shop: Shop): Promise<void> {
     const { user } = shop
-    while (!user.isStopping()) {
+    const publishSome = async (): Promise<void> => {
       if (user.random.chance(0.2)) await this.#publishInTransaction(shop)
       else await Promise.all(Array.from({ length: user.random.integer(1, 3) }, () => this.#publish(shop)))
-      await rest(user)
-      await pause(user.world, 300)
     }
-    await shop.service.close()
+    await user.repeatWith(shop.service, publishSome, 300)
   }
 
   async #publish({ user, program, orders }: Shop): Promise<void> {
@@ -239,27 +227,27 @@ class TopicWorkload extends Workload<{ seen: number }> {
         outcome = asAlthingError(error).outcome ?? 'unknown'
         throw error
       })
-    const isStored = await succeeded(user, call, refusedCommits)
+    const isStored = await user.succeeded(call, refusedCommits)
     for (const sent of messages) sent.outcome = outcome
     this.counts[isStored ? 'published' : 'unanswered'] += messages.length
   }
 
   #catchUp(user: User, group: Group): Promise<void> {
     return this.#runMember(user, group, async ({ orders }) => {
-      while ((await insisted(user, () => orders.lag(group))).total > 0) await pause(user.world, 200)
+      while ((await user.insisted(() => orders.lag(group))).total > 0) await user.pause(200)
     })
   }
 
   /** Runs a member of the group as a separate program, until `stay` resolves. */
   async #runMember(user: User, group: Group, untilLeaving: (shop: Shop) => Promise<void>): Promise<void> {
-    const { random, configuration } = user
+    const { random } = user
     const shop = this.#shop(user)
     const isManual = random.chance(0.3)
     const consumer = shop.orders.consume(group, {
       assignment: random.pick(assignments),
       commit: isManual ? 'manual' : 'auto',
       batchSize: random.pick([1, 5, 100]),
-      ttl: configuration.ttlMs,
+      ttl: user.ttlMs,
       handOverTimeout: random.pick([200, 3_000]),
     })
     this.counts.memberships++
@@ -284,17 +272,14 @@ class TopicWorkload extends Workload<{ seen: number }> {
     { partition, messages, lost }: GroupBatch<string>,
   ): void {
     const keys = keysOf(group)
-    const owner = ownerOf(keys, partition, (key) => this.#get(key))
+    const owner = ownerOf(keys, partition, (key) => this.stored(key))
     if (owner !== program)
-      user.observations.violated('one-owner', `${program} got messages of partition ${partition} of ${owner}`)
+      user.violated('one-owner', `${program} got messages of partition ${partition} of ${owner}`)
     if (!this.#lastOffsets.has(lost)) this.counts.tenures++
-    const committed = recordIn<OffsetRecord>(this.#get(keys.of('offsets', partition)) as KeyValue).offset
+    const committed = recordIn<OffsetRecord>(this.stored(keys.of('offsets', partition)) as KeyValue).offset
     for (const { offset } of messages) {
       if (offset < committed || offset <= (this.#lastOffsets.get(lost) ?? -1))
-        user.observations.violated(
-          'log-order',
-          `${program} got offset ${offset} of ${partition} out of order`,
-        )
+        user.violated('log-order', `${program} got offset ${offset} of ${partition} out of order`)
       this.#lastOffsets.set(lost, offset)
     }
   }
@@ -319,7 +304,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
         }
         if (user.random.chance(0.05)) throw refusal('failed', 'simulated random failure of a consumer')
       })
-    const isBilled = await succeeded(user, bill, refusedCommits)
+    const isBilled = await user.succeeded(bill, refusedCommits)
     this.counts[isBilled ? 'transactions' : 'transactionsRefused']++
     if (isBilled) this.rounds++
   }
@@ -331,19 +316,17 @@ class TopicWorkload extends Workload<{ seen: number }> {
       if (this.#mailed.has(id)) this.counts.mailedAgain++
       this.#mailed.add(id)
     }
-    while ((await tried(user, () => commit().then(() => true, ifError('stale-token', true)))) === undefined)
-      await pause(user.world, 50)
+    while ((await user.tried(() => commit().then(() => true, ifError('stale-token', true)))) === undefined)
+      await user.pause(50)
   }
 
-  async #simulateWork({ world, random }: User): Promise<void> {
-    const isStalled = random.chance(0.02)
+  async #simulateWork(user: User): Promise<void> {
+    const isStalled = user.random.chance(0.02)
     if (isStalled) this.counts.stalledHandlers++
-    await pause(world, isStalled ? 2_000 : random.exponential(10))
+    await user.pause(isStalled ? 2_000 : user.random.exponential(10))
   }
 }
 
 function keysOf(group: string): GroupKeys {
   return groupKeys('orders', group)
 }
-
-export const createWorkload: CreateWorkload = (stage) => new TopicWorkload(stage)

@@ -28,7 +28,7 @@ export function defineSlowStep(service: TransactionService, user: User, stage: W
       const [kv] = stage.log.model.range({ key: `${keys.open}newsletter/${workflow.id}` }).kvs
       const error = kv && recordIn<FlatRun>(kv).steps[0]?.error
       if (error !== undefined && !isCrash(error))
-        user.observations.violated('slow-work-runs-once', `a slow step without a limit has failed: ${error}`)
+        user.violated('slow-work-runs-once', `a slow step without a limit has failed: ${error}`)
       await pause(hurried(user.world), stepMs, signal)
     }),
   )

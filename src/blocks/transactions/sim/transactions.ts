@@ -1,6 +1,5 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { pause, untilFired } from '../../../core/contracts/waiting.ts'
-import { recordIn } from '../../../core/block/key-operations.ts'
+import { untilFired } from '../../../core/contracts/waiting.ts'
 import { commitProtocols } from '../commit/coordinator.ts'
 import { ledgerParticipant } from '../commit/ledger-participant.ts'
 import type { Participant } from '../commit/participant.ts'
@@ -16,8 +15,8 @@ import { accountsIn, accountsPrefix, type Booking, storeBank, wrongAccounts } fr
 import { defineSlowStep, hurried, isCrash } from './slow-step.ts'
 import { creditsPrefix, defineTally } from './tally.ts'
 import { FarStore } from '../../../testing/recipe-simulation/far-store.ts'
-import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 import type { FlatRun } from '../../workflows/model/flat-run.ts'
 
 const banks = ['home', 'east', 'west'] as const
@@ -31,7 +30,7 @@ const invariant = 'all-or-nothing'
  * The simulation's workload for workflows and commit protocols. Each simulated user moves money between banks on
  * three stores: by each protocol, by a workflow, and by a choreography. Every transfer must be all or nothing.
  */
-class TransactionWorkload extends Workload {
+export class TransactionWorkload extends Workload {
   readonly leavesNothingUnder = [
     keys.open,
     keys.locks,
@@ -42,6 +41,8 @@ class TransactionWorkload extends Workload {
     undecidedPrefix,
     runningPrefix,
   ]
+  /** The next worker must also reclaim the dead worker's job. */
+  override readonly takeOverMs = this.stage.configuration.ttlMs + 2_500
   override readonly hasWorkers = true
   /** A process that dies leaves its report of the slow step in the store for this long. */
   override readonly unrenewedMs = 45_000
@@ -55,7 +56,7 @@ class TransactionWorkload extends Workload {
 
   /** Starts a step that never ends. The simulation kills this process, and another must take the step over. */
   async take(user: User): Promise<void> {
-    await insisted(user, () => serviceOf(user).open('succession').start(null, { id: 'one' }))
+    await user.insisted(() => serviceOf(user).open('succession').start(null, { id: 'one' }))
     await new Promise<void>((resolve) => {
       serviceOf(user).open('succession', (workflow) =>
         workflow.step('hold', ({ signal }) => {
@@ -72,39 +73,31 @@ class TransactionWorkload extends Workload {
       .result('one')
   }
 
-  /** The next worker must also reclaim the dead worker's job. */
-  override get takeOverMs(): number {
-    return super.takeOverMs + 2_500
-  }
-
   async use(user: User): Promise<void> {
     const service = serviceOf(user, hurried(user.world))
     const flows = this.#flows(user, service)
     const tally = defineTally(service)
     const newsletter = defineSlowStep(service, user, this.stage)
-    await tried(user, () => newsletter.start(null, { id: 'one' }))
-    while (!user.isStopping()) {
-      await tried(user, () => this.#signal(user, tally))
-      await tried(user, () => this.#transfer(user, user.random.pick(flows)))
-      await tried(user, () => this.#askOnce(user, service))
-      await rest(user)
-      await pause(user.world, 300)
+    await user.tried(() => newsletter.start(null, { id: 'one' }))
+    const round = async (): Promise<void> => {
+      await user.tried(() => this.#signal(user, tally))
+      await user.tried(() => this.#transfer(user, user.random.pick(flows)))
+      await user.tried(() => this.#askOnce(user, service))
     }
+    await user.repeat(round, 300)
     // If a transaction never ends, neither does this loop, and the simulation fails.
     for (;;) {
-      const { counts, runs } = await insisted(user, () => service.unfinished())
+      const { counts, runs } = await user.insisted(() => service.unfinished())
       if (counts.length === 0) break
       for (const { name, id, parked } of runs)
-        if (isCrash(parked)) await tried(user, () => service.open(name).retry(id))
-      await pause(user.world, 200)
+        if (isCrash(parked)) await user.tried(() => service.open(name).retry(id))
+      await user.pause(200)
     }
     await service.close()
   }
 
   override judge(): InvariantViolation | undefined {
-    const home = this.stage.log
-    const { kvs } = home.model.range(prefixRange(keys.ended))
-    const ended = new Map(kvs.map((kv) => [kv.key.slice(keys.ended.length), recordIn<FlatRun>(kv)]))
+    const ended = this.storedUnder<FlatRun>(keys.ended)
     for (const path of ended.keys())
       if (/^(succession|tally|credit|newsletter)\//.test(path)) ended.delete(path)
     for (const { kind, state } of ended.values())
@@ -112,7 +105,7 @@ class TransactionWorkload extends Workload {
     const committed = [...ended.values()]
       .filter(({ state }) => state === 'completed')
       .map(({ input }) => valueIn(input) as Transfer)
-    const stores = { home, ...this.#otherStores }
+    const stores = { home: this.stage.log, ...this.#otherStores }
     const wrongAccountOf = (bank: Bank): string | undefined => {
       const accounts = accountsIn(stores[bank].model.range(prefixRange(accountsPrefix)).kvs)
       const bookings = committed.map((transfer) => transfer[bank])
@@ -131,8 +124,7 @@ class TransactionWorkload extends Workload {
 
   /** Checks that each acknowledged signal was received, and that none was received twice. */
   #wrongCredit(): InvariantViolation | undefined {
-    const { kvs } = this.stage.log.model.range(prefixRange(creditsPrefix))
-    const credits = new Map(kvs.map((kv) => [kv.key.slice(creditsPrefix.length), recordIn<number>(kv)]))
+    const credits = this.storedUnder<number>(creditsPrefix)
     this.counts['signals'] = credits.size
     return firstViolation('signals-count-once', new Set([...this.#sent, ...credits.keys()]), (key) =>
       credits.get(key) === 1 ? undefined : `signal ${key} was credited ${credits.get(key) ?? 0} times`,
@@ -196,7 +188,8 @@ class TransactionWorkload extends Workload {
     }
   }
 
-  async #transfer({ random, world }: User, flow: Workflow<Transfer>): Promise<void> {
+  async #transfer(user: User, flow: Workflow<Transfer>): Promise<void> {
+    const { random } = user
     const amount = random.integer(1, 1_000_000)
     const booking = (share: number): Booking => ({
       account: random.pick(['a', 'b', 'c']),
@@ -210,7 +203,7 @@ class TransactionWorkload extends Workload {
     const path = `${flow.name}/${id}`
     this.#started.set(path, false)
     this.rounds++
-    await pause(world, random.exponential(60))
+    await user.pause(random.exponential(60))
     if (flow.name === 'approved') await flow.signal(id, 'approval')
     if (random.chance(0.2)) this.#started.set(path, await flow.cancel(id))
   }
@@ -219,16 +212,14 @@ class TransactionWorkload extends Workload {
   async #askOnce(user: User, service: TransactionService): Promise<void> {
     const key = String(Math.floor(user.nowMs() / 2_000))
     const answer = await service.once('draw', { key, waitTimeout: '1s' }, () =>
-      pause(user.world, 200).then(() => user.random.float()),
+      user.pause(200).then(() => user.random.float()),
     )
     if (answer !== (this.#answers.get(key) ?? answer))
-      user.observations.violated(invariant, `idempotency key ${key} got two answers`)
+      user.violated(invariant, `idempotency key ${key} got two answers`)
     this.#answers.set(key, answer)
   }
 }
 
 function serviceOf(user: User, world = user.world): TransactionService {
-  return new TransactionService({ ...user, world, ttl: user.configuration.ttlMs })
+  return new TransactionService({ ...user.parts, world, ttl: user.ttlMs })
 }
-
-export const createWorkload: CreateWorkload = (stage) => new TransactionWorkload(stage)

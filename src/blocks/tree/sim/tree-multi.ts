@@ -1,7 +1,7 @@
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { nodeKey } from '../tree-path.ts'
 import type { EventLog } from '../../../testing/checkers/event-log.ts'
-import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 /**
  * Checks that `multi` is atomic. The workload only ever increments the two nodes together, so they must be equal at
@@ -11,23 +11,14 @@ export function checkTreeMulti(
   pair: readonly [string, string],
   events: EventLog,
 ): InvariantViolation | undefined {
-  const texts = new Map<string, string>()
   const changes = pair.flatMap((path) => events.between({ key: nodeKey(path) }, 0, Infinity))
-  let expectedCount = 0
-  for (const revision of [...new Set(changes.map((each) => each.revision))].sort((a, b) => a - b)) {
-    for (const path of pair) {
+  const revisions = [...new Set(changes.map((each) => each.revision))].sort((a, b) => a - b)
+  return firstViolation('tree-multi', revisions.entries(), ([count, revision]) => {
+    const [first, second] = pair.map((path) => {
       const event = events.newestAt(nodeKey(path), revision)
-      texts.set(path, event?.type === 'put' ? textFromBytes(event.kv.value.subarray(1)) : 'nothing')
-    }
-    const [first, second] = pair.map((path) => texts.get(path))
-    const next = String(expectedCount)
-    const isNext = first === second && first === next
-    if (!isNext)
-      return new InvariantViolation(
-        'tree-multi',
-        `a multi-operation was not atomic: at revision ${revision} ${pair.join(' and ')} have ${first} and ${second}, but both must have ${next}`,
-      )
-    expectedCount += 1
-  }
-  return undefined
+      return event?.type === 'put' ? textFromBytes(event.kv.value.subarray(1)) : 'nothing'
+    })
+    if (first === second && first === String(count)) return undefined
+    return `a multi-operation was not atomic: at revision ${revision} ${pair.join(' and ')} have ${first} and ${second}, but both must have ${count}`
+  })
 }

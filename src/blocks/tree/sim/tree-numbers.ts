@@ -1,6 +1,6 @@
 import { childrenRange, nameOf, nodesPrefix, pathOf } from '../tree-path.ts'
-import type { EventLog } from '../../../testing/checkers/event-log.ts'
-import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { type EventLog, everPut } from '../../../testing/checkers/event-log.ts'
+import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 const digits = 10
 
@@ -15,16 +15,12 @@ export function numberOf(path: string): number {
  */
 export function checkTreeNumbers(parent: string, events: EventLog): InvariantViolation | undefined {
   let newest = -1
-  for (const { revision, events: changes } of events.between(childrenRange(parent), 0, Infinity))
-    for (const event of changes) {
-      if (event.type !== 'put' || event.kv.version !== 1) continue
-      const number = numberOf(pathOf(event.kv.key, nodesPrefix))
-      if (number <= newest)
-        return new InvariantViolation(
-          'tree-numbers',
-          `sequential nodes are out of order: under ${parent} number ${number} was assigned at revision ${revision}, after ${newest}`,
-        )
-      newest = number
-    }
-  return undefined
+  const created = everPut(events, childrenRange(parent)).filter(({ version }) => version === 1)
+  return firstViolation('tree-numbers', created, ({ key, modRevision }) => {
+    const number = numberOf(pathOf(key, nodesPrefix))
+    if (number <= newest)
+      return `sequential nodes are out of order: under ${parent} number ${number} was assigned at revision ${modRevision}, after ${newest}`
+    newest = number
+    return undefined
+  })
 }

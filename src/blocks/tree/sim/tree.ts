@@ -1,6 +1,5 @@
 import { bytesFromText, textFromBytes, prefixRange } from '../../../core/base/bytes.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
 import { childrenRange, nodeKey, nodesPrefix } from '../tree-path.ts'
 import type { TreeChange, TreeOperation, TreeSession, WatchKind } from '../tree-types.ts'
 import { Tree } from '../tree.ts'
@@ -8,20 +7,11 @@ import { checkTreeMulti } from './tree-multi.ts'
 import { checkTreeNumbers, numberOf } from './tree-numbers.ts'
 import { checkFiredWatches, checkFollowedTrees, type FiredWatch, type FollowedTree } from './tree-watches.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import type { WatchedRight } from '../../../testing/recipe-simulation/recipe-observations.ts'
+import { heldWhile, type WatchedRight } from '../../../testing/recipe-simulation/recipe-observations.ts'
 import { Tally } from '../../../testing/recipe-simulation/tally.ts'
-import {
-  insisted,
-  repeatedly,
-  succeeded,
-  tried,
-  untilClosing,
-  type User,
-  useWhile,
-} from '../../../testing/recipe-simulation/user.ts'
-import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import { leaseLossCodes, type User } from '../../../testing/recipe-simulation/user.ts'
+import { Workload } from '../../../testing/recipe-simulation/workload.ts'
 
-const leaseErrors = ['lost', 'lease-not-found']
 const queue = '/queue'
 const pair = ['/pair/left', '/pair/right'] as const
 
@@ -39,7 +29,7 @@ type Followed = FollowedTree & { readonly changes: TreeChange[] }
  * Simulated users take a lock by queueing ephemeral sequential nodes, each watching its predecessor. They also
  * increment two nodes in one `multi`. Observers watch the whole tree.
  */
-class TreeWorkload extends Workload<Followed> {
+export class TreeWorkload extends Workload<Followed> {
   readonly leavesNothingUnder = [childrenRange(queue).key]
   readonly #fired: FiredWatch[] = []
   /** What every observer has seen, including observers that have crashed. */
@@ -51,31 +41,31 @@ class TreeWorkload extends Workload<Followed> {
   async take(user: User): Promise<void> {
     const tree = new Tree(user)
     for (;;) {
-      const session = await insisted(user, () => tree.session({ ttl: user.configuration.ttlMs }))
+      const session = await user.insisted(() => tree.session({ ttl: user.ttlMs }))
       const place = await this.#queueUp(user, tree, session)
       if (place !== undefined && (await this.#untilFirst(user, tree, place, () => false))) return
-      await pause(user.world, 50)
+      await user.pause(50)
     }
   }
 
   async use(user: User): Promise<void> {
     const tree = new Tree(user)
-    await insisted(user, () => prepare(tree))
-    await repeatedly(user, tree, () =>
+    await user.insisted(() => prepare(tree))
+    await user.repeatWith(tree, () =>
       user.random.chance(0.5) ? this.#useLock(user, tree) : this.#count(user, tree),
     )
   }
 
   override async observe(user: User): Promise<void> {
     const tree = new Tree(user)
-    const { revision } = await insisted(user, () => tree.children('/'))
-    const followed = { follower: user.name, after: revision, changes: [] }
+    const { revision } = await user.insisted(() => tree.children('/'))
+    const followed: Followed = { follower: user.name, after: revision, changes: [] }
     this.#followed.push(followed)
     this.present.set(followed, user.name)
-    const following = this.#follow(user, tree, followed)
-    await untilClosing(user)
-    await tree.close()
-    await following
+    const follow = async (): Promise<void> => {
+      for await (const change of tree.changes('/', { after: revision })) followed.changes.push(change)
+    }
+    await user.observeWith(tree, [follow()])
   }
 
   /** Checks that every ephemeral node is attached to a lease. */
@@ -99,7 +89,7 @@ class TreeWorkload extends Workload<Followed> {
 
   override judge(): InvariantViolation | undefined {
     const { log } = this.stage
-    const left = log.model.range({ key: nodeKey(pair[0]) }).kvs[0]
+    const left = this.stored(nodeKey(pair[0]))
     return (
       checkTreeNumbers(queue, log.events) ??
       checkTreeMulti(pair, log.events) ??
@@ -118,8 +108,8 @@ class TreeWorkload extends Workload<Followed> {
 
   /** Takes, holds and releases the lock, as in ZooKeeper's lock recipe. */
   async #useLock(user: User, tree: Tree): Promise<void> {
-    const { random, configuration } = user
-    const session = await tried(user, () => tree.session({ ttl: configuration.ttlMs }), leaseErrors)
+    const { random } = user
+    const session = await user.tried(() => tree.session({ ttl: user.ttlMs }), leaseLossCodes)
     if (session === undefined) return
     const place = await this.#queueUp(user, tree, session)
     const untilMs = user.nowMs() + random.pick([2_000, 6_000])
@@ -127,22 +117,22 @@ class TreeWorkload extends Workload<Followed> {
     if (place !== undefined && (await this.#untilFirst(user, tree, place, isOver))) {
       this.counts.served++
       user.observations.acquired(user, rightOf(place))
-      await useWhile(user, () => session.isAlive)
+      await user.useWhile(() => session.isAlive)
       user.observations.look()
       this.rounds++
     }
     if (place !== undefined) {
       place.hasLeft = true
       if (random.chance(0.5))
-        await succeeded(user, () => tree.delete(place.path), ['not-found', 'conflict', ...leaseErrors])
+        await user.succeeded(() => tree.delete(place.path), ['not-found', 'conflict', ...leaseLossCodes])
     }
-    if (await succeeded(user, () => session.close(), leaseErrors)) this.#mustBeGone(user, place)
+    if (await user.succeeded(() => session.close(), leaseLossCodes)) this.#mustBeGone(user, place)
   }
 
   async #queueUp(user: User, tree: Tree, session: TreeSession): Promise<Place | undefined> {
     const path = `${queue}/n-`
     const create = { op: 'create', path, kind: 'ephemeral', sequential: true, session } as const
-    const results = await tried(user, () => tree.multi([create]), ['conflict', 'closed', ...leaseErrors])
+    const results = await user.tried(() => tree.multi([create]), ['conflict', 'closed', ...leaseLossCodes])
     const [node] = results ?? []
     if (node === undefined) return undefined
     this.counts.queued++
@@ -153,9 +143,9 @@ class TreeWorkload extends Workload<Followed> {
   async #untilFirst(user: User, tree: Tree, place: Place, isOver: () => boolean): Promise<boolean> {
     const number = numberOf(place.path)
     while (place.session.isAlive && !isOver()) {
-      const seen = await tried(user, () => tree.children(queue))
+      const seen = await user.tried(() => tree.children(queue))
       if (seen === undefined) {
-        await pause(user.world, 50)
+        await user.pause(50)
         continue
       }
       const before = seen.names.filter((name) => numberOf(name) < number).at(-1)
@@ -167,16 +157,15 @@ class TreeWorkload extends Workload<Followed> {
   }
 
   async #watch(user: User, tree: Tree, path: string, kind: WatchKind, after: number): Promise<void> {
-    const event = await tried(user, () => tree.nextChange(path, kind, { after, waitTimeout: '2s' }), [
-      'compacted',
-    ])
+    const nextChange = () => tree.nextChange(path, kind, { after, waitTimeout: '2s' })
+    const event = await user.tried(nextChange, ['compacted'])
     if (event !== undefined) this.#fired.push({ watcher: user.name, path, kind, after, event })
   }
 
   /** Increments both nodes. Sometimes it first tries that together with a failing check, which must undo it all. */
   async #count(user: User, tree: Tree): Promise<void> {
     const [left, right] = pair
-    const state = await tried(user, () => tree.getData(left))
+    const state = await user.tried(() => tree.getData(left))
     if (state === undefined) return
     if (user.random.chance(0.2)) await this.#watch(user, tree, left, 'data', state.revision)
     const data = bytesFromText(String(Number(textFromBytes(state.data)) + 1))
@@ -185,7 +174,7 @@ class TreeWorkload extends Workload<Followed> {
       { op: 'set', path: right, data },
     ]
     if (user.random.chance(0.2)) await this.#mustFail(user, tree, set)
-    if (await succeeded(user, () => this.#steps.add(1n, () => tree.multi(set)), ['conflict'])) this.rounds++
+    if (await user.succeeded(() => this.#steps.add(1n, () => tree.multi(set)), ['conflict'])) this.rounds++
   }
 
   async #mustFail(user: User, tree: Tree, set: readonly TreeOperation[]): Promise<void> {
@@ -194,28 +183,18 @@ class TreeWorkload extends Workload<Followed> {
       await tree.multi(impossible)
     } catch (error) {
       if (isAlthingError(error, 'not-found') || isAlthingError(error, 'conflict')) this.counts.refusedWhole++
-      else await tried(user, () => Promise.reject(error))
+      else await user.tried(() => Promise.reject(error))
       return
     }
-    user.observations.violated(
+    user.violated(
       'tree-multi',
       `${user.name} committed a multi-operation although one of its parts had to fail`,
     )
   }
 
-  async #follow(user: User, tree: Tree, followed: Followed): Promise<void> {
-    try {
-      for await (const change of tree.changes('/', { after: followed.after })) followed.changes.push(change)
-    } catch (error) {
-      if (!user.isClosing()) throw error
-    }
-  }
-
   #mustBeGone(user: User, place: Place | undefined): void {
-    if (place === undefined) return
-    const [kv] = this.stage.log.model.range({ key: nodeKey(place.path) }).kvs
-    if (kv?.createRevision === place.revision)
-      user.observations.violated('ephemeral-nodes', `${place.path} is there after its session was closed`)
+    if (place !== undefined && this.stored(nodeKey(place.path))?.createRevision === place.revision)
+      user.violated('ephemeral-nodes', `${place.path} is there after its session was closed`)
   }
 }
 
@@ -233,15 +212,7 @@ async function prepare(tree: Tree): Promise<void> {
 
 function rightOf(place: Place): WatchedRight {
   const { path, revision, session } = place
-  return {
-    name: queue,
-    token: revision,
-    fence: { key: nodeKey(path), token: revision },
-    lost: session.lost,
-    get isHeld() {
-      return session.isAlive && !place.hasLeft
-    },
-  }
+  const fence = { key: nodeKey(path), token: revision }
+  const right = { name: queue, token: revision, fence, lost: session.lost }
+  return heldWhile(() => session.isAlive && !place.hasLeft, right)
 }
-
-export const createWorkload: CreateWorkload = (stage) => new TreeWorkload(stage)

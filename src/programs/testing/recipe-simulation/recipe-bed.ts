@@ -1,19 +1,14 @@
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import type { Simulation } from '../../../testing/world/simulation.ts'
+import type { SharedByUsers } from '../../../testing/recipe-simulation/user.ts'
 import type { RecipeConfiguration } from './recipe-configuration.ts'
-import type { RecipeObservations } from '../../../testing/recipe-simulation/recipe-observations.ts'
 import type { NamedProgram } from './user-process.ts'
 
-export interface BedOptions {
-  readonly simulation: Simulation
+export interface BedOptions extends SharedByUsers {
   readonly configuration: RecipeConfiguration
   violated(violation: InvariantViolation): void
-  readonly observations: RecipeObservations
   /** Called for each user of a process that has died. */
   died(user: string): void
-  /** `isStopping` asks the users to finish, and `isClosing` then asks the observers. */
-  readonly phase: { isStopping: boolean; isClosing: boolean }
 }
 
 /** The fixture in which a block's workload is simulated: a store engine, processes that run users, and faults. */

@@ -5,7 +5,7 @@ import type { World } from '../../../core/contracts/world.ts'
 import { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import type { SimulatedProcess } from '../../../testing/world/simulated-process.ts'
 import type { BedOptions } from './recipe-bed.ts'
-import type { partsOf, UserProgram } from '../../../testing/recipe-simulation/user.ts'
+import { User, type UserProgram } from '../../../testing/recipe-simulation/user.ts'
 
 export interface NamedProgram {
   readonly name: string
@@ -67,31 +67,16 @@ export class UserProcess {
       maxOutage,
       maxStall,
     })
-    const running = programs.map(async (each, at) => {
+    const running = programs.map(async ({ name, program }, at) => {
       // Some users get a lease keeper of their own, as a service does that is built by hand.
       const ownKeeper =
         sharesKeeper || at === 0 ? undefined : new LeaseKeeper(store, parts.world, { maxStall })
-      await this.#runOne(each, { world: parts.world, store, keeper: ownKeeper ?? parts.keeper })
+      const userParts = { world: parts.world, store, keeper: ownKeeper ?? parts.keeper }
+      await program(new User(`${name}.${this.process.startCount}`, this.#name, userParts, this.#options))
       await ownKeeper?.close()
       this.#unfinished--
     })
     await Promise.race([Promise.all(running), failed.promise])
     await althing.close()
-  }
-
-  async #runOne({ name, program }: NamedProgram, parts: ReturnType<typeof partsOf>): Promise<void> {
-    const { simulation, configuration, observations, phase } = this.#options
-    const uniqueName = `${name}.${this.process.startCount}`
-    await program({
-      ...parts,
-      name: uniqueName,
-      process: this.#name,
-      random: simulation.random(`user/${uniqueName}`),
-      configuration,
-      observations,
-      nowMs: () => simulation.nowMs,
-      isStopping: () => phase.isStopping,
-      isClosing: () => phase.isClosing,
-    })
   }
 }
