@@ -74,7 +74,7 @@ function addDistantDefaults(list: DefaultsList, flow: ValueFlow, nodes: readonly
 /** The block, engine or layer. */
 function areaOf(node: ts.Node): string {
   return (
-    /.*\/src\/(?:(?:blocks|engines|compat)\/(?=.*\/))?([^/]+)/.exec(node.getSourceFile().fileName)?.[1] ?? ''
+    /.*\/src\/(?:(?:blocks|engines|interop)\/(?=.*\/))?([^/]+)/.exec(node.getSourceFile().fileName)?.[1] ?? ''
   )
 }
 
