@@ -66,7 +66,7 @@ test.skipIf(postgresUnavailable() !== undefined)(
     expect(bad.code).toBe(1)
     const reason = (text: string) => expect.stringContaining(text)
     const { problems, ...counts } = JSON.parse(bad.out) as { problems: { name: string }[] }
-    expect(counts).toEqual({ checked: 5, failed: 5, warnings: [] })
+    expect(counts).toEqual({ checked: 5, failed: 5, warnings: [], versions: [] })
     expect(problems.sort((a, b) => a.name.localeCompare(b.name))).toMatchObject([
       { name: 'legacy', ids: ['l'], reason: reason('no workflow of this name') },
       { name: 'order', count: 2, reason: reason('step "charge", but the code asks for "bill"') },

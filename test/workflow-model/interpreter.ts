@@ -169,9 +169,11 @@ export class Interpreter {
       const values = `${saga.uuid()} at ${saga.now()}`
       const step = saga.step(name, (context) => this.#work(node, context).then(() => values), options)
       const rule = 'a replay gives the values of the first run'
-      // A step that runs again ends at another time.
+      // A step that runs again ends at another time. One that a search for skipped cleanup leaves out gives a list.
       if (this.#at.operator === undefined)
-        step.then((first) => this.#at.ledger.expect(first === values, rule, name)).catch(() => {})
+        step
+          .then((first) => this.#at.ledger.expect(first === values || Array.isArray(first), rule, name))
+          .catch(() => {})
       return step
     }
     const token = this.#tokens.get(node)

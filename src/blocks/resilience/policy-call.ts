@@ -200,7 +200,7 @@ export class PolicyCall {
     const { world } = this.#policy
     const { skip }: SkippingClock = world.clock
     if (stop === undefined) return pause(world, ms, this.#signal, true)
-    if (skip !== undefined) return void skip(Math.ceil(ms))
+    if (skip !== undefined) return skip(Math.ceil(ms))
     return withAnySignal([this.#signal, stop], (signal) => pause(world, ms, signal, true))
   }
 

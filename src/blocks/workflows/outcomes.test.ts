@@ -152,7 +152,7 @@ test.each([false, true])(
         await saga.step('check', () => {})
         if (isDeployed) saga.uuid()
         const id = saga.uuid()
-        if (publishes) saga.setState(id)
+        if (publishes) saga.setState('checked')
         await saga.waitFor('go')
         const reserved = await saga.step('reserve', () => id)
         await saga.sleep('rest', '1h')

@@ -6,8 +6,6 @@ import { reject } from '../../core/retries/retry-errors.ts'
 import { testWorkflow } from '../../programs/testing/workflows/test-workflow.ts'
 import { open } from '../althing.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import { recordOf } from './api/workflow-history.ts'
-import { dryReplayOf } from './engine/dry-replay.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 
 function serviceOf(app: App) {
@@ -99,54 +97,6 @@ test('refused, withdrawn and repeated updates and a late decline, wherever the w
     },
     { crashes: true },
   ))
-
-test('a replay that changes the stored state is logged once, unless it only adds fields', () =>
-  simulate(async (app) => {
-    const { service, lines } = serviceOf(app)
-    const loanOf = (state: object) => async (workflow: WorkflowContext) => {
-      workflow.setState({ balance: 300 })
-      await workflow.step('charge', () => {})
-      workflow.setState(state)
-      await workflow.waitFor('repay')
-      workflow.setState({ balance: 0 })
-    }
-    let loans = service.open('loan', loanOf({ balance: 315 }))
-    for (const id of ['a', 'b', 'c']) await loans.start(null, { id })
-    await sleep(app.world, 1_000)
-    const repay = async (id: string, state: object) => {
-      loans = service.open('loan', loanOf(state), { replace: true })
-      for (const each of id) await loans.signal(each, 'repay')
-      await sleep(app.world, 1_000)
-    }
-    await repay('a', { currency: 'EUR', balance: 315 })
-    expect(lines).toEqual([])
-    const history = await loans.history('b')
-    await repay('bc', { balance: 340 })
-    expect(lines).toEqual([expect.stringContaining("warn: a replay has changed a workflow's stored state")])
-    const definition = { body: loanOf({ balance: 340 }), options: { parkAfter: 1 }, isUserFunction: true }
-    expect(
-      await dryReplayOf(app.world, definition)('loan/b', recordOf(history), new AbortController().signal),
-    ).toEqual({
-      warning: 'the replay changes the stored state.balance',
-      detail: 'from 315 to 340',
-    })
-  }))
-
-test('a restart names the signals and updates that it drops', () =>
-  simulate(async (app) => {
-    const { service, lines } = serviceOf(app)
-    const loans = service.open('loan', async (workflow) => {
-      await workflow.waitFor('approved')
-      await workflow.step('welcome', () => {})
-      for (;;) await (await workflow.waitForUpdate('holiday')).reply('granted')
-    })
-    await loans.signalWithStart('a', 'approved', true)
-    await loans.update('a', 'holiday')
-    expect((await loans.restart('a', { dryRun: true })).drops).toEqual(['approved', 'holiday'])
-    expect((await loans.restart('a', { step: 'welcome', dryRun: true })).drops).toEqual(['holiday'])
-    await loans.restart('a', { step: 'welcome' })
-    expect(lines).toContain('warn: a restart has dropped signals or updates; send them again')
-  }))
 
 test('bad options are refused before anything starts', () =>
   simulate(async (app) => {

@@ -1,17 +1,17 @@
 // `althing workflows check` loads an application to get its definitions. Meanwhile `open` returns a client whose
 // store never answers, so that the application gets no job, lock or lease, and writes nothing.
 
-/** Replays one stored run, and starts no step. */
-export type DryReplay = (
-  path: string,
-  record: object,
-  signal: AbortSignal,
-) => Promise<{
-  readonly problem?: string | undefined
-  readonly warning?: string | undefined
-  /** What the warning means for this run. */
-  readonly detail?: string
-}>
+/** The code of one workflow. */
+export interface DryReplay {
+  /** The versions that it has, oldest first. */
+  readonly versions: readonly number[]
+  /** Replays one stored run, and starts no step. */
+  check(
+    path: string,
+    record: object,
+    signal: AbortSignal,
+  ): Promise<{ readonly problem?: string | undefined; readonly warning?: string | undefined }>
+}
 
 /** The callbacks through which the application reports to the command. */
 export interface DryStart {

@@ -57,7 +57,7 @@ export function writeFitting(write: (chunk: UIMessageChunk) => void, chunk: UIMe
 /** Returns the error's message if the chunk is too large. */
 function tryWrite(write: (chunk: UIMessageChunk) => void, chunk: UIMessageChunk): string | undefined {
   try {
-    return void write(chunk)
+    return write(chunk)
   } catch (error) {
     if (!isAlthingError(error, 'too-large')) throw error
     return error.message

@@ -1,7 +1,7 @@
 import { blocks } from '../../api/blocks.ts'
 
 export interface Asked {
-  readonly action: 'cancel' | 'retry' | 'skip' | 'resume' | 'restart' | 'terminate'
+  readonly action: 'cancel' | 'retry' | 'skip' | 'accept' | 'upgrade' | 'resume' | 'restart' | 'terminate'
   readonly force?: boolean | undefined
   readonly step?: string | undefined
   readonly result?: string | undefined
@@ -40,7 +40,7 @@ export interface Plan {
   readonly steps: readonly StepPlan[]
   /** The operator must choose whether these steps run again. */
   readonly undecided: readonly string[]
-  /** The waits whose signals and updates a restart forgets. */
+  /** The waits whose refused updates and answers to tokens a restart forgets. */
   readonly drops?: readonly string[]
   /** Absent for a single workflow. */
   readonly sum?: Readonly<Record<'changed' | 'unchanged' | 'failed', number> & { error: string }>

@@ -77,7 +77,11 @@ export function TransactionView({ name, id }: { readonly name: string; readonly 
               ? value?.steps.findLast(({ error }) => error !== undefined)?.name
               : value?.openSteps[0]
           }
-          note={choice === 'retry' ? (value?.parked ?? value?.openSteps.join(', ')) : undefined}
+          note={
+            choice === 'retry' || choice === 'accept'
+              ? (value?.parked ?? value?.openSteps.join(', '))
+              : undefined
+          }
           preview={(asked) => previewOne({ name, id }, asked)}
           onConfirm={(asked) => void carryOut(asked)}
           onClose={() => setChoice(undefined)}
@@ -131,6 +135,7 @@ function Summary(history: PagedHistory) {
       <Facts
         of={[
           [searchText('startedBy'), startedBy && <WorkLink {...startedBy} />],
+          [t('version'), history.version],
           [t('key'), keyLink(history)],
           [t('tags'), tagLinks(history)],
           [t('children'), mayHaveChildren(history) ? <Children {...history} /> : undefined],
@@ -264,6 +269,7 @@ function OtherActions({
     skipStep: isOpen && (openSteps.length > 0 || actions.includes('skip')),
     skipFailed: isPlainWorkflow(kind) && !isOpen && state !== 'completed',
     giveUp: isPlainWorkflow(kind) && state === 'aborted',
+    upgrade: isPlainWorkflow(kind) && isOpen,
     restart: isPlainWorkflow(kind),
     terminate: isOpen,
   }

@@ -216,7 +216,7 @@ function ForAll({ query, onDone }: ForAllProps) {
   }
   const choices: Choice[] = endedStates.includes(query.state)
     ? ['restart']
-    : ['retry', 'skip', 'cancel', 'force', 'restart', 'terminate']
+    : ['retry', 'skip', 'accept', 'upgrade', 'cancel', 'force', 'restart', 'terminate']
   if (['failed', 'timed-out', 'aborted', 'terminated', 'parked'].includes(query.state))
     choices.unshift('resume')
   return (

@@ -3,7 +3,7 @@ import type { DryReplay } from '../../../core/block/dry-start.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
 import type { HandleParts } from './workflow.ts'
-import { hasEnded, placeOf } from '../model/run-record.ts'
+import { hasEnded, placeOf, versionOf } from '../model/run-record.ts'
 import type { RunHead } from '../storage/run-store.ts'
 import { anyTime } from '../storage/run-search.ts'
 
@@ -32,6 +32,7 @@ export class RunCheck {
   readonly problems = new Map<string, Finding>()
   readonly warnings = new Map<string, Finding>()
   readonly #parts: Pick<HandleParts, 'runs' | 'search' | 'world'>
+  readonly #runsByVersion = new Map<string, number>()
   readonly #definitions: ReadonlyMap<string, DryReplay>
 
   constructor(
@@ -55,19 +56,33 @@ export class RunCheck {
     } while (cursor !== undefined)
   }
 
+  /** For each earlier version that the code keeps: how many of the checked runs need it. */
+  earlierVersions(names: readonly string[] | undefined): { name: string; version: number; runs: number }[] {
+    return [...this.#definitions]
+      .filter(([name]) => names?.includes(name) ?? true)
+      .flatMap(([name, { versions }]) =>
+        versions
+          .slice(0, -1)
+          .map((version) => ({ name, version, runs: this.#runsByVersion.get(`${name}\n${version}`) ?? 0 })),
+      )
+  }
+
+  #countVersion(name: string, version: number): void {
+    const key = `${name}\n${version}`
+    this.#runsByVersion.set(key, (this.#runsByVersion.get(key) ?? 0) + 1)
+  }
+
   async #checkRun(head: RunHead): Promise<void> {
     const { name, id } = placeOf(head.path)
     const replay = this.#definitions.get(name)
-    const { problem, warning, detail } = replay
-      ? await this.#replay(head, replay)
-      : { problem: undefinedReason }
+    const { problem, warning } = replay ? await this.#replay(head, replay) : { problem: undefinedReason }
     this.checked += 1
     if (problem !== undefined) this.failed += 1
     if (problem !== undefined) addFinding(this.problems, name, id, problem)
-    else if (warning !== undefined) addFinding(this.warnings, name, id, warning, detail)
+    else if (warning !== undefined) addFinding(this.warnings, name, id, warning)
   }
 
-  async #replay(head: RunHead, replay: DryReplay): ReturnType<DryReplay> {
+  async #replay(head: RunHead, replay: DryReplay): ReturnType<DryReplay['check']> {
     const { runs, world } = this.#parts
     const { path } = head
     // Workers go on meanwhile, so the run may have been replaced, or have ended.
@@ -78,7 +93,10 @@ export class RunCheck {
       limit.abort(),
     )
     try {
-      return await replay(path, record, limit.signal)
+      const outcome = await replay.check(path, record, limit.signal)
+      // The replay has given a run that no worker has begun its version.
+      this.#countVersion(placeOf(path).name, versionOf(record))
+      return outcome
     } catch (error) {
       if (!limit.signal.aborted) return { problem: errorText(error) }
       const { name, id } = placeOf(path)
@@ -92,16 +110,12 @@ export class RunCheck {
   }
 }
 
-function addFinding(
-  findings: Map<string, Finding>,
-  name: string,
-  id: string,
-  given: string,
-  detail?: string,
-): void {
-  const reason = findings.size < findingsMax || findings.has(`${name}\n${given}`) ? given : 'other reasons'
-  const shown = detail === undefined || reason !== given ? reason : `${reason}, in ${id} ${detail}`
-  const finding = findings.get(`${name}\n${reason}`) ?? { name, reason: shown, count: 0, ids: [] }
-  findings.set(`${name}\n${reason}`, finding)
+/** Runs whose reasons differ only in the values of a changed fact share a finding, which shows those of the first. */
+function addFinding(findings: Map<string, Finding>, name: string, id: string, given: string): void {
+  const kind = `${name}\n${given.replace(/^(the replay changes .*?) from .*/s, '$1')}`
+  const hasRoom = findings.size < findingsMax || findings.has(kind)
+  const key = hasRoom ? kind : name
+  const finding = findings.get(key) ?? { name, reason: hasRoom ? given : 'other reasons', count: 0, ids: [] }
+  findings.set(key, finding)
   if (finding.count++ < maxIds) finding.ids.push(id)
 }

@@ -22,6 +22,8 @@ export class RenamedWorkflow<Input, Result> extends Workflow<Input, Result> {
   override cancel = this.#routed('cancel')
   override retry = this.#routed('retry')
   override skip = this.#routed('skip')
+  override accept = this.#routed('accept')
+  override upgrade = this.#routed('upgrade')
   override resume = this.#routed('resume')
   override restart = this.#routed('restart')
   override terminate = this.#routed('terminate')

@@ -10,7 +10,9 @@ import type { SignalOutcome } from '../engine/signals.ts'
 
 /** A {@link WorkflowContext} with typed signals. `Signals` maps each signal's name to its payload. */
 export interface TypedWorkflowContext<Signals, NextInput = unknown>
-  extends Omit<WorkflowContext<NextInput>, 'waitFor'> {
+  extends Omit<WorkflowContext<NextInput>, 'waitFor' | 'onSignal'> {
+  /** Handles every signal with this name. See {@link WorkflowContext.onSignal}. */
+  onSignal<Name extends keyof Signals & string>(name: Name, handler: (value: Signals[Name]) => unknown): void
   /** Waits for a signal, and returns its payload. See {@link WorkflowContext.waitFor}. */
   waitFor<Name extends keyof Signals & string>(
     name: Name,

@@ -70,6 +70,7 @@ export class WorkflowEngine {
       runs,
       jobs,
       ownTasks,
+      search: adapter.search,
       reporter: { store, world },
       isInMemory: store.capabilities.durability === 'memory',
       awaited: new Map(),

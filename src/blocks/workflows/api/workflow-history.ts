@@ -3,13 +3,16 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { jsonText } from '../model/json-text.ts'
 import {
   type Attempts,
+  pathOf,
   periodStartOf,
   placeOf,
   runNumberOf,
   type RunRecord,
+  stateAnchorOf,
   stepNonceOf,
   type StepRecord,
   type StepTry,
+  unanchored,
 } from '../model/run-record.ts'
 import { valueIn } from '../model/values.ts'
 import { type WorkflowStatus, statusOf, type StepStatus } from '../model/workflow-status.ts'
@@ -72,6 +75,10 @@ export interface WorkflowHistory extends Omit<WorkflowStatus, 'steps'> {
     readonly isInputRaw?: boolean
     readonly quirks?: Readonly<Record<string, unknown>>
     readonly draws?: Readonly<Record<string, Pick<StepRecord, 'draws' | 'drawn'>>>
+    /** By index: what a step has sent, and its part in a handler, a condition or a cleanup. */
+    readonly traits?: Readonly<Record<string, Pick<StepRecord, 'sent' | 'handles' | 'role' | 'isUncertain'>>>
+    readonly state?: { readonly text: string; readonly at: number }
+    readonly accepted?: readonly (readonly [string, number])[]
     /** The stored text of the input and step results that hold dates or collections, which a history saved as JSON would lose. */
     readonly dated?: Readonly<Record<string, string>>
   }
@@ -103,11 +110,26 @@ export function historyOf(path: string, record: RunRecord): WorkflowHistory {
       isFinal: record.status.isFinal === true || record.replay.finalAt !== undefined,
       draws: Object.fromEntries(drawing.map(({ index, draws, drawn }) => [index, { draws, drawn }])),
       ...datedValues(record),
+      ...factsIn(record),
       ...(guards.length > 0 && { guards: Object.fromEntries(guards) }),
       ...(record.input.isUnchecked && { isInputUnchecked: true }),
       ...(record.input.isRaw && { isInputRaw: true }),
       ...(record.quirks && { quirks }),
     },
+  }
+}
+
+function factsIn(record: RunRecord): Pick<WorkflowHistory['replay'], 'traits' | 'state' | 'accepted'> {
+  const { steps, output, code } = record
+  const traits = steps
+    .filter(({ sent, handles, role }) => (sent ?? handles ?? role) !== undefined)
+    .map(
+      ({ index, sent, handles, role, isUncertain }) => [index, { sent, handles, role, isUncertain }] as const,
+    )
+  return {
+    ...(traits.length > 0 && { traits: Object.fromEntries(traits) }),
+    ...(output.state !== undefined && { state: { text: output.state, at: stateAnchorOf(record) } }),
+    ...(code.accepted && { accepted: code.accepted }),
   }
 }
 
@@ -128,19 +150,8 @@ export type SavedHistory = Omit<WorkflowHistory, 'runState'> & Partial<Pick<Work
 export function recordOf(history: SavedHistory): RunRecord {
   if (!Array.isArray(history?.steps) || typeof history.replay?.seed !== 'string')
     throw invalidArgument('history', typeof history, "the result of a workflow's history(id)")
-  const { seed, startMs, checkedFrom, isFinal, draws, dated, quirks, guards = {} } = history.replay
-  const steps = history.steps.map((step: StepHistory, index): StepRecord => {
-    const { name, kind, atMs, endMs, order, outcome, attempts } = step
-    const state: Attempts['state'] = outcome === 'lost' ? 'failed' : (outcome ?? 'open')
-    const ending = {
-      state,
-      isLost: outcome === 'lost',
-      result: dated?.[index] ?? jsonText('result', step.result, Infinity),
-      error: step.failure,
-      cause: step.cause,
-    }
-    return { name, kind, index, atMs, endMs, order, attempts, failures: 0, ...ending, ...draws?.[index] }
-  })
+  const { seed, startMs, checkedFrom, isFinal, dated, quirks, guards = {}, state: published } = history.replay
+  const steps = history.steps.map((step: StepHistory, index) => stepRecordOf(step, index, history.replay))
   return fromFlatRun({
     kind: 'saga',
     state: 'running',
@@ -154,9 +165,41 @@ export function recordOf(history: SavedHistory): RunRecord {
     quirks: quirks && { ...quirks, marks: {} },
     isFinal,
     input: dated?.['input'] ?? jsonText('input', history.input, Infinity),
-    shared: exactJson(history.published) || undefined,
+    version: history.version,
+    accepted: history.replay.accepted,
+    shared: published?.text ?? (exactJson(history.published) || undefined),
+    sharedAt: published?.at ?? unanchored,
     patches: history.patches.map((name) => [name, 0, Object.hasOwn(guards, name) ? guards[name] : 0]),
   })
+}
+
+function stepRecordOf(
+  step: StepHistory,
+  index: number,
+  { dated, draws, traits }: SavedHistory['replay'],
+): StepRecord {
+  const { name, kind, atMs, endMs, order, outcome, attempts, child } = step
+  const state: Attempts['state'] = outcome === 'lost' ? 'failed' : (outcome ?? 'open')
+  const times = { atMs, endMs, order }
+  const ending = {
+    state,
+    isLost: outcome === 'lost',
+    result: dated?.[index] ?? jsonText('result', step.result, Infinity),
+    error: step.failure,
+    cause: step.cause,
+    child: child && ({ path: pathOf(child.name, child.id), mail: '', state: 'ended' } as const),
+  }
+  return {
+    name,
+    kind,
+    index,
+    attempts,
+    failures: 0,
+    ...times,
+    ...ending,
+    ...draws?.[index],
+    ...traits?.[index],
+  }
 }
 
 function stepHistory(step: StepRecord, status: StepStatus): StepHistory {

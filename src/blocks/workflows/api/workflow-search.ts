@@ -8,7 +8,7 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { HandleParts } from './workflow.ts'
-import { pathOf, type RunRecord } from '../model/run-record.ts'
+import { hasEnded, pathOf, type RunRecord } from '../model/run-record.ts'
 import { isInState, type SearchState, searchStates } from '../model/run-states.ts'
 import { checkedTags } from '../model/run-tags.ts'
 import type { FoundRun, RunQuery } from '../storage/run-search.ts'
@@ -129,12 +129,24 @@ function checkedQuery(query: WorkflowQuery, world: World): RunQuery {
     if (parent !== undefined && record.origin.parent?.path !== parent) return false
     if (tags?.some((tag) => record.tags?.includes(tag) !== true)) return false
     if ((record.status.endMs ?? -Infinity) < endedMs) return false
-    if (!(parkedReason(record) ?? record.status.error ?? record.status.bug?.text ?? '').includes(errorPart))
-      return false
+    if (errorPart !== '' && !errorsOf(record).some((error) => error?.includes(errorPart))) return false
     if (record.timing.startMs > toMs || record.timing.startMs < fromMs) return false
     return isExact ? runStateOf(record) === state : index === undefined || isInState(record, index)
   }
   return { name, state: index, key, tags, parent, started: { fromMs, toMs }, order, matches, limit, cursor }
+}
+
+/** Every error that a row of a search can show: the run's own, and those of the work that it is retrying. */
+function errorsOf(record: RunRecord): (string | undefined)[] {
+  const retried = hasEnded(record)
+    ? []
+    : record.steps.flatMap((step) => [step, step.undo]).filter((work) => work?.state === 'open')
+  return [
+    parkedReason(record),
+    record.status.error,
+    record.status.bug?.text,
+    ...retried.map((work) => work?.error),
+  ]
 }
 
 function parentPathOf(parent: WorkflowQuery['parent']): string | undefined {

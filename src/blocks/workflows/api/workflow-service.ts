@@ -43,6 +43,7 @@ import {
 } from './workflow-search.ts'
 import type { WorkflowStatus } from '../model/workflow-status.ts'
 import { lockKeyOf } from '../storage/run-locks.ts'
+import { checkedVersions } from '../engine/versions.ts'
 
 /** @internal How commit protocols, choreographies and operations reach the engine of a service. */
 export const engine: unique symbol = Symbol('engine')
@@ -120,11 +121,19 @@ export abstract class WorkflowService extends Service {
     body?: (workflow: never, input: Input) => Promise<Result>,
     options: WorkflowOptions & WorkflowSchemas = {},
   ): Workflow<Input, Result> {
-    assertKnownOptions(options, [...workflowOptionNames, 'schema', 'signals', 'formerly'])
+    assertKnownOptions(options, [
+      ...workflowOptionNames,
+      'schema',
+      'signals',
+      'formerly',
+      'version',
+      'earlier',
+    ])
     const formerly = formerNames(options.formerly)
     if (formerly.includes(name))
       throw invalidArgument('formerly', name, "another name than the workflow's own")
     const { keepFor: keepMs } = workflowDefaults(options)
+    const { version } = checkedVersions(options)
     const schema = options.schema === undefined ? undefined : checkedSchema('schema', options.schema)
     const signals = options.signals === undefined ? undefined : checkedSchemas('signals', options.signals)
     const argumentsFor = (each: string): ConstructorParameters<typeof Workflow> => {
@@ -138,6 +147,7 @@ export abstract class WorkflowService extends Service {
         output: options.output,
         queue: queueOf(each),
         keepMs,
+        version,
         isDefinition: body !== undefined,
         schema,
         signals,

@@ -39,7 +39,7 @@ import { sendSignal, type Signal, type SignalOutcome } from '../engine/signals.t
 import { SqlSteps } from '../sql/sql-steps.ts'
 import { stageSignal } from '../engine/staged-signal.ts'
 import { takeStagedStart } from '../engine/staged-start.ts'
-import { cancel, retry, skip, terminate } from '../repair/operator-actions.ts'
+import { accept, cancel, retry, skip, terminate } from '../repair/operator-actions.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import { historyOf, type WorkflowHistory } from './workflow-history.ts'
 import { sendUpdate, type UpdateParts } from '../engine/updates.ts'
@@ -62,6 +62,8 @@ import type { JobStaging } from '../storage/job-staging.ts'
 import { QueueKeys } from '../../queues/queue-keys.ts'
 import { toFlatRun } from '../model/flat-run.ts'
 import type { RunSearch } from '../storage/run-search.ts'
+import { requestUpgrade, type Upgrade } from '../engine/upgrade.ts'
+import { checkedVersions } from '../engine/versions.ts'
 
 /** The schedule of `Workflow.repeat`, and the options of each run. Set either `cron` or `every`. */
 export interface RepeatedStartOptions
@@ -80,7 +82,7 @@ export interface RepeatedStartOptions
 
 /** Options for sending a signal or an update. */
 export interface SignalOptions extends CallOptions {
-  /** An idempotency key. Further signals with the same name and key are dropped for the workflow's `keepFor`. */
+  /** An idempotency key. Further signals with the same name and key are dropped for the workflow's `keepFor`, or until a new run takes the id. */
   readonly key?: string
   /**
    * Your open SQL transaction. The signal is sent only if it commits. Requires the PostgreSQL engine, on the same
@@ -289,11 +291,12 @@ export class Workflow<Input = unknown, Result = unknown> {
     const { cron, timeZone, every, missed, maxMissed, standalone, signal } = options
     const checked = this.#form.schema ? await checkedData(this.#form.schema, input, 'input') : input
     const ownership = ownershipIn(world, options)
-    // Each run derives a seed of its own.
+    // Each run derives a seed of its own, and takes the version that is newest then.
     const template = {
       ...toFlatRun(newRecord(world, this.#form, checked, options)),
       ...ownership,
       seed: undefined,
+      version: undefined,
     }
     // Idempotency keys derive from the nonce. Keeping it lets an occurrence that a restore brings back keep its keys.
     const stored = await repeatData<RepeatedStart>(store, new QueueKeys(this.#form.queue), id, { signal })
@@ -557,6 +560,32 @@ export class Workflow<Input = unknown, Result = unknown> {
   }
 
   /**
+   * Lets a workflow go on although its code now computes another reply, state, input or `args` than it has sent. This
+   * covers the changes that its status names. Returns false if there are none.
+   */
+  async accept(id: string, options?: CallOptions): Promise<boolean> {
+    options = this.#checkedOptions(options, [])
+    return await this.#rerun(id, options, (path) => accept(this.#parts, path, options))
+  }
+
+  /**
+   * Moves an open workflow to another `version`, by default the newest. A worker first replays it with that version,
+   * without running any step. With `dryRun`, it does only that.
+   * @throws `conflict`, with the difference, if that version cannot replay it. `timeout` after 30 s without an answer.
+   */
+  async upgrade(
+    id: string,
+    options: CallOptions & { readonly version?: number; readonly dryRun?: boolean } = {},
+  ): Promise<Upgrade> {
+    options = this.#checkedOptions(options, ['version', 'dryRun'])
+    const { version = this.#form.version } = checkedVersions(options)
+    const request = { version, isDry: isDryRun(options) }
+    return await this.#withRun(id, options, (path) =>
+      requestUpgrade(this.#parts, path, request, callOf(options)),
+    )
+  }
+
+  /**
    * Continues a workflow that was rolled back, terminated or parked, and its failed children. Finished steps keep
    * their results, and failed ones their idempotency keys. Compensated steps run again under new keys.
    * With `dryRun`, it only returns that plan.
@@ -584,8 +613,8 @@ export class Workflow<Input = unknown, Result = unknown> {
   ): Promise<RerunPlan>
   /**
    * Runs a workflow again from `step`, or from its start, whatever its state. The repeated steps get new
-   * idempotency keys, and their earlier effects are not undone. Signals and updates that they took are dropped: a
-   * dry run and the log name them. To repeat only what failed, use {@link resume}.
+   * idempotency keys, and their earlier effects are not undone. The run gets the signals and updates that they took
+   * again, except those under `drops` in a dry run. To repeat only what failed, use {@link resume}.
    */
   restart(id: string, options?: CallOptions & { readonly step?: string }): Promise<void>
   async restart(

@@ -81,14 +81,19 @@ async function check(
   const { checked, failed } = finishedCheck
   const problems = [...finishedCheck.problems.values()]
   const warnings = [...finishedCheck.warnings.values()]
+  const versions = finishedCheck.earlierVersions(names)
   const lacksCode = !isLoaded && problems.some(({ name }) => !definitions.has(name))
   const text = textLines([
     ...problems.flatMap((each) => linesOf(each, '')),
     ...warnings.flatMap((each) => linesOf(each, 'warning: ')),
+    ...versions.map(
+      ({ name, version, runs }) =>
+        `${name}: version ${version} is needed by ${runs === 0 ? 'no open run, and can go' : counted(runs, 'open run')}`,
+    ),
     ...(lacksCode ? [waitingHint] : []),
     `replayed ${counted(checked, 'open run')} of ${storeName}: ${failed === 0 ? 'none' : failed} would stop with this code`,
   ])
-  await print(target.json, { checked, failed, problems, warnings }, text)
+  await print(target.json, { checked, failed, problems, warnings, versions }, text)
   return failed === 0 ? 0 : 1
 }
 

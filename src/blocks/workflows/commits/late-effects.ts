@@ -1,5 +1,5 @@
 // Adds unresolved effects to a run that has already ended. They expire with the run.
-import { hasEnded, type RunRecord, stepNonceOf } from '../model/run-record.ts'
+import { hasEnded, type RunRecord, stepNonceOf, type UnresolvedEffect } from '../model/run-record.ts'
 import { alarmingOf, warnOfUnresolved } from '../model/unresolved.ts'
 import { type EndedFields, ifUnchanged, type RunHead } from '../storage/run-store.ts'
 import type { RunParts } from './run-parts.ts'
@@ -31,4 +31,21 @@ export async function listUnstored(parts: RunParts, { path, record: inMemory }: 
     lacksThem(stored) && stored.effects.unresolved === undefined ? fields : undefined,
   )
   if (isListed) warnOfUnresolved(parts.world, path, unresolved)
+}
+
+/** Lists these effects on an ended run, unless it has them already, or was run again meanwhile. */
+export async function listLateEffects(
+  parts: RunParts,
+  { path, record }: RunHead,
+  effects: readonly UnresolvedEffect[],
+): Promise<void> {
+  if (effects.length === 0) return
+  const isListed = await amendEnded(parts, path, (stored) => {
+    const { unresolved = [] } = stored.effects
+    const isNeeded =
+      stepNonceOf(stored) === stepNonceOf(record) &&
+      !unresolved.some(({ reason }) => reason === effects[0]?.reason)
+    return isNeeded ? { effects: { unresolved: [...unresolved, ...effects] } } : undefined
+  })
+  if (isListed) warnOfUnresolved(parts.world, path, effects)
 }

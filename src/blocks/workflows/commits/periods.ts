@@ -7,7 +7,14 @@ import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import type { CallOptions, Fence } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { retentionAfter } from '../model/retention.ts'
-import { derivedIdentity, runNumberOf, type RunRecord, stepNonceOf, updated } from '../model/run-record.ts'
+import {
+  derivedIdentity,
+  runNumberOf,
+  type RunRecord,
+  stepNonceOf,
+  updated,
+  versionOf,
+} from '../model/run-record.ts'
 import { isLarge } from '../model/values.ts'
 import type { RunChange, RunCommit, RunHead, RunStore } from '../storage/run-store.ts'
 import { successorOf } from './run-start.ts'
@@ -19,8 +26,8 @@ const readsAtOnce = 32
 
 const idOf = (path: string, run: number, part: number): string => `period-${digestOf(path)}-${run}-${part}`
 
-/** The run that follows a `continueAsNew`. */
-export function nextPeriodOf(world: World, record: RunRecord, input: string): RunRecord {
+/** The run that follows a `continueAsNew`. It has the newest `version`, whose schema must check an older one's input. */
+export function nextPeriodOf(world: World, record: RunRecord, text: string, version?: number): RunRecord {
   const period = { number: runNumberOf(record) + 1, atMs: world.clock.wallMs() }
   const next = successorOf(world, record)
   // A restored run derives the same keys again. The seed also outlasts a resume or restart.
@@ -28,8 +35,10 @@ export function nextPeriodOf(world: World, record: RunRecord, input: string): Ru
   const nonce = digestOf([seed.split('-')[0], period.number]).slice(0, next.identity.nonce.length)
   const derived = derivedIdentity(nonce, seed)
   // The keys store a large input under a nonce of their own.
-  const identity = isLarge(input) ? { period, seed: derived.seed, keyNonce: nonce } : { period, ...derived }
-  return updated(next, { identity, input: { text: input }, retention: retentionAfter(record) })
+  const identity = isLarge(text) ? { period, seed: derived.seed, keyNonce: nonce } : { period, ...derived }
+  const input =
+    (version ?? 1) === versionOf(record) ? { text } : ({ text, isRaw: true, isUnchecked: undefined } as const)
+  return updated({ ...next, code: { version } }, { identity, input, retention: retentionAfter(record) })
 }
 
 /**

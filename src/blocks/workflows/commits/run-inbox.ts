@@ -36,6 +36,7 @@ export class RunInbox {
   readonly #takenIds = new Set<string>()
   readonly #signals = new Map<string, StoredSignal>()
   #reader: InboxReader | undefined
+  #hasRedelivered = false
 
   constructor(parts: RunParts, path: string, journal?: Journal) {
     this.#parts = parts
@@ -81,6 +82,7 @@ export class RunInbox {
       if (isKnown(id)) continue
       this.#signals.set(id, signal)
       this.arrived.push(id)
+      this.#hasRedelivered ||= signal.redelivery !== undefined
     }
   }
 
@@ -88,7 +90,22 @@ export class RunInbox {
   *[Symbol.iterator](): Generator<InboxEntry> {
     for (const [signal, value] of this.#reader?.named ?? [])
       if (this.#journal?.record.signals.taken?.includes(signal) !== true) yield ['', { signal, value }]
-    yield* this.#signals
+    yield* this.#hasRedelivered ? this.#withRedeliveredFirst() : this.#signals
+  }
+
+  /** The messages of the latest restart are the oldest. Those of a restart that has not committed are left out. */
+  #withRedeliveredFirst(): InboxEntry[] {
+    const entries = [...this.#signals]
+    const positionOf = ([, { redelivery }]: InboxEntry): number => redelivery?.position ?? 0
+    const batches = this.#journal?.record.signals.batches ?? []
+    const redelivered = batches
+      .toReversed()
+      .flatMap((batch) =>
+        entries
+          .filter(([, { redelivery }]) => redelivery?.batch === batch)
+          .sort((a, b) => positionOf(a) - positionOf(b)),
+      )
+    return [...redelivered, ...entries.filter(([, { redelivery }]) => redelivery === undefined)]
   }
 
   /** Adds to the next commit the reply to an update that has made the function throw. */

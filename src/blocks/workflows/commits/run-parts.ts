@@ -5,6 +5,7 @@ import type { OwnTasks, RunJobs } from '../storage/run-jobs.ts'
 import type { RunStore } from '../storage/run-store.ts'
 import type { StoreChanges } from '../storage/store-changes.ts'
 import type { HeldLock } from '../storage/run-locks.ts'
+import type { RunSearch } from '../storage/run-search.ts'
 
 /** The dependencies that all runs of one workflow service share. */
 export interface RunParts {
@@ -19,6 +20,8 @@ export interface RunParts {
   readonly isInMemory: boolean
   /** The number of this process's callers that wait for each run, by path. */
   readonly awaited: Map<string, number>
+  /** Reads the value of a receipt. */
+  readonly search: Pick<RunSearch, 'receipts'>
   /** Begins a user's store transaction, which commits with a step as its `RunCommit.userWrites`. */
   newStoreChanges(this: void): StoreChanges
   heldLock(this: void, key: string, options?: CallOptions): Promise<HeldLock | undefined>

@@ -28,6 +28,8 @@ export interface WorkflowForm {
   readonly keepMs?: number | undefined
   /** True if the handle has the function, and so the definition's `keepFor`. Absent for Althing's own functions. */
   readonly isDefinition?: boolean | undefined
+  /** The version with which its runs begin. Without it, the first worker decides. */
+  readonly version?: number | undefined
   readonly output?: ((id: string) => RunOutput) | undefined
   /** The caller of `newRecord` applies it, since a schema may be asynchronous. */
   readonly schema?: StandardSchema | undefined
@@ -75,6 +77,7 @@ export function newRecord(
     retention: { keepMs, ...openRetention(form, options, parent) },
     tags: checkedTags(tags),
     dispatch: { queue: form.queue, job, turn, priority: checkedPriority(priority) || undefined },
+    code: { version: form.version },
     replay: {},
     repair: {},
     signals: {},
@@ -160,10 +163,16 @@ export function successorOf(world: World, record: RunRecord): RunRecord {
     timing: { ...timing, dueMs: undefined },
     retention,
     dispatch: { queue: dispatch.queue, priority: dispatch.priority, turn: dispatch.turn },
+    code: record.code,
     replay: { checkedFrom: 0 },
     repair: {},
-    signals: {},
-    output: { state: output.state, hasStream: output.hasStream, streamName: output.streamName },
+    signals: { batches: record.signals.batches },
+    output: {
+      state: output.state,
+      ownTags: output.ownTags,
+      hasStream: output.hasStream,
+      streamName: output.streamName,
+    },
     effects: {},
     steps: [],
     tags,

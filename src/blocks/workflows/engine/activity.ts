@@ -3,6 +3,7 @@
 //
 // `work` holds the retry state: it is the step's record, or its `undo` for a compensation. Open work has no outcome
 // yet. `scheduler.halt()` never settles: it leaves the work to a later workflow task.
+// A step is repeatable (ordinary code), atomic (it commits to the store with its result), or a SQL transaction.
 // Two marks on an error change what follows: `reject` ends the retries, and `limitError` parks the run.
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { staleToken } from '../../../core/block/fencing.ts'
@@ -118,7 +119,9 @@ export class Activity {
     const { isFresh, isRedelivered, lifecycle, record } = this.#deps.journal
     const isRunAsStarted =
       isFresh && !isRedelivered && !lifecycle.hasUnsavedChanges && record.replay.patches === undefined
-    return isRunAsStarted && this.step.undo === undefined && this.options.isRepeatable === true
+    // After a crash, a rollback or a replay must find a step that has a compensation or `args`.
+    const mustBeKnown = this.step.undo !== undefined || this.step.sent !== undefined
+    return isRunAsStarted && !mustBeKnown && this.options.isRepeatable === true
   }
 
   /** Runs one attempt, and records its success or failure. If the step has lost a race meanwhile, neither counts. */

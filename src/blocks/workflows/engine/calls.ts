@@ -12,6 +12,8 @@ import type { StepRecord } from '../model/run-record.ts'
 import type { Undo } from './activity-options.ts'
 import type { Components } from './components.ts'
 import type { Interest } from './promise-interest.ts'
+import type { Fact } from './fact-check.ts'
+import type { HandlerRun } from './outcomes.ts'
 
 /** What one kind of call does. */
 export interface CallPlan {
@@ -22,7 +24,9 @@ export interface CallPlan {
   /** Starts the work, such as a timer or a step's attempts. That must call `call.finish` once the step has ended. */
   begin(call: Call): unknown
   /** Turns the stored result into the value that the function gets. */
-  present?(result: unknown): unknown
+  present?(result: unknown, step: StepRecord): unknown
+  /** What the call sends out of the run. Each replay must compute the same. */
+  readonly fact?: Fact | undefined
   /** True for work that cannot be stopped safely, such as a transaction. It may not join a race. */
   readonly isUnstoppable?: boolean
   /** True if only a limit that the user has not set can fail it. That failure parks the run, unless it is caught. */
@@ -52,6 +56,8 @@ export interface CallState {
   step: StepRecord | undefined
   /** Absent until the work has begun. */
   call?: Call
+  /** The handler of a signal or update that has made the call, if one has. */
+  owner?: HandlerRun | undefined
   /** True if the call differs from the history. Its promise then never settles. */
   isMismatch?: boolean
   /** True once all the races that it had joined are decided. Unless it has won one, it is cancelled. */
@@ -60,12 +66,23 @@ export interface CallState {
 
 type Deps = Pick<
   Components,
-  'journal' | 'scheduler' | 'replay' | 'draws' | 'task' | 'pass' | 'outcomes' | 'awaited' | 'compensations'
+  | 'journal'
+  | 'scheduler'
+  | 'replay'
+  | 'draws'
+  | 'task'
+  | 'pass'
+  | 'outcomes'
+  | 'awaited'
+  | 'compensations'
+  | 'facts'
 >
 
 export class Calls {
   readonly #deps: Deps
   readonly #states = new WeakMap<Promise<unknown>, CallState>()
+  /** Only a dry replay fills this. */
+  readonly #halted: CallState[] = []
 
   constructor(deps: Deps) {
     this.#deps = deps
@@ -86,6 +103,13 @@ export class Calls {
     return this.#states.get(promise)
   }
 
+  /** In a dry replay: the user's calls that would have begun since this was last asked. */
+  takeHalted(): CallState[] {
+    return this.#halted
+      .splice(0)
+      .filter(({ plan }) => plan.traits?.isInternal !== true && plan.traits?.role !== 'cleanup')
+  }
+
   /** Call it when the last race of a call is decided. A loser's open step is cancelled. */
   endRaces(state: CallState, hasWon: boolean): void {
     const { call, step } = state
@@ -103,7 +127,7 @@ export class Calls {
 
   /** Finds the call's step in the history. An ended step gives its outcome, and any other begins after the replay. */
   #make(givenName: string, plan: CallPlan, original?: CallState): CallState {
-    const { journal, scheduler, replay, draws, pass, outcomes, awaited } = this.#deps
+    const { journal, scheduler, replay, draws, pass, outcomes, awaited, facts } = this.#deps
     // A new step stores whether it was called from inside another step, or after the function's own I/O.
     const origin = pass.originOfCall(givenName)
     outcomes.noteCall()
@@ -116,6 +140,9 @@ export class Calls {
     const outcome = awaited.newOutcome(isOpenWait)
     const state: CallState = { givenName, stepName, plan, outcome, step: recorded }
     this.#states.set(outcome.promise, state)
+    outcomes.assignOwner(state)
+    // `sent` is the stored form of the call's fact. It is checked before `replay.fits`, which may let held work begin.
+    const sent = plan.fact && facts.check(plan.fact, recorded)
     if (recorded !== undefined && !replay.fits(recorded, plan.kind, drawn)) {
       state.isMismatch = true
       void scheduler.halt()
@@ -124,7 +151,8 @@ export class Calls {
     if (recorded !== undefined) this.#applyPlan(plan, recorded)
     // A resume has reopened this step. Later outcomes wait for it, so the function takes the same course as before.
     if (recorded?.state === 'open' && recorded.order !== undefined) scheduler.reserve(recorded.order)
-    if (needsWork) replay.hold(stepName, () => this.#begin(state, { drawn, ...origin }, original?.step?.atMs))
+    if (needsWork)
+      replay.hold(stepName, () => this.#begin(state, { drawn, sent, ...origin }, original?.step?.atMs))
     else outcomes.deliver(state, recorded, 'replayed')
     return state
   }
@@ -134,7 +162,11 @@ export class Calls {
     const { journal, scheduler, outcomes, awaited } = this.#deps
     const { stepName, plan, outcome, step: recorded } = state
     const runsCode = plan.kind === 'step'
-    const decision = this.#decide(runsCode, recorded === undefined)
+    const decision =
+      plan.traits?.role === 'cleanup'
+        ? this.#decideOnCleanup()
+        : this.#decide(runsCode, recorded === undefined)
+    if (this.#deps.pass.isDry) this.#halted.push(state)
     if (decision === 'halt') return void scheduler.halt()
     const step =
       recorded ?? journal.lifecycle.schedule(stepName, plan.kind, { ...plan.traits, ...traits }, startMs)
@@ -162,6 +194,13 @@ export class Calls {
     }
     // An earlier delivery of the job may have run this step. The history must have it, so that a rollback undoes it.
     return runsCode && task.mayHaveUnstoredAttempts ? 'record-and-halt' : 'halt'
+  }
+
+  /** The step of `workflow.defer` is recorded even during a rollback, unless the run was stopped before it began. */
+  #decideOnCleanup(): 'begin' | 'halt' {
+    const { journal, pass, task } = this.#deps
+    const hasRunBegun = journal.record.steps.length > 0 || task.mayHaveUnstoredAttempts || task.mayContinue()
+    return hasRunBegun && !pass.isDry ? 'begin' : 'halt'
   }
 
   /** Brings a step's record in line with the current code. Every replay that reaches the step does this. */

@@ -37,14 +37,22 @@ export class Compensations {
 
   /** The first step that the rollback has yet to undo, and for which the code has declared nothing. */
   firstUndeclared(): StepRecord | undefined {
-    const {
-      status: { state },
-      steps,
-    } = this.#deps.journal.record
-    if (state !== 'compensating') return undefined
+    return this.#due().find((step) => !this.#declared.has(step))
+  }
+
+  /** Whether the rollback has yet to run any of the user's code. */
+  get needsCode(): boolean {
+    return this.#due().some((step) => step.kind !== 'child' || step.hasCompensation === true)
+  }
+
+  /** The steps that have run, and that the rollback has yet to undo. */
+  #due(): StepRecord[] {
+    const { status, steps } = this.#deps.journal.record
     const hasRun = (step: StepRecord) =>
       step.kind === 'child' ? step.result !== undefined : step.attempts > 0
-    return steps.find((step) => step.undo?.state === 'open' && hasRun(step) && !this.#declared.has(step))
+    return status.state === 'compensating'
+      ? steps.filter((step) => step.undo?.state === 'open' && hasRun(step))
+      : []
   }
 
   /** Cancels all children, then undoes the newest step first. */
@@ -56,8 +64,8 @@ export class Compensations {
     else await Promise.all(steps.map((step) => this.#undo(step)))
   }
 
-  /** Undoes the losers of a race. It stores the race's outcome first, and waits for losers that are still running. */
-  async undoLosers(steps: readonly StepRecord[]): Promise<void> {
+  /** Undoes the losers of a race, or runs cleanups. It stores the cause first, and waits for steps that still run. */
+  async undoWhileRunning(steps: readonly StepRecord[]): Promise<void> {
     const { journal, scheduler, attempts } = this.#deps
     // Members that have failed count as losers too.
     for (const step of steps) journal.lifecycle.noteStep(step, { isUnused: true })

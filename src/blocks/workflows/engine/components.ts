@@ -23,6 +23,11 @@ import { Replay } from './replay.ts'
 import { Scheduler } from './scheduler.ts'
 import { SignalWaits } from './signal-waits.ts'
 import { TaskControl } from './task-control.ts'
+import { Cleanups } from './cleanups.ts'
+import { Conditions } from './conditions.ts'
+import { FactCheck } from './fact-check.ts'
+import { FunctionErrors } from './function-errors.ts'
+import { Handlers } from './handlers.ts'
 
 export interface Components {
   readonly journal: Readonly<Journal>
@@ -45,6 +50,11 @@ export interface Components {
   readonly calls: Calls
   readonly races: Races
   readonly state: PublishedState
+  readonly facts: FactCheck
+  readonly errors: FunctionErrors
+  readonly handlers: Handlers
+  readonly conditions: Conditions
+  readonly cleanups: Cleanups
 }
 
 /** `isDry`: the function is only replayed, and nothing is started, stored or logged. */
@@ -74,7 +84,11 @@ export function createComponents(
     if (!isDry) void children.cancel(loser)
   })
   const awaited = new AwaitedCalls(outcomes)
-  const signalDeps = { journal, definition, scheduler, attempts, outcomes, awaited, failures }
+  const facts = new FactCheck({ journal, replay })
+  const state = new PublishedState({ journal, scheduler, replay, outcomes, attempts, facts })
+  const errors = new FunctionErrors({ journal, replay, outcomes, pass, task, turns, state, failures, facts })
+  const handlers = new Handlers({ journal, scheduler, replay, outcomes, task, errors })
+  const signalDeps = { journal, definition, scheduler, attempts, outcomes, awaited, failures, handlers }
   const signals = new SignalWaits(signalDeps, courseOf)
   const children: Children = new Children({ journal, definition, scheduler, signals, failures })
   const runner = new AttemptRunner({ journal, definition, scheduler, task, draws, children }, attempts)
@@ -83,8 +97,22 @@ export function createComponents(
     new Activity(activityDeps, step, options, work)
   const undoDeps = { journal, scheduler, task, draws, children, attempts, failures, newActivity }
   const compensations = new Compensations(undoDeps)
-  const calls = new Calls({ journal, scheduler, replay, draws, task, pass, outcomes, awaited, compensations })
+  const callDeps = { journal, scheduler, replay, draws, task, pass, outcomes, awaited, compensations, facts }
+  const calls = new Calls(callDeps)
   const races = new Races({ journal, scheduler, replay, calls, compensations })
-  const state = new PublishedState({ journal, scheduler, replay, outcomes, attempts })
-  return { ...signalDeps, ...undoDeps, turns, replay, pass, signals, compensations, calls, races, state }
+  const conditions = new Conditions({ journal, scheduler, calls, outcomes, task, errors })
+  const cleanups = new Cleanups({ journal, calls, compensations })
+  return {
+    ...signalDeps,
+    ...undoDeps,
+    ...callDeps,
+    turns,
+    signals,
+    calls,
+    races,
+    state,
+    errors,
+    conditions,
+    cleanups,
+  }
 }

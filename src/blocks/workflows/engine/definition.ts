@@ -6,6 +6,9 @@ import type { StatedOptions } from './shared-options.ts'
 /** A workflow's function and options, as this process has defined them. All its runs share one. */
 export interface WorkflowDefinition {
   body(workflow: RunContext, input: unknown): unknown
+  /** The version of `body`, and the functions of earlier versions. See `versions.ts`. */
+  readonly version?: number | undefined
+  readonly earlier?: ReadonlyMap<number, WorkflowDefinition['body']> | undefined
   /** True if the function is the user's, and a replay must reach every step of its history. */
   readonly isUserFunction: boolean
   /** Merged from all running workers. `SharedOptions` replaces them when a worker joins or leaves. */
@@ -17,6 +20,4 @@ export interface WorkflowDefinition {
   /** Returns the name of a run's live stream. */
   readonly outputName?: ((path: string) => string | undefined) | undefined
   readonly refusals?: RefusalLog
-  /** The fields of the published state for which this process has logged that a replay changed them. */
-  readonly changedFields?: Set<string>
 }

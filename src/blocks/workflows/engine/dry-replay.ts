@@ -8,43 +8,46 @@ import type { WorkflowDefinition } from './definition.ts'
 import { FunctionRunner } from './function-runner.ts'
 import { Journal } from './journal.ts'
 import type { Patch } from './replay.ts'
-import type { StateChange } from './state-drift.ts'
+import { versionsOf } from './versions.ts'
 
 const maxTrials = 32
 
-/** `problem` is what would park the run. The check changes the record that it is given. */
-export async function checkReplay(
+/** A runner that only replays this run. It changes the record that it is given. */
+export function dryRunnerOf(
   world: World,
   definition: WorkflowDefinition,
   { path, record }: RunHead,
+): FunctionRunner {
+  return new FunctionRunner(new Journal({ world } as RunParts, unstoredRun(path, record)), definition, true)
+}
+
+/** Resolves with the problem that would park the run, if there is one. It changes the record that it is given. */
+export async function checkReplay(
+  world: World,
+  definition: WorkflowDefinition,
+  run: RunHead,
   signal: AbortSignal,
-): Promise<{ readonly problem: string | undefined; readonly change: StateChange | undefined }> {
-  const runner = new FunctionRunner(
-    new Journal({ world } as RunParts, unstoredRun(path, record)),
-    definition,
-    true,
-  )
+): Promise<string | undefined> {
+  const runner = dryRunnerOf(world, definition, run)
   const problem = await runner.dryRun(signal)
-  const isFixedByPatches = (await findLatePatches(runner, signal)) !== undefined
-  return { problem: isFixedByPatches ? undefined : problem, change: runner.stateChange }
+  return (await findLatePatches(runner, signal)) === undefined ? problem : undefined
 }
 
 /** The check behind `althing workflows check`. */
 export function dryReplayOf(world: World, definition: WorkflowDefinition): DryReplay {
-  return async (path, stored, signal) => {
+  const check: DryReplay['check'] = async (path, stored, signal) => {
     const record = stored as RunRecord
-    const version = record.quirks?.neededVersion
-    if (version !== undefined) return { problem: `it needs Althing ${version} or later` }
+    const release = record.quirks?.neededVersion
+    if (release !== undefined) return { problem: `it needs Althing ${release} or later` }
     const { isUnchecked: wasUnchecked, isRaw: wasRaw } = record.input
-    const { problem, change } = await checkReplay(world, definition, { path, record }, signal)
-    if (change !== undefined)
-      return { problem, warning: `the replay changes the stored ${change.field}`, detail: change.values }
+    const problem = await checkReplay(world, definition, { path, record }, signal)
     const warning =
       record.input.isUnchecked === wasUnchecked || wasRaw
         ? undefined
         : 'the schema refuses the stored input, but this run began without that check and goes on with it'
     return { problem, warning }
   }
+  return { versions: versionsOf(definition), check }
 }
 
 /**
@@ -63,7 +66,7 @@ export async function findLatePatches(
       if (trials.size < maxTrials) trials.set(JSON.stringify(patches.map(([each]) => each).sort()), patches)
     }
   }
-  if (!runner.components.replay.hasCaughtUp) addTrials(runner.components)
+  if (!runner.components.replay.mayBeginWork) addTrials(runner.components)
   for (const patches of trials.values()) {
     const trial = runner.dryRunnerFor(
       updated(structuredClone(runner.components.journal.record), { replay: { patches } }),

@@ -10,10 +10,11 @@ import { isWorkflow } from '../model/run-record.ts'
 import { updateIdIn } from '../model/values.ts'
 import type { Components } from './components.ts'
 import { isStepFailure } from './unawaited-failures.ts'
+import { MissingVersion } from './versions.ts'
 
 type Deps = Pick<
   Components,
-  'journal' | 'replay' | 'outcomes' | 'pass' | 'task' | 'turns' | 'state' | 'failures'
+  'journal' | 'replay' | 'outcomes' | 'pass' | 'task' | 'turns' | 'state' | 'failures' | 'facts'
 >
 
 export class RefusedInput extends Error {}
@@ -21,6 +22,8 @@ export class RefusedInput extends Error {}
 const parkedMessages = {
   mismatch: 'a workflow is parked because its code does not match its history',
   input: 'a workflow is parked because its schema refuses its stored input',
+  facts: 'a workflow is parked because its code now computes other values than it has sent',
+  version: 'a workflow is parked because no worker has its version',
   bug: 'a workflow is parked by an error in its code; deploy a fix to resume it',
 }
 
@@ -54,6 +57,22 @@ export class FunctionErrors {
     this.#logSuspension('mismatch', error)
   }
 
+  /** Suspends the run because the replay has changed facts. The values may be personal data, so they are not logged. */
+  handleChangedFacts(problem: string): void {
+    const { journal, facts } = this.#deps
+    const changedFacts = facts.changes.map(({ subject }) => subject)
+    journal.lifecycle.suspend(problem, { changedFacts })
+    this.#logSuspension(
+      'facts',
+      `the replay changes ${changedFacts.join('; ')}. The run's status has the values`,
+    )
+  }
+
+  /** Whether this error of an update's handler is its answer, as a `reject` or the failure of a step is. */
+  isRefusal(error: unknown): boolean {
+    return !isBug(error, { isReplaying: false, followsVerdict: this.#followsVerdict(error) })
+  }
+
   /** True if the function has stopped within its history, or at its input. Another worker's code may fit the run. */
   get hasMisfit(): boolean {
     return this.#logMisfit !== undefined
@@ -73,7 +92,7 @@ export class FunctionErrors {
   }
 
   #refuseUpdate(error: unknown): boolean {
-    const { journal, task, state, failures } = this.#deps
+    const { journal, task, pass, state, failures } = this.#deps
     const last = this.#revocableMessage
     const updateId = updateIdIn(last?.step.result)
     if (last === undefined || updateId === undefined || isStepError(error) || isRejection(error)) return false
@@ -81,26 +100,38 @@ export class FunctionErrors {
     journal.inbox.reply(updateId, { error: storedError(error) }, journal.record.retention.keepMs)
     journal.lifecycle.waitAgain(last.step)
     state.restore(last.stateBefore)
+    pass.requestReplay(this)
     task.yield()
     return true
   }
 
   #suspendOrFail(error: unknown): void {
-    const { journal, replay, outcomes, pass, failures } = this.#deps
+    const { journal, replay, outcomes, failures, facts, state } = this.#deps
     if (error instanceof RefusedInput) {
       journal.lifecycle.suspend(failures.describe(error).error, { isOfInput: true })
       return this.#logSuspension('input', error)
     }
+    if (error instanceof MissingVersion) {
+      journal.lifecycle.suspend(error.message, {})
+      return this.#logSuspension('version', error.message)
+    }
     const isRunning = journal.record.status.state === 'running'
     const isReplaying = isRunning && !outcomes.hasAdvanced && replay.isBehind
-    const followsVerdict =
-      !isRunning || outcomes.hasNewFailure || isStepFailure(error) || pass.isVerdict(error)
+    const followsVerdict = !isRunning || this.#followsVerdict(error)
+    // Changed code must not roll a run back for what it has already passed. The run parks with that difference.
+    const contradictsHistory =
+      (isReplaying && !replay.hasCaughtUp) || facts.changes.length > 0 || state.hasChanged
     if (isBug(error, { isReplaying, followsVerdict })) this.#suspendForBug(error)
+    else if (contradictsHistory) return
     else if (isRunning && isStepError(error)) this.#failAtStep(error)
     else if (isRunning) {
       if (!isRejection(error)) failures.log('error', 'a workflow function threw an error', error)
       journal.lifecycle.failFunction({ ...failures.describe(error), cause: storedError(error) })
     }
+  }
+
+  #followsVerdict(error: unknown): boolean {
+    return this.#deps.outcomes.hasNewFailure || isStepFailure(error) || this.#deps.pass.isVerdict(error)
   }
 
   #suspendForBug(error: unknown): void {
@@ -122,7 +153,7 @@ export class FunctionErrors {
     const log = (): void => {
       if (!isRepeat) failures.log('error', parkedMessages[cause], error)
     }
-    if (cause === 'input' || !replay.hasCaughtUp) this.#logMisfit = log
+    if (cause !== 'bug' || !replay.hasCaughtUp) this.#logMisfit = log
     else log()
   }
 

@@ -2,31 +2,31 @@
 // last through several tasks of one worker. A dry run only replays the history: it starts, stores and logs nothing.
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import { jsonText } from '../model/json-text.ts'
-import type { RunRecord } from '../model/run-record.ts'
+import { type RunRecord, versionOf } from '../model/run-record.ts'
 import { rawInput, type StoredInput, storedInput } from '../model/stored-input.ts'
 import { payloadBytesMax, valueIn } from '../model/values.ts'
 import { unstoredRun } from '../storage/run-store.ts'
 import { type Components, createComponents } from './components.ts'
 import type { WorkflowDefinition } from './definition.ts'
-import { FunctionErrors, RefusedInput } from './function-errors.ts'
+import { RefusedInput } from './function-errors.ts'
 import { Journal } from './journal.ts'
 import { awaitWorkflowFunction } from './probed-wait.ts'
 import { RunContext } from './run-context.ts'
-import type { StateChange } from './state-drift.ts'
+import { bodyOf } from './versions.ts'
 
 export class FunctionRunner {
   readonly components: Components
-  readonly errors: FunctionErrors
   /** What the function has returned, as JSON text. */
   result: string | undefined
+  hasThrown = false
   readonly #context: RunContext
   #hasBegun = false
   #hasSettled = false
 
   constructor(journal: Journal, definition: WorkflowDefinition, isDry = false) {
+    adoptVersion(journal, definition, isDry)
     journal.lifecycle.replay(definition.options.keepFor)
     this.components = createComponents(journal, definition, isDry, (record) => this.courseOf(record))
-    this.errors = new FunctionErrors(this.components)
     this.#context = new RunContext(this.components)
   }
 
@@ -39,38 +39,33 @@ export class FunctionRunner {
     return this.#hasSettled || this.nextInput !== undefined
   }
 
-  /** How the replay has changed the run's published state, if it has. */
-  get stateChange(): StateChange | undefined {
-    const { replay, journal, state } = this.components
-    return replay.hasCaughtUp && journal.record.status.bug === undefined ? state.drift.change : undefined
-  }
-
   /** Resolves once the function has ended or has to wait. */
   async advance(): Promise<void> {
-    const { journal, definition, scheduler, task, turns, signals, state } = this.components
+    const { journal, scheduler, task, turns, signals, state } = this.components
     task.enforceDeadline()
     if (this.#hasBegun) signals.refresh()
     else {
       this.#hasBegun = true
-      const { schema } = definition
+      const schema = this.#schema
       const checkedInput = schema && journal.record.input.isRaw && (await this.#checkRawInput(schema))
       await turns.next()
       turns.enter()
       void this.#call(checkedInput)
     }
     await scheduler.runUntil(() => this.hasEnded, this.components)
+    if (state.conclude()) await scheduler.runUntil(() => this.hasEnded, this.components)
     // Node.js reports the rejections of the last turn only after the function has returned.
-    if (this.hasEnded) this.errors.handleUnawaited()
+    if (this.hasEnded) this.components.errors.handleUnawaited()
     state.publish()
   }
 
   /** For a runner that was created as dry. Resolves with the problem that would park the run, if there is one. */
   async dryRun(signal: AbortSignal): Promise<string | undefined> {
-    const { journal, scheduler, replay } = this.components
+    const { journal, scheduler, replay, facts } = this.components
     const endTask = scheduler.beginTask(signal)
     await this.advance().finally(endTask)
     const step = this.stepWithoutCompensation
-    const problem = journal.record.status.bug?.text ?? replay.mismatch
+    const problem = facts.problem ?? journal.record.status.bug?.text ?? replay.mismatch
     return problem ?? (step && `the rollback needs the compensate function of step "${step}"`)
   }
 
@@ -96,17 +91,30 @@ export class FunctionRunner {
   }
 
   async #call(checkedInput: StoredInput | undefined): Promise<void> {
-    const { journal, definition, scheduler } = this.components
+    const { journal, definition, scheduler, errors, handlers, cleanups } = this.components
     try {
-      const result = await awaitWorkflowFunction(definition.body(this.#context, this.#input(checkedInput)))
-      this.result = jsonText('result', result, payloadBytesMax, journal.dialect)
-      this.errors.handleUnawaited()
+      const body = bodyOf(definition, versionOf(journal.record))
+      const returned = await awaitWorkflowFunction(body(this.#context, this.#input(checkedInput)))
+      const result = jsonText('result', returned, payloadBytesMax, journal.dialect)
+      errors.handleUnawaited()
+      const handling = handlers.close()
+      if (handling !== undefined) await handling
+      const cleaning = cleanups.run()
+      if (cleaning !== undefined) await cleaning
+      this.result = result
     } catch (error) {
-      this.errors.handle(error)
+      this.hasThrown = true
+      errors.handle(error)
     }
     this.#hasSettled = true
     scheduler.notify()
     await this.#abandonLosers()
+  }
+
+  /** The definition's schema is that of its newest version. */
+  get #schema(): StandardSchema | undefined {
+    const { definition, journal } = this.components
+    return versionOf(journal.record) === (definition.version ?? 1) ? definition.schema : undefined
   }
 
   /** The run's starter had no schema. After this check, the run is like one whose starter had this one. */
@@ -118,8 +126,8 @@ export class FunctionRunner {
   }
 
   #input(checked: StoredInput | undefined): unknown {
-    const { schema } = this.components.definition
     const { record, lifecycle } = this.components.journal
+    const schema = this.#schema
     if (schema === undefined || (!checked && record.input.isUnchecked === true))
       return valueIn(record.input.text)
     const { value, refusal } = checked ?? storedInput(schema, record.input.text)
@@ -140,4 +148,14 @@ export class FunctionRunner {
     await scheduler.save()
     if (task.mayContinue()) for (const [attempt] of losers) attempt.abandon('the workflow has completed')
   }
+}
+
+/** A run that no worker has begun gets the newest version, unless its starter has given it one. */
+function adoptVersion(journal: Journal, { version, earlier }: WorkflowDefinition, isDry: boolean): void {
+  const { record, isUntouched } = journal
+  if (version === undefined || !isUntouched || record.code.version !== undefined) return
+  // A process with the code of version 1 may have started the run, run its first step and crashed.
+  const mayHaveBegun =
+    !isDry && journal.job.attempt > 1 && record.input.isRaw !== true && earlier?.has(1) === true
+  journal.lifecycle.adoptVersion(mayHaveBegun ? 1 : version)
 }

@@ -1,6 +1,6 @@
 // Handles the jobs of one workflow's queue. A job only says "look at this run": its `data` is the run's path. The
 // handler decides whether the run needs a workflow task, and whether on this worker. If so, `WorkflowRun` runs that.
-import { listUnstored } from '../commits/late-effects.ts'
+import { listLateEffects, listUnstored } from '../commits/late-effects.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { traceSuspension, traceWorkflow } from '../commits/workflow-trace.ts'
 import { deadlineOf, isDelayed, lostSteps, mayBeCancelled, queuedJob } from '../model/run-record.ts'
@@ -16,6 +16,10 @@ import { startNextRun } from './next-run.ts'
 import type { RunCache } from './run-cache.ts'
 import { lacksTurn, queueAgain, staysQueued, turnCheckPrefix } from './turns.ts'
 import { WorkflowRun } from './workflow-run.ts'
+import { terminatedJobPrefix } from '../repair/operator-actions.ts'
+import { dryRunnerOf } from './dry-replay.ts'
+import { skippedCleanup } from './skipped-cleanup.ts'
+import { answerUpgrade, isUpgradeJob } from './upgrade.ts'
 
 interface Deps {
   readonly parts: RunParts
@@ -61,12 +65,15 @@ export class JobHandler {
     const { parts, queue, definition, shares, cache, left } = this.#deps
     const path = job.data
     const signalId = signalOfJob(firstIdOf(job))
+    if (isUpgradeJob(job)) await answerUpgrade(parts, definition, job)
     const start = await parts.runs.beginTask(path, signalId)
     const { head } = start
     // The run has ended. A `signalWithStart` that it has left unread starts the next one.
     if (head === undefined) {
       if (start.hasInbox) await startNextRun(parts, path)
       else cache.take(path)
+      if (job.id.startsWith(terminatedJobPrefix) && definition.isUserFunction)
+        await this.#listSkippedCleanup(job)
       return
     }
     const { record } = head
@@ -98,6 +105,18 @@ export class JobHandler {
     if (key && (await shares.postpones(job, queue, key, priority))) return
     if (isBetweenTasks && worker && (await parts.jobs.offers?.offerTo(worker, queue, job))) return
     await this.#loadAndRun(job, head, start)
+  }
+
+  /** Adds the steps in the `finally` blocks of a terminated run to its unresolved effects. */
+  async #listSkippedCleanup(job: RunJob): Promise<void> {
+    const { parts, definition } = this.#deps
+    const run = await parts.runs.read(job.data)
+    if (run?.record.status.state !== 'terminated') return
+    const runner = dryRunnerOf(parts.world, definition, {
+      path: run.path,
+      record: structuredClone(run.record),
+    })
+    await listLateEffects(parts, run, await skippedCleanup(runner, run.record, job.signal))
   }
 
   async #loadAndRun(job: RunJob, head: RunHead, start: TaskStart): Promise<void> {

@@ -2,7 +2,7 @@
 // `lifecycle`, and the journal commits it: during a task, at a task's end, and at the run's end.
 //
 // Writes go one at a time. Each requires that nobody else has changed the run, and that nobody has cancelled it.
-// A write that finds a cancellation begins the rollback. After a write has thrown, all later ones do.
+// A write that finds a cancellation begins the rollback. After a write has thrown, all later ones throw too.
 // The inbox holds the run's unread signals. Each write also deletes those that the function has taken.
 import { staleToken } from '../../../core/block/fencing.ts'
 import { throughOutage } from '../../../core/block/outages.ts'
@@ -226,16 +226,19 @@ export class Journal {
   }
 
   /** Replaces the run by one without steps. The old one stays readable, as an earlier period of this id. */
-  async continueAsNew(input: string): Promise<void> {
+  async continueAsNew(input: string, version: number | undefined): Promise<void> {
     const { parts, path, run, record, inbox } = this
     await this.#enqueue(async () => {
       const unresolved = alarmingOf(record, 'completed')
       await inbox.read()
       const next: RunRecord = {
-        ...nextPeriodOf(parts.world, record, input),
+        ...nextPeriodOf(parts.world, record, input, version),
         effects: { unresolved: unresolved.length > 0 ? unresolved : undefined },
         // An older release stored signals by name, for good. The new run must know which of those were taken.
-        signals: { taken: inbox.reader.named.size > 0 ? record.signals.taken : undefined },
+        signals: {
+          batches: record.signals.batches,
+          taken: inbox.reader.named.size > 0 ? record.signals.taken : undefined,
+        },
       }
       const { queue, priority } = record.dispatch
       const wake = { queue, path, id: parts.jobs.newId(), priority }

@@ -1,10 +1,13 @@
 // Gives a workflow's function the outcomes of its calls: a step's result, or its failure as an error. It records the
 // order in which the function gets them, which every replay must repeat.
+//
+// A handler of signals is one more branch of the function. While it runs a step, the other branches get no new
+// outcomes, so that they never see its work half done.
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import { limitError } from '../model/bugs.ts'
-import { periodStartOf, type StepRecord } from '../model/run-record.ts'
+import { periodStartOf, stateAnchorOf, type StepRecord } from '../model/run-record.ts'
 import { valueIn } from '../model/values.ts'
 import type { CallState } from './calls.ts'
 import type { Components } from './components.ts'
@@ -14,6 +17,19 @@ type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'draws'>
 
 const adviceForLosers = ' and was cancelled; to await it later, use Promise.race instead of workflow.race'
 
+/** The work of a handler on one message. */
+export class HandlerRun {
+  /** The steps and children that it has called, and whose outcomes it has not got. */
+  readonly openCalls = new Set<CallState>()
+  hasFailed = false
+}
+
+interface Delivery {
+  readonly call: CallState
+  readonly step: StepRecord
+  readonly source: 'new' | 'replayed'
+}
+
 export class Outcomes {
   /** How many outcomes the function has got. */
   count = 0
@@ -21,12 +37,22 @@ export class Outcomes {
   nowMs: number
   /** True once the function has got an outcome that was not replayed from the history. */
   hasAdvanced = false
+  /** The `order` of the function's last outcome, plus 1. It anchors a state that the function publishes now. */
+  position = 0
+  /** True once the replay has reached the anchor of the stored state. */
+  hasPassedAnchor: boolean
   /** True if the function has got a failure since its last call. */
   hasNewFailure = false
   /** The signal or update that the function has got since its last call, and the state that it had published before. */
   lastMessage: { readonly step: StepRecord; readonly stateBefore: string | undefined } | undefined
   readonly #deps: Deps
   readonly #onLoser: (step: StepRecord) => void
+  readonly #anchor: number
+  /** The outcomes that wait for the running handler. */
+  readonly #held: Delivery[] = []
+  #handler: HandlerRun | undefined
+  /** The handler that has made the call whose outcome the function got last. It also makes the calls of this turn. */
+  #owner: HandlerRun | undefined
   #nextOrder = 0
   #hasEverFailed = false
 
@@ -35,6 +61,8 @@ export class Outcomes {
     const { steps } = deps.journal.record
     this.#deps = deps
     this.#onLoser = onLoser
+    this.#anchor = stateAnchorOf(deps.journal.record)
+    this.hasPassedAnchor = this.#anchor === 0
     this.nowMs = periodStartOf(deps.journal.record)
     for (const { order = -1 } of steps) this.#nextOrder = Math.max(this.#nextOrder, order + 1)
   }
@@ -50,14 +78,58 @@ export class Outcomes {
     this.lastMessage = undefined
   }
 
+  /** If a handler is making this call, it becomes that handler's. */
+  assignOwner(call: CallState): void {
+    call.owner = this.#owner
+    if (call.plan.kind === 'step' || call.plan.kind === 'child') call.owner?.openCalls.add(call)
+  }
+
+  /** Call it in the turn in which a handler gets the message that this step has taken. */
+  beginHandler(run: HandlerRun, step: StepRecord, source: Delivery['source']): void {
+    this.#handler = run
+    this.#owner = run
+    this.#record(step, source === 'new')
+  }
+
+  endHandler(): void {
+    this.#handler = undefined
+  }
+
+  get isHandlersTurn(): boolean {
+    return this.#handler !== undefined && this.#owner === this.#handler
+  }
+
+  /** A handler that only sleeps or waits lets the other branches go on, since it may depend on them. */
+  get isHandlerWorking(): boolean {
+    return this.#handler !== undefined && (this.#handler.hasFailed || this.#handler.openCalls.size > 0)
+  }
+
+  get isHolding(): boolean {
+    return this.#held.length > 0
+  }
+
+  /** Queues the held outcomes, oldest first, if the handler no longer works. Returns whether it did. */
+  releaseHeld(): boolean {
+    if (!this.isHolding || this.isHandlerWorking) return false
+    const held = this.#held.splice(0).sort((a, b) => (a.step.endMs ?? 0) - (b.step.endMs ?? 0))
+    for (const { call, step, source } of held) this.deliver(call, step, source)
+    return true
+  }
+
   /** Settles the call's promise, in a turn of the event loop of its own. */
-  deliver(call: CallState, step: StepRecord, source: 'new' | 'replayed'): void {
+  deliver(call: CallState, step: StepRecord, source: Delivery['source']): void {
     this.#deps.scheduler.deliver(step.order, () => {
       // The function has ended meanwhile, and its step was reopened for the next replay.
       if (step.state === 'open') return
+      // Nothing awaits a cleanup's step, so it need not wait.
+      const isOtherBranch = call.owner !== this.#handler && step.role !== 'cleanup'
+      if (step.order === undefined && isOtherBranch && this.isHandlerWorking)
+        return void this.#held.push({ call, step, source })
+      this.#owner = call.owner
+      call.owner?.openCalls.delete(call)
       this.#record(step, source === 'new')
       if (step.state === 'failed') return this.#reject(call, step)
-      call.outcome.resolve(call.plan.present?.(valueIn(step.result)) ?? valueIn(step.result))
+      call.outcome.resolve(call.plan.present?.(valueIn(step.result), step) ?? valueIn(step.result))
     })
   }
 
@@ -76,10 +148,12 @@ export class Outcomes {
       replay.noteNewFailure()
     }
     if (step.order === undefined) lifecycle.noteStep(step, { order: this.#nextOrder++ })
+    this.position = (step.order ?? 0) + 1
+    this.hasPassedAnchor ||= !isFirstDelivery && this.position === this.#anchor
     this.nowMs = Math.max(this.nowMs, step.endMs ?? step.atMs)
     this.hasAdvanced ||= isNew
-    if (step.kind === 'wait' && step.state === 'done' && !replay.isBehind)
-      this.lastMessage = { step, stateBefore: record.output.state }
+    const isMessage = step.kind === 'wait' && step.state === 'done' && step.role !== 'condition'
+    if (isMessage && !replay.isBehind) this.lastMessage = { step, stateBefore: record.output.state }
   }
 
   #reject({ stepName, plan, outcome }: CallState, step: StepRecord): void {

@@ -1,48 +1,101 @@
-// The state that a workflow publishes with `setState`. A replay passes through older states, which nobody may see.
+// What a workflow publishes with `setState` and `setTags`. A replay passes through older values, which nobody may see.
+// The stored state is also a fact: no work begins until the replay has set it again, at the point where it was set.
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
+import { changesOf, type FactChange, publishedState } from '../model/facts.ts'
 import { inputText } from '../model/json-text.ts'
+import { stateAnchorOf, unanchored } from '../model/run-record.ts'
 import { maxValueBytes } from '../model/values.ts'
 import type { Components } from './components.ts'
-import { StateDrift } from './state-drift.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { checkedTags, maxTags, startTagsOf } from '../model/run-tags.ts'
 
-type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'outcomes' | 'attempts'>
+type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'outcomes' | 'attempts' | 'facts'>
 
 export class PublishedState {
-  readonly drift: StateDrift
   readonly #deps: Deps
-  /** The value last set, as JSON text. */
-  #latest: string | undefined
+  /** The value last set, as JSON text, and its anchor: see `Output.stateAt`. */
+  #latest: { readonly state: string; readonly at: number } | undefined
+  #tags: readonly string[] | undefined
+  /** The stored state, until the replay has confirmed it. */
+  #unconfirmed: string | undefined
+  /** How the replay's latest state differs from that one. */
+  #changes: readonly FactChange[] = []
 
   constructor(deps: Deps) {
+    const { record } = deps.journal
     this.#deps = deps
-    this.drift = new StateDrift(deps.journal.record)
+    this.#unconfirmed = stateAnchorOf(record) === unanchored ? undefined : record.output.state
+    if (this.#unconfirmed !== undefined) deps.replay.doubt('state')
   }
 
   set(value: unknown): void {
-    const { journal, outcomes, attempts } = this.#deps
+    const { journal, scheduler, outcomes, attempts } = this.#deps
     const { lifecycle, record, dialect } = journal
     // A run with a dialect of its own only warns of a lossy value, since its history may have passed such a state.
     if (dialect === undefined) checkLoss('state', value)
     const state = inputText('state', value, maxValueBytes, dialect)
-    if (!outcomes.hasAdvanced) this.drift.see(state)
+    if (outcomes.hasPassedAnchor) this.#compare(state)
     if (!this.#isReplaying) lifecycle.note({ output: { isStateFromStep: attempts.size > 0 || undefined } })
     else if (record.output.isStateFromStep === true) return
-    this.#latest = state
+    // A replay repeats neither the code of a step, nor the timing of the function's own timers and I/O.
+    const isRepeatable = scheduler.isFunctionsTurn || (record.status.isFinal === true && attempts.size === 0)
+    this.#latest = { state, at: isRepeatable ? outcomes.position : unanchored }
     this.publish()
   }
 
-  /** Writes the latest value to the record, unless the replay has yet to catch up. */
+  setTags(given: readonly string[]): void {
+    const tags = checkedTags(given ?? null) ?? []
+    if (new Set([...startTagsOf(this.#deps.journal.record), ...tags]).size > maxTags)
+      throw invalidArgument('tags', tags, `at most ${maxTags}, together with those of the run's start`)
+    this.#tags = tags
+    this.publish()
+  }
+
+  /** Writes the latest values to the record, unless the replay has yet to catch up. */
   publish(): void {
-    if (this.#latest !== undefined && !this.#isReplaying) this.#deps.journal.lifecycle.publish(this.#latest)
+    if ((this.#latest ?? this.#tags) === undefined || this.#isReplaying) return
+    const { lifecycle } = this.#deps.journal
+    if (this.#latest !== undefined) lifecycle.publish(this.#latest.state, this.#latest.at)
+    if (this.#tags !== undefined) lifecycle.setTags(this.#tags)
+  }
+
+  /**
+   * Call it when the function can get no further. It reports a changed state. If the code no longer sets one at that
+   * point, it lets the held work begin instead, and returns true.
+   */
+  conclude(): boolean {
+    if (this.#unconfirmed === undefined) return false
+    if (this.#changes.length === 0) this.#confirm()
+    else this.#deps.facts.report(this.#changes)
+    return this.#changes.length === 0
+  }
+
+  /** True if the replay has so far set another state than the stored one. */
+  get hasChanged(): boolean {
+    return this.#changes.length > 0
   }
 
   /** Takes back what the function has published since it had this state. */
   restore(state: string | undefined): void {
     this.#latest = undefined
-    this.#deps.journal.lifecycle.publish(state)
+    this.#deps.journal.lifecycle.publish(state, unanchored)
+  }
+
+  #compare(state: string): void {
+    const stored = this.#unconfirmed
+    if (stored === undefined) return
+    const nowMs = this.#deps.journal.world.clock.wallMs()
+    this.#changes = state === stored ? [] : changesOf(publishedState, stored, state, nowMs)
+    if (this.#changes.length === 0) this.#confirm()
+  }
+
+  #confirm(): void {
+    this.#unconfirmed = undefined
+    this.#deps.replay.resolve('state')
   }
 
   get #isReplaying(): boolean {
-    return this.#deps.replay.isBehind || this.#deps.scheduler.isReplaying
+    const { replay, scheduler } = this.#deps
+    return replay.isBehind || replay.hasDoubts || scheduler.isReplaying
   }
 }

@@ -3,6 +3,7 @@
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { Call, CallState } from './calls.ts'
 import type { Components } from './components.ts'
+import { compensateLosers } from '../model/run-record.ts'
 
 type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'calls' | 'compensations'>
 
@@ -15,7 +16,7 @@ interface Member {
 }
 
 const allowedMember =
-  'the promise that workflow.step, sleep, waitFor, waitForUpdate or child returned, without await, then or catch'
+  'the promise that workflow.step, sleep, waitFor, waitForUpdate, until or child returned, without await, then or catch'
 
 export class Races {
   readonly #deps: Deps
@@ -77,11 +78,11 @@ export class Races {
     const { journal, calls, compensations } = this.#deps
     const losers = members.filter(({ call, hasWon }) => call.areRacesOver === true && !hasWon)
     const begin = async ({ step, finish }: Call): Promise<void> => {
-      await compensations.undoLosers(losers.flatMap(({ call }) => call.step ?? []))
+      await compensations.undoWhileRunning(losers.flatMap(({ call }) => call.step ?? []))
       journal.lifecycle.complete(step)
       finish()
     }
     const traits = { isInternal: true }
-    return calls.make('compensate losers', { kind: 'step', isUnstoppable: true, traits, begin })
+    return calls.make(compensateLosers, { kind: 'step', isUnstoppable: true, traits, begin })
   }
 }

@@ -17,6 +17,13 @@ export const pointOfNoReturn = 'pointOfNoReturn'
 const maxPatches = 100
 const maxGapNames = 10
 
+export function tooManySteps(): Error {
+  return refusal(
+    'too-large',
+    `a workflow may have at most ${maxSteps} steps; use continueAsNew or child workflows`,
+  )
+}
+
 export function nestedCall(name: string, within: readonly string[]): string {
   return `step "${name}" was called inside step "${within.join('" or "')}", which a replay skips. Call it from the workflow's function instead`
 }
@@ -42,6 +49,8 @@ export class Replay {
   readonly #expected: Set<StepRecord>
   readonly #newest: StepRecord | undefined
   readonly #held: { readonly name: string; begin(): void }[] = []
+  /** These hold back all work too: a stored state that is not confirmed yet, and a changed fact. */
+  readonly #doubts = new Set<'state' | 'facts'>()
   readonly #patchCalls = new Map<string, number>()
   readonly #pastWaitErrors = new Set<unknown>()
   /** How the first call that differs from its recorded step does so. */
@@ -64,6 +73,23 @@ export class Replay {
   /** True once the function has reached every step that it must. */
   get hasCaughtUp(): boolean {
     return this.#missing.size === 0
+  }
+
+  get hasDoubts(): boolean {
+    return this.#doubts.size > 0
+  }
+
+  get mayBeginWork(): boolean {
+    return this.hasCaughtUp && !this.hasDoubts
+  }
+
+  doubt(subject: 'state' | 'facts'): void {
+    this.#doubts.add(subject)
+  }
+
+  resolve(subject: 'state'): void {
+    this.#doubts.delete(subject)
+    this.#releaseHeld()
   }
 
   /** True while an earlier task got further than the function is now. */
@@ -102,11 +128,7 @@ export class Replay {
   /** Counts a call, and returns its step name: `name`, then `name#2` and so on. Throws at the limit of steps. */
   reach(name: string): string {
     const { stepName, uses } = this.#nextUse(name)
-    if (this.#reached.size === maxSteps)
-      throw refusal(
-        'too-large',
-        `a workflow may have at most ${maxSteps} steps; use continueAsNew or child workflows`,
-      )
+    if (this.#reached.size === maxSteps) throw tooManySteps()
     this.#nameUses.set(name, uses)
     this.#reached.add(stepName)
     return stepName
@@ -181,7 +203,7 @@ export class Replay {
   /** Calls `begin` once the function has caught up, which may be at once. */
   hold(name: string, begin: () => void): void {
     const awaitsExpected = this.#expected.size > 0 && name !== pointOfNoReturn && !this.#run.history.get(name)
-    if (this.hasCaughtUp && !awaitsExpected) return begin()
+    if (this.mayBeginWork && !awaitsExpected) return begin()
     // A call in another branch of the function will release it, so it must keep its own async context.
     const inContext = captureContext()
     this.#held.push({ name, begin: () => inContext(begin) })
@@ -196,7 +218,7 @@ export class Replay {
   }
 
   #releaseHeld(): void {
-    if (this.hasCaughtUp) for (const { name, begin } of this.#held.splice(0)) this.hold(name, begin)
+    if (this.mayBeginWork) for (const { name, begin } of this.#held.splice(0)) this.hold(name, begin)
   }
 
   /** Whether the history continues without this wait, which was refused then for being past or for a lost race. */

@@ -9,25 +9,21 @@ import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
-import { storedError } from '../../../core/retries/stored-error.ts'
 import { updatePrefix } from '../commits/run-inbox.ts'
 import { formOf } from '../commits/run-start.ts'
 import { shortBackoff } from '../model/after-failure.ts'
-import { inputText, jsonText } from '../model/json-text.ts'
-import type { StepTraits } from '../model/lifecycle.ts'
-import { placeOf, type RunRecord } from '../model/run-record.ts'
-import { maxValueBytes, payloadBytesMax } from '../model/values.ts'
+import { inputText } from '../model/json-text.ts'
+import { placeOf, type RunRecord, type StepRecord, versionOf } from '../model/run-record.ts'
+import { payloadBytesMax, valueIn } from '../model/values.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 import { SqlSteps } from '../sql/sql-steps.ts'
 import { checkedIsolation } from '../sql/transaction-options.ts'
 import { lockKeyOf } from '../storage/run-locks.ts'
-import type { RunChange, UpdateReply } from '../storage/run-store.ts'
 import {
   type ActivityOptions,
   limitsOf,
   sqlTransaction,
   storeTransaction,
-  type Undo,
   undoOf,
 } from './activity-options.ts'
 import type { Components } from './components.ts'
@@ -37,6 +33,8 @@ import { pointOfNoReturn } from './replay.ts'
 import { type IssuedToken, newToken, TokenWaits } from './tokens.ts'
 import type { ReceivedUpdate } from './updates.ts'
 import type * as api from './workflow-context.ts'
+import type { CallPlan } from './calls.ts'
+import { replyTo, updateHandler } from './update-replies.ts'
 
 type WaitOptions = Parameters<api.WorkflowContext['waitFor']>[1]
 type TransactionArguments = [
@@ -54,7 +52,7 @@ const nominalLockWaitMs = 30_000
 const lockPollsUntilOverdue = 400
 const lockBackoff = { ...shortBackoff, maxMs: 1_000 }
 const retryOptions = ['compensate', 'attempts', 'backoff', 'timeout', 'formerly']
-const stepOptions = [...retryOptions, 'heartbeatTimeout', 'stopTimeout', 'retryFor']
+const stepOptions = [...retryOptions, 'heartbeatTimeout', 'stopTimeout', 'retryFor', 'args']
 
 export class RunContext implements api.WorkflowContext {
   readonly id: string
@@ -67,6 +65,10 @@ export class RunContext implements api.WorkflowContext {
     this.id = placeOf(engine.journal.path).id
     this.record = engine.journal.record
     this.#engine = engine
+  }
+
+  get version(): number {
+    return versionOf(this.record)
   }
 
   get [functionPass](): FunctionPass {
@@ -96,13 +98,11 @@ export class RunContext implements api.WorkflowContext {
       isRepeatable: true,
       run: (step) => run(step),
     }
-    return this.#activity(
-      name,
-      activity,
-      undo,
-      { isBranch, effect: options[stepEffect] },
-      leafStep in options,
-    )
+    const { args } = options
+    if (args !== undefined) inputText('args', args, payloadBytesMax)
+    const fact = args === undefined ? undefined : { name: `the args of step "${name}"`, value: args }
+    const traits = { isBranch, effect: options[stepEffect] }
+    return this.#activity(name, activity, { undo, fact, traits }, leafStep in options)
   }
 
   transaction<Result>(name: string, ...args: readonly unknown[]): Promise<Result> {
@@ -118,7 +118,10 @@ export class RunContext implements api.WorkflowContext {
     const [activity, undo] = sql
       ? sqlTransaction(journal, sql, code, options, limits)
       : storeTransaction(code, options, limits)
-    return this.#activity(name, activity, options.compensate && undo, sql && { isSql: true })
+    return this.#activity(name, activity, {
+      undo: options.compensate && undo,
+      traits: sql && { isSql: true },
+    })
   }
 
   child<Input, Result>(
@@ -135,6 +138,7 @@ export class RunContext implements api.WorkflowContext {
     const { id, key, tags, timeout = definition.options.childTimeout } = options
     return calls.make(replay.recordedName(name, options.formerly), {
       kind: 'child',
+      fact: { name: `the input of child "${name}"`, value: input },
       undo: undoOf(this.record, options, { timeoutMs: Infinity, stopMs: stopTimeouts.maxMs }),
       begin: (call) => children.run(call, { name: workflow.name, form, input, id, key, tags, timeout }),
     })
@@ -161,18 +165,51 @@ export class RunContext implements api.WorkflowContext {
   }
 
   waitForUpdate<Value, Result>(name: string, options?: WaitOptions): Promise<api.Update<Value, Result>> {
-    return this.#receive(name, updatePrefix + name, options, (received): api.Update<Value, Result> => {
+    return this.#receive(name, updatePrefix + name, options, (received, step): api.Update<Value, Result> => {
+      const answer = replyTo(this.#engine, name, step)
       // An operator who skips the wait may give any result.
-      const { id, value } = (received ?? {}) as Partial<ReceivedUpdate>
-      let replied: Promise<void> | undefined
-      const send = (reply: UpdateReply): Promise<void> => (replied ??= this.#reply(name, id, reply))
-      return {
-        value: value as Value,
-        reply: (result) =>
-          send({ value: jsonText('the reply', result, maxValueBytes, this.#engine.journal.dialect) }),
-        reject: (error) => send({ error: storedError(error) }),
-      }
+      return { value: (received as Partial<ReceivedUpdate> | undefined)?.value as Value, ...answer }
     })
+  }
+
+  onSignal<Value>(name: string, handler: (value: Value) => unknown): void {
+    if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
+    const run = ({ result }: StepRecord): unknown => handler(valueIn(result) as Value)
+    this.#engine.handlers.register(checkedName('signal', name), { run })
+  }
+
+  onUpdate<Value>(
+    name: string,
+    handler: (value: Value) => unknown,
+    options: api.UpdateHandlerOptions<Value> = {},
+  ): void {
+    if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
+    assertKnownOptions(options, ['validate'])
+    const { validate } = options
+    if (validate !== undefined && typeof validate !== 'function')
+      throw invalidArgument('validate', validate, 'a function')
+    const signal = updatePrefix + checkedName('update', name)
+    this.#engine.handlers.register(signal, updateHandler(this.#engine, name, handler, validate))
+  }
+
+  until(name: string, condition: () => unknown, options: WaitOptions = {}): Promise<void> {
+    if (typeof condition !== 'function') throw invalidArgument('condition', condition, 'a function')
+    assertKnownOptions(options, ['timeout'])
+    const forMs = options.timeout === undefined ? undefined : this.#waitMs(name, 'timeout', options.timeout)
+    return this.#engine.conditions.until(name, condition, forMs)
+  }
+
+  defer(name: string, run: (context: api.StepContext) => unknown, options: api.CleanupOptions = {}): void {
+    if (typeof run !== 'function') throw invalidArgument(`cleanup ${name}`, run, 'a function')
+    assertKnownOptions(options, ['backoff', 'timeout', 'formerly'])
+    const { timeoutMs, backoff } = limitsOf(this.#engine, options)
+    const cleanup = {
+      timeoutMs,
+      backoff,
+      stopMs: stopTimeouts.maxMs,
+      run: (context: api.StepContext) => run(context),
+    }
+    this.#engine.cleanups.defer(this.#engine.replay.recordedName(name, options.formerly), () => cleanup)
   }
 
   createToken<Value>(
@@ -184,7 +221,7 @@ export class RunContext implements api.WorkflowContext {
     // An atomic step is stored before the function gets its result, so no token leaves the run before it is valid.
     const activity = { run: () => newToken(this.#engine.journal, forMs), timeoutMs: Infinity, isAtomic: true }
     const step = `token for ${checkedName('token', name)}`
-    return this.#activity<IssuedToken>(step, activity, undefined, { isInternal: true }).then((issued) => {
+    return this.#activity<IssuedToken>(step, activity, { traits: { isInternal: true } }).then((issued) => {
       const waits = new TokenWaits(this.#engine, issued)
       return { ...issued, wait: () => waits.wait(name, options.timeout === undefined) }
     })
@@ -205,7 +242,7 @@ export class RunContext implements api.WorkflowContext {
     const { journal, scheduler, replay, task, outcomes, turns } = this.#engine
     // After a forced cancellation, a replay must pass this point to reach the compensations behind it.
     if (this.record.status.isFinal === true || this.record.replay.finalAt !== undefined) return
-    if (!replay.hasCaughtUp) await new Promise<void>((resolve) => replay.hold(pointOfNoReturn, resolve))
+    if (!replay.mayBeginWork) await new Promise<void>((resolve) => replay.hold(pointOfNoReturn, resolve))
     if (task.mayContinue()) {
       outcomes.forgetMessage()
       journal.lifecycle.passPointOfNoReturn()
@@ -232,12 +269,27 @@ export class RunContext implements api.WorkflowContext {
     const withoutLimit = { waitMs: Infinity, attempts: lockPollsUntilOverdue, isOpenEnded: true }
     const limits = options.waitTimeout === undefined ? withoutLimit : { waitMs }
     const activity = { run, ...limits, timeoutMs: shortBackoff.maxMs, backoff: lockBackoff }
-    return this.#activity(`lock ${name}`, activity, undefined, { lock: { key, waitMs } })
+    return this.#activity(`lock ${name}`, activity, { traits: { lock: { key, waitMs } } })
   }
 
   continueAsNew(input?: unknown): Promise<never> {
-    this.nextInput = inputText('input', checkLoss('input', input), payloadBytesMax)
-    return this.#engine.scheduler.halt()
+    const { scheduler, handlers, outcomes, cleanups } = this.#engine
+    const textOf = (): string => inputText('input', checkLoss('input', input), payloadBytesMax)
+    const text = textOf()
+    const running = handlers.close()
+    // A handler that continues as new would wait for itself.
+    const handling = outcomes.isHandlersTurn ? undefined : running
+    const cleaning = handling === undefined ? cleanups.run() : handling.then(() => cleanups.run())
+    if (cleaning === undefined) this.nextInput = text
+    // The handler may still change the objects in the input.
+    else
+      void cleaning
+        .then(() => (this.nextInput = textOf()))
+        .then(
+          () => scheduler.notify(),
+          (error: unknown) => this.#engine.errors.handle(error),
+        )
+    return scheduler.halt()
   }
 
   patched(name: string): boolean {
@@ -246,6 +298,10 @@ export class RunContext implements api.WorkflowContext {
 
   setState(value: unknown): void {
     this.#engine.state.set(value)
+  }
+
+  setTags(tags: readonly string[]): void {
+    this.#engine.state.setTags(tags)
   }
 
   now(): number {
@@ -274,8 +330,7 @@ export class RunContext implements api.WorkflowContext {
   #activity<Result>(
     name: string,
     options: ActivityOptions,
-    undo?: Undo,
-    traits?: StepTraits,
+    { undo, traits, fact }: Pick<CallPlan, 'undo' | 'traits' | 'fact'>,
     isLeaf = traits?.isInternal !== undefined || traits?.lock !== undefined,
   ): Promise<Result> {
     const { calls, pass, newActivity } = this.#engine
@@ -284,6 +339,7 @@ export class RunContext implements api.WorkflowContext {
       isUnstoppable: options.isRepeatable !== true,
       undo,
       traits,
+      fact,
       begin: (call) => {
         const run: ActivityOptions['run'] = (context, data) =>
           pass.inStep(call.step.name, isLeaf, () => options.run(context, data))
@@ -299,7 +355,7 @@ export class RunContext implements api.WorkflowContext {
     name: string,
     signal: string,
     options: WaitOptions = {},
-    present?: (received: unknown) => unknown,
+    present?: CallPlan['present'],
   ): Promise<Value> {
     const { journal, calls, signals } = this.#engine
     const { lifecycle } = journal
@@ -323,16 +379,6 @@ export class RunContext implements api.WorkflowContext {
         call.stop = signals.wait(`signal ${signal}`, onSignal, { step, dueMs: step.dueMs, onDue, interest })
       },
     })
-  }
-
-  /** The reply to an update is an atomic step, so it is sent exactly once. */
-  #reply(name: string, id: string | undefined, reply: UpdateReply): Promise<void> {
-    const { world } = this.#engine.journal
-    const untilMs = (): number => world.clock.wallMs() + this.record.retention.keepMs
-    const changes = (): RunChange[] =>
-      id === undefined ? [] : [{ do: 'reply', id, reply, untilMs: untilMs() }]
-    const activity = { run: () => {}, changes, timeoutMs: Infinity, isAtomic: true }
-    return this.#activity(`reply to ${name}`, activity, undefined, { isInternal: true })
   }
 
   /** A negative duration is due at once. But if the history shows that it was refused, the replay is refused too. */

@@ -28,6 +28,7 @@ import { SharedOptions, statedIn } from './shared-options.ts'
 import { deliverStagedSignal } from './staged-signal.ts'
 import { storeStagedStart } from './staged-start.ts'
 import type { WorkflowOptions } from './workflow-options.ts'
+import { checkedVersions } from './versions.ts'
 
 /** Names the runs that a worker takes. */
 export interface RunPlace {
@@ -227,11 +228,11 @@ function alreadyDefined(name: string): Error {
 function definitionOf(world: World, code: Code, options: DefinitionOptions): WorkflowDefinition {
   return {
     ...code,
+    ...checkedVersions(options),
     options: {},
     schema: options.schema,
     signals: options.signals && new Map(Object.entries(options.signals)),
     outputName: outputNameOf(options.output),
     refusals: new RefusalLog(world),
-    changedFields: new Set(),
   }
 }

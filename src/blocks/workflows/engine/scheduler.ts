@@ -13,7 +13,10 @@ import type { Components } from './components.ts'
 
 type Deps = Pick<Components, 'journal' | 'turns'>
 /** The components that the loop asks whether the function can get any further. */
-type Polled = Pick<Components, 'signals' | 'replay' | 'awaited' | 'pass'>
+type Polled = Pick<
+  Components,
+  'signals' | 'replay' | 'awaited' | 'pass' | 'outcomes' | 'conditions' | 'handlers'
+>
 
 /** A queued outcome or timer. */
 interface Entry {
@@ -84,7 +87,7 @@ export class Scheduler {
   /** Runs the loop until nothing is in flight, and either `isDone()` holds or the function has to wait. */
   async runUntil(isDone: () => boolean, polled: Polled): Promise<void> {
     const { journal, turns } = this.#deps
-    const { signals, replay, awaited } = polled
+    const { signals, replay, awaited, outcomes, conditions, handlers } = polled
     for (;;) {
       // By the next turn, each branch has reached its next step.
       await turns.next()
@@ -94,7 +97,8 @@ export class Scheduler {
       // Each turn does at most one of these, in this order.
       if (this.#giveOutcome()) continue
       if (this.#announceIdle()) continue
-      if (!isDone() && this.#endOneWait(polled)) continue
+      if (outcomes.releaseHeld()) continue
+      if (!isDone() && (conditions.endOne() || this.#endOneWait(polled))) continue
       const hasToWait = this.#waitingBranches > 0 || replay.isHolding
       if (this.#inFlight === 0 && (isDone() || hasToWait)) {
         // Nothing more can happen in this task, unless the function awaits something that we cannot see.
@@ -105,7 +109,7 @@ export class Scheduler {
       // Work is in flight. Store the progress so far, and sleep until something happens.
       this.#wakeUp = createDeferred()
       if (journal.lifecycle.hasUnsavedChanges) void this.save()
-      const mayEndWait = !isDone() && this.#waitingBranches > 0
+      const mayEndWait = !isDone() && (this.#waitingBranches > 0 || handlers.isListening)
       if (mayEndWait) signals.watch()
       const timer = mayEndWait ? this.#notifyWhenDue() : undefined
       await this.#wakeUp.promise

@@ -15,6 +15,7 @@ import type { RunParts } from '../commits/run-parts.ts'
 import type { UncountedState } from './turns.ts'
 import { workflowDefaults, type WorkflowDefaults, type WorkflowOptions } from './workflow-options.ts'
 import type { WorkflowDefinition } from './definition.ts'
+import { versionsOf } from './versions.ts'
 
 /** The options that workers share. The limits of `perKey` are not here, since the queue of turns merges those. */
 export interface StatedOptions extends WorkflowDefaults {
@@ -74,8 +75,10 @@ export class SharedOptions {
   }
 
   own(): object | undefined {
-    if (Object.values(this.#own).every((value) => value === undefined)) return undefined
-    return { id: (this.#id ??= this.#parts.jobs.newId()), stated: this.#own }
+    // Each worker has its own versions. `doctor` reads them.
+    const versions = this.#definition?.version === undefined ? undefined : versionsOf(this.#definition)
+    if ([versions, ...Object.values(this.#own)].every((value) => value === undefined)) return undefined
+    return { id: (this.#id ??= this.#parts.jobs.newId()), stated: this.#own, versions }
   }
 
   see(records: readonly { readonly program: string; readonly options: object }[]): void {

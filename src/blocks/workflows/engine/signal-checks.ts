@@ -14,9 +14,11 @@ export type CheckedSignal = { readonly value: string | undefined } | { readonly 
 
 export function schemaOf(
   { signals }: WorkflowDefinition,
-  { signal }: StoredSignal,
+  { signal, redelivery }: StoredSignal,
 ): StandardSchema | undefined {
-  return signal === undefined ? undefined : signals?.get(signal.replace(updatePrefix, ''))
+  return signal === undefined || redelivery !== undefined
+    ? undefined
+    : signals?.get(signal.replace(updatePrefix, ''))
 }
 
 /** Never rejects. */
@@ -27,6 +29,19 @@ export async function checkSignal(schema: StandardSchema, entry: StoredSignal): 
     const value = acceptedData(await checkReceived(schema, update ? update.value : stored, entry), 'value')
     if (entry.isInput !== true) return { value: entry.value }
     return { value: inputText('value', update ? { id: update.id, value } : value) }
+  } catch (refusal) {
+    return { refusal }
+  }
+}
+
+/** Lets the validator of a handler see an update that its schema has not refused. */
+export function validated(
+  validate: (update: string | undefined) => void,
+  checked: CheckedSignal,
+): CheckedSignal {
+  try {
+    if ('value' in checked) validate(checked.value)
+    return checked
   } catch (refusal) {
     return { refusal }
   }

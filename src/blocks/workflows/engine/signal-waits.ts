@@ -1,4 +1,5 @@
 // Matches the entries of a run's inbox (signals, updates and ends of children) with the branches that wait for them.
+// A message that no branch waits for goes to its handler, if it has one.
 // A loser is a wait that the function has left behind in a `Promise.race`. It usually gets no signal.
 import { updatePrefix } from '../commits/run-inbox.ts'
 import { claimOf, type QueuedUpdate, updateGraceMs, withdrawalOf } from '../commits/update-claims.ts'
@@ -9,11 +10,11 @@ import type { InboxEntry, StoredSignal } from '../storage/run-store.ts'
 import type { Components } from './components.ts'
 import { type CourseOf, isNoticed } from './loser-trial.ts'
 import type { Interest } from './promise-interest.ts'
-import { type CheckedSignal, checkSignal, schemaOf } from './signal-checks.ts'
+import { type CheckedSignal, checkSignal, schemaOf, validated } from './signal-checks.ts'
 
 type Deps = Pick<
   Components,
-  'journal' | 'definition' | 'scheduler' | 'attempts' | 'outcomes' | 'awaited' | 'failures'
+  'journal' | 'definition' | 'scheduler' | 'attempts' | 'outcomes' | 'awaited' | 'failures' | 'handlers'
 >
 
 interface Wait {
@@ -24,8 +25,10 @@ interface Wait {
   interest?(this: void): Interest | undefined
 }
 
-interface Waiter extends Wait {
+export interface Waiter extends Wait {
   onSignal(this: void, signal: StoredSignal): void
+  /** For the handler of an update: throws to refuse one, which it gets as JSON text. */
+  readonly validate?: ((update: string | undefined) => void) | undefined
   /** For a loser: how many outcomes the function had got when this wait first passed up a signal. */
   firstPassedAt?: number
   /** For a loser: whether the function would notice its callback, and how many outcomes it had got at that trial. */
@@ -105,7 +108,8 @@ export class SignalWaits {
    */
   take(): 'taken' | 'none' | 'wait' | 'again' {
     const { inbox, run, record } = this.#deps.journal
-    if (this.#waiters.size === 0) return 'none'
+    const { handlers, outcomes } = this.#deps
+    if (this.#waiters.size === 0 && !handlers.isListening) return 'none'
     if (this.#isDeciding) return 'wait'
     for (const [id, entry] of inbox) {
       const isClaimed = this.#claims.get(id)
@@ -113,7 +117,9 @@ export class SignalWaits {
       const isWithdrawn = isClaimed === undefined ? this.#hasExpired(entry) : !isClaimed
       const isDropped = isSkipped || isWithdrawn
       const topic = entry.signal === undefined ? id : `signal ${entry.signal}`
-      const waiter = isDropped ? undefined : this.#waiterFor(topic, entry)
+      // A held outcome may decide a race, whose other members must take no signal.
+      if (entry.signal !== undefined && outcomes.isHolding) continue
+      const waiter = isDropped ? undefined : (this.#waiterFor(topic, entry) ?? handlers.waiterFor(entry))
       if (waiter === 'again' || waiter === 'wait') return waiter
       const mayBeAwaitedLater = !isDropped && (entry.signal !== undefined || this.#expectedEnds.has(id))
       if (!waiter && mayBeAwaitedLater) continue
@@ -133,9 +139,9 @@ export class SignalWaits {
 
   /** A signal's job waits for this task to end. So while a step keeps the task open, it must watch the inbox itself. */
   watch(): void {
-    const { journal, scheduler, attempts } = this.#deps
-    if (this.#waiters.size === 0 || attempts.size === 0 || this.#watchingUntil === scheduler.taskOver.signal)
-      return
+    const { journal, scheduler, attempts, handlers } = this.#deps
+    const isWanted = this.#waiters.size > 0 || handlers.isListening
+    if (!isWanted || attempts.size === 0 || this.#watchingUntil === scheduler.taskOver.signal) return
     this.#watchingUntil = scheduler.taskOver.signal
     journal.parts.runs.listen(journal.path, 'signal', () => this.refresh(), this.#watchingUntil)
   }
@@ -153,9 +159,11 @@ export class SignalWaits {
     const { journal, definition } = this.#deps
     const { record } = journal
     const schema = waiter && schemaOf(definition, entry)
-    const checked = this.#checks.get(id)
+    let checked = this.#checks.get(id)
     if (schema !== undefined && checked === undefined)
       return this.#waitForDecision(checkSignal(schema, entry).then((result) => this.#checks.set(id, result)))
+    if (waiter?.validate && entry.redelivery === undefined)
+      checked = validated(waiter.validate, checked ?? { value: entry.value })
     if (waiter && checked && 'refusal' in checked) {
       const update = entry.signal?.startsWith(updatePrefix) === true ? updateIdIn(entry.value) : undefined
       if (update === undefined) return this.#park(id, waiter.step?.name, checked.refusal)

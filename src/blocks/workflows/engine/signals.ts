@@ -64,13 +64,22 @@ export async function sendSignal(
 ): Promise<SignalOutcome | 'started'> {
   const { runs, jobs } = parts
   const { name, key, start } = signal
-  const sentId = signal.sentId ?? (key === undefined ? undefined : sentIdOf(path, name, key))
+  let sentId = signal.sentId ?? (key === undefined ? undefined : sentIdOf(path, name, key))
   const isMeantFor = ({ timing }: RunRecord): boolean => timing.startMs === (signal.startMs ?? timing.startMs)
   for (let isFirst = true; ; isFirst = false) {
     const recipient = await runs.recipient(path, sentId, options)
     const { head } = recipient
     const record = head === undefined || hasEnded(head.record) ? start : head.record
-    if (recipient.hasReceipt) return 'duplicate'
+    if (recipient.hasReceipt) {
+      // An update has its id in its value, so its sender looks for the next id itself.
+      const nextId =
+        signal.sentId === undefined &&
+        start === undefined &&
+        (await idInLaterRun(parts, sentId ?? '', head?.record, options))
+      if (!nextId) return 'duplicate'
+      sentId = nextId
+      continue
+    }
     if (isFirst && head === undefined && (await takeStagedStart(parts, signal.queue, path, options))) continue
     if (record === undefined && head === undefined) throw unknownRun(path)
     // The sender of a staged signal has been told `accepted`, so that counts as having come just before the rollback.
@@ -91,7 +100,7 @@ export async function sendSignal(
         : await toNewRun(parts, path, recipient, signal, options)
     const fromMs = Math.max(parts.world.clock.wallMs(), signal.keptFromMs ?? 0)
     const untilMs = fromMs + Math.max(record.retention.keepMs, signal.isStaged ? dayMs : 0)
-    const receipt = sentId === undefined ? {} : onlyOnce(sentId, untilMs)
+    const receipt = sentId === undefined ? {} : onlyOnce(sentId, untilMs, { startMs: record.timing.startMs })
     if (await runs.commit(joined(commit, receipt), options)) return record === start ? 'started' : 'accepted'
   }
 }
@@ -154,6 +163,23 @@ function rollingBack(path: string): AlthingError {
 
 export function sentIdOf(path: string, name: string, key: string): string {
   return digestOf([path, name, key])
+}
+
+/**
+ * A key belongs to one run of an id, together with its restarts and continuations. If this receipt is an earlier run's,
+ * the result is the id that the key has in this one. `signalWithStart` does not ask, since a repeat must start no run.
+ */
+export async function idInLaterRun(
+  { search }: RunParts,
+  sentId: string,
+  record: RunRecord | undefined,
+  options?: CallOptions,
+): Promise<string | undefined> {
+  if (record === undefined) return undefined
+  const [receipt] = (await search.receipts(sentId, 1, options)) as { readonly startMs?: number }[]
+  const { startMs } = record.timing
+  // A receipt without a time is an older release's.
+  return (receipt?.startMs ?? startMs) === startMs ? undefined : digestOf([sentId, startMs])
 }
 
 async function assertRoom(

@@ -7,7 +7,7 @@ import { maxPriority } from '../../../core/messages/message.ts'
 import { amendEnded } from '../commits/late-effects.ts'
 import { withUnreadSignal } from '../model/unresolved.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { sendSignal, sentIdOf, type SignalOutcome } from './signals.ts'
+import { idInLaterRun, sendSignal, sentIdOf, type SignalOutcome } from './signals.ts'
 import { receiptOf } from './staged-start.ts'
 import type { StagedJob, StagedSignal } from '../storage/run-jobs.ts'
 import { awaitsRepair, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
@@ -15,19 +15,23 @@ import type { JobStaging } from '../storage/job-staging.ts'
 
 /** The outcome follows the run as the transaction sees it, or else as `readLatest` does. Throws `not-found`. */
 export async function stageSignal(
-  { runs, jobs, staging }: RunParts & { readonly staging: JobStaging },
+  parts: RunParts & { readonly staging: JobStaging },
   transaction: SqlTransaction,
   staged: StagedSignal,
   options: WriteOptions,
   readLatest?: () => Promise<RunRecord>,
 ): Promise<SignalOutcome> {
+  const { runs, jobs, staging } = parts
   const { path, signal } = staged
   const reads = runs.within(transaction)
   let run = await reads.record(path)
   const start = run ? undefined : (await staging.findStartIn(transaction, path))?.record
   // If no job holds a staged start, a worker may just have stored the record.
   run ??= start ?? (await reads.record(path))
-  if (await reads.hasReceipt(sentIdOf(path, signal.name, signal.key))) return 'duplicate'
+  for (let id: string | undefined = sentIdOf(path, signal.name, signal.key); await reads.hasReceipt(id); ) {
+    id = await idInLaterRun(parts, id, run)
+    if (id === undefined) return 'duplicate'
+  }
   run ??= await readLatest?.()
   if (run === undefined) throw unknownRun(path)
   if (awaitsRepair(run)) {

@@ -12,7 +12,7 @@ import type { RunParts } from '../commits/run-parts.ts'
 import { redirect, withdrawalOf } from '../commits/update-claims.ts'
 import { placeOf, unknownRun } from '../model/run-record.ts'
 import { updateIdIn, valueIn } from '../model/values.ts'
-import { sendSignal, sentIdOf, type Signal } from './signals.ts'
+import { idInLaterRun, sendSignal, sentIdOf, type Signal } from './signals.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import type { UpdateReply } from '../storage/run-store.ts'
 
@@ -50,19 +50,12 @@ export async function sendUpdate(
   const name = updatePrefix + update.name
   const key = update.key ?? jobs.newId()
   const untilMs = world.clock.wallMs() + timeoutMs
-  const firstId = sentIdOf(path, name, key)
   const workflow = Object.values(placeOf(path)).join(' ')
   const what = `update "${update.name}"`
-  const send = async (id: string): Promise<void> => {
-    const value = `{"id":"${id}"${update.value === '' ? '' : `,"value":${update.value}`}}`
-    const signal = { ...update, name, value, key, untilMs, sentId: id }
-    if ((await sendSignal(parts, path, signal, options)) !== 'ended') return
-    const [wasSent, reply] = await Promise.all([runs.hasReceipt(id), runs.reply(id)])
-    if (!wasSent && reply === undefined)
-      throw refusal('conflict', `cannot send ${what}: ${workflow} has ended or is rolling back`)
-  }
+  const send = (id: string): Promise<string> =>
+    enqueue(parts, path, { ...update, name, key, untilMs }, id, options)
+  const firstId = await send(sentIdOf(path, name, key))
   let id = firstId
-  await send(id)
   const timedOut = new AbortController()
   const timer = world.timers.after(timeoutMs, () => timedOut.abort())
   const awaitReply = async (): Promise<UpdateReply | undefined> => {
@@ -91,12 +84,38 @@ export async function sendUpdate(
     for (reply = await awaitReply(); reply?.next !== undefined; reply = await awaitReply()) {
       id = reply.next
       await redirectRepeats(parts, path, firstId, id, options)
-      await send(id)
+      id = await send(id)
     }
   } finally {
     timer.cancel()
   }
   return valueOf(reply, workflow, what)
+}
+
+/** Puts the update into the run's inbox, unless its key was used. Resolves with the id that its reply will have. */
+async function enqueue(
+  parts: RunParts,
+  path: string,
+  update: Signal,
+  id: string,
+  options: CallOptions,
+): Promise<string> {
+  const { runs } = parts
+  const value = `{"id":"${id}"${update.value === '' ? '' : `,"value":${update.value}`}}`
+  const outcome = await sendSignal(parts, path, { ...update, value, sentId: id }, options)
+  if (outcome === 'duplicate') {
+    const nextId = await idInLaterRun(parts, id, (await runs.head(path, options))?.record, options)
+    return nextId === undefined ? id : await enqueue(parts, path, update, nextId, options)
+  }
+  if (outcome !== 'ended') return id
+  const [wasSent, reply] = await Promise.all([runs.hasReceipt(id), runs.reply(id)])
+  if (wasSent || reply !== undefined) return id
+  const run = placeOf(path)
+  const name = update.name.slice(updatePrefix.length)
+  throw refusal(
+    'conflict',
+    `cannot send update "${name}": ${run.name} ${run.id} has ended or is rolling back`,
+  )
 }
 
 function valueOf(reply: UpdateReply | undefined, workflow: string, what: string): unknown {

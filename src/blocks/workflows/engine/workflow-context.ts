@@ -67,6 +67,11 @@ export interface WorkflowStepOptions<Result = unknown> extends StepOptions<Resul
    */
   compensate?(result: Result | undefined, context: CompensationContext): unknown
   /**
+   * The values that the step sends out, such as an amount. If a replay computes others, the run parks before it acts.
+   * Default: none, and nothing is compared.
+   */
+  readonly args?: unknown
+  /**
    * An attempt fails after this long without a heartbeat. A chunk of its live output
    * counts as one. If it is set, the definition's `stepTimeout` does not apply.
    */
@@ -93,6 +98,18 @@ export interface Update<Value = unknown, Reply = unknown> {
   /** Makes `handle.update` throw `failed`, with a copy of this error as its `cause`. The workflow continues. */
   reject(this: void, error: unknown): Promise<void>
 }
+
+/** Options for `workflow.onUpdate`. */
+export interface UpdateHandlerOptions<Value = unknown> {
+  /**
+   * Refuses a new update by throwing, or by returning false. It may read the function's variables, but must not change
+   * them, nor be async. A refusal adds no step, and a replay never calls it. Default: every update is taken.
+   */
+  validate?(this: void, value: Value): unknown
+}
+
+/** Options for `workflow.defer`. A cleanup is retried until it succeeds, like a compensation. */
+export interface CleanupOptions extends Pick<StepOptions, 'backoff' | 'timeout'>, Renamed {}
 
 /** Options for `workflow.createToken`. */
 export interface WorkflowTokenOptions {
@@ -167,6 +184,8 @@ export type Winner<Members> = {
 export interface WorkflowContext<NextInput = unknown> {
   /** The id of this workflow. */
   readonly id: string
+  /** The `version` of the definition that this run follows, or 1. With it, one function can serve several versions. */
+  readonly version: number
   /**
    * Runs a function with retries, and stores its result: JSON of up to 16 MiB. It runs at least once, so pass
    * `key` on as an idempotency key. Use `Promise.all` for parallel steps.
@@ -281,6 +300,58 @@ export interface WorkflowContext<NextInput = unknown> {
     options?: { readonly timeout?: Duration },
   ): Promise<Update<Value, Reply>>
   /**
+   * Handles every signal with this name, whatever the function is doing. Handlers run one at a time, in order of
+   * arrival, and may call steps. The function does not resume during those steps. An error counts as the function's.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.open('export', async (workflow) => {
+   *   let isPaused = false
+   *   workflow.onSignal<boolean>('pause', (value) => (isPaused = value))
+   *   await workflow.until('not paused', () => !isPaused)
+   * })
+   * ```
+   */
+  onSignal<Value = unknown>(name: string, handler: (value: Value) => unknown): void
+  /**
+   * Handles every update with this name, like {@link onSignal}. The sender gets the handler's result. It gets an error
+   * instead if the handler throws `reject(error)`, passes on a step's failure, or throws before its first call.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.open('cart', async (workflow) => {
+   *   const items: string[] = []
+   *   workflow.onUpdate<string>('add', (item) => items.push(item), { validate: () => items.length < 50 })
+   *   await workflow.waitFor('checkout')
+   * })
+   * ```
+   */
+  onUpdate<Value = unknown>(
+    name: string,
+    handler: (value: Value) => unknown,
+    options?: UpdateHandlerOptions<Value>,
+  ): void
+  /**
+   * Waits until a condition on the function's variables holds, as after a handler has changed them. It can be a member
+   * of a `race`.
+   * @throws `timeout` if it does not hold within `timeout`. By default there is no limit.
+   */
+  until(name: string, condition: () => unknown, options?: { readonly timeout?: Duration }): Promise<void>
+  /**
+   * Registers cleanup that runs when this run ends: by a return, `continueAsNew`, an error, a cancellation or a timeout.
+   * The newest runs first. Call it before the step that needs it. `terminate` skips it, and lists it as unresolved.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.open('support', async (workflow, user: string) => {
+   *   workflow.defer('revoke', () => althing.store.delete(`admins/${user}`))
+   *   await workflow.step('grant', () => althing.store.put(`admins/${user}`, true))
+   *   await workflow.waitFor('done')
+   * })
+   * ```
+   */
+  defer(name: string, run: (context: StepContext) => unknown, options?: CleanupOptions): void
+  /**
    * Creates an unguessable token, with which any process can answer this run once, as for an approval.
    *
    * @example
@@ -324,7 +395,7 @@ export interface WorkflowContext<NextInput = unknown> {
   lock(name: string, options?: { readonly waitTimeout?: Duration }): Promise<Fence>
   /**
    * Ends this run as if it had completed, and starts the function again with an empty history. It keeps the id, the
-   * published state and unread signals.
+   * published state and unread signals, and takes the newest version.
    */
   continueAsNew(input?: NextInput): Promise<never>
   /**
@@ -333,8 +404,10 @@ export interface WorkflowContext<NextInput = unknown> {
    * history, as in a loop's next round. So keep the result if two places depend on it.
    */
   patched(name: string): boolean
-  /** Publishes JSON of up to 64 KiB, which others read with `state(id)`. */
+  /** Publishes JSON of up to 64 KiB, which others read with `state(id)`. A replay that computes another parks the run. */
   setState(value: unknown): void
+  /** Replaces the tags of an earlier call, for `search`. Those of the run's start stay. A run has at most 10 in all. */
+  setTags(tags: readonly string[]): void
   /**
    * A replay-safe `Date.now()`. Returns the time at which the latest step or wait ended. A delayed or scheduled
    * run begins with its due time, even if it is late.

@@ -73,6 +73,13 @@ export interface WorkflowOptions {
    * handle finds them by their ids. Only for `workflows.open`. Default: none.
    */
   readonly formerly?: string | readonly string[]
+  /**
+   * The version of the function. A run ends on the version that it began with, and one from before you set this is of
+   * version 1. Only for `workflows.open`. Default: none, and open runs follow each deploy.
+   */
+  readonly version?: number
+  /** The functions of the earlier versions that open runs still need, by version. Default: none. */
+  readonly earlier?: Readonly<Record<number, (workflow: never, input: never) => Promise<unknown>>>
 }
 
 export const workflowOptionNames = [

@@ -15,10 +15,10 @@ import { FunctionRunner } from './function-runner.ts'
 import type { Journal } from './journal.ts'
 import { hasLateSignal, unnoticedSignals } from './loser-trial.ts'
 import { turnAfterTask } from './turns.ts'
+import { skippedCleanup } from './skipped-cleanup.ts'
 
 /** A run of this length is sticky: other workers pass its jobs to this one. A shorter run is cheaper to replay. */
 const minStickyLength = 200
-const maxLoggedFields = 20
 /** A task may last through many steps, each of which may see a crash. */
 const maxTaskCrashes = 5 * maxCrashes
 /** As the time of the next task: at once, or only when an event such as a signal wakes the run. */
@@ -32,7 +32,6 @@ export class WorkflowRun {
   readonly definition: WorkflowDefinition
   readonly #function: Readonly<FunctionRunner>
   readonly #components: Components
-  #hasReplayed = false
 
   constructor(journal: Journal, definition: WorkflowDefinition) {
     this.journal = journal
@@ -58,9 +57,8 @@ export class WorkflowRun {
    * anything is stored or logged, so `onMisfit` may throw to leave the job to another worker.
    */
   async runTask(onMisfit?: () => Promise<void>): Promise<void> {
-    const { journal, scheduler, task, pass, attempts } = this.#components
+    const { journal, scheduler, task, pass, attempts, errors } = this.#components
     const { record, lifecycle } = journal
-    const { errors } = this.#function
     const { outputName } = this.definition
     if (outputName) lifecycle.note({ output: { hasStream: true, streamName: outputName(journal.path) } })
     if (this.#parkIfCrashing()) return await journal.endTask(deadlineOf(record))
@@ -72,8 +70,6 @@ export class WorkflowRun {
       const isMisfit = errors.hasMisfit || this.#function.stepWithoutCompensation !== undefined
       if (isMisfit) await onMisfit?.()
       errors.logMisfit()
-      if (!this.#hasReplayed) this.#logStateChange()
-      this.#hasReplayed = true
       // An agent's function streams to a page, which must have all output before the task ends.
       if (pass.outputStreams.size > 0) await pass.flushOutput()
       if (this.#function.hasEnded && record.steps.some(hasLateSignal)) await this.#listUnnoticedSignals()
@@ -82,9 +78,10 @@ export class WorkflowRun {
       const { result, nextInput } = this.#function
       if (task.hasYielded && record.status.parked === undefined) return await journal.endTask(atOnce)
       if (result !== undefined && task.mayContinue()) return await journal.endRun('completed', result)
-      if (nextInput !== undefined && task.mayContinue()) return await journal.continueAsNew(nextInput)
-      if (record.status.state === 'compensating' && (await this.#rollBack()))
-        return await journal.endRun('aborted')
+      if (nextInput !== undefined && task.mayContinue())
+        return await journal.continueAsNew(nextInput, this.definition.version)
+      const mayRollBack = record.status.state === 'compensating' && lifecycle.phase !== 'suspended'
+      if (mayRollBack && (await this.#rollBack())) return await this.#endRollback()
       await this.#scheduleNextTask()
     } finally {
       stopScheduler()
@@ -92,7 +89,7 @@ export class WorkflowRun {
     }
   }
 
-  /** Code outside the steps stores no start, so only the deliveries of the job show that it kills its process. */
+  /** Parks a run whose function keeps killing its process. Outside steps, only the job's deliveries show that. */
   #parkIfCrashing(): boolean {
     const crashes = this.journal.job.attempt - 1
     const { parkAfter = defaultParkAfter } = this.definition.options
@@ -107,28 +104,36 @@ export class WorkflowRun {
     return true
   }
 
-  /** If the code does not match the history, this suspends the run, unless recording some patches makes it match. */
+  /**
+   * Suspends the run if the replay has missed recorded steps (a mismatch), or has changed a fact. First it tries whether
+   * the run fits once some `workflow.patched` guards are true, as they are for a run that took the new code unguarded.
+   */
   async #handleMismatch(): Promise<void> {
-    const { journal, replay, task } = this.#components
+    const { journal, replay, task, facts, errors, compensations } = this.#components
     const { mismatch } = replay
-    if (mismatch === undefined) return
+    const changedFacts = facts.problem
+    if (mismatch === undefined && changedFacts === undefined) return
     const patches = await findLatePatches(this.#function, journal.job.signal)
     if (patches !== undefined) {
       journal.lifecycle.note({ replay: { patches } })
-      task.yield()
-    } else if (task.mayContinue()) this.#function.errors.handleMismatch(mismatch)
+      return task.yield()
+    }
+    task.enforceDeadline()
+    // A rollback goes on unless it has compensations to run, which would use the changed values too.
+    const needsCode = journal.record.status.state === 'running' || compensations.needsCode
+    if (changedFacts !== undefined && needsCode) errors.handleChangedFacts(changedFacts)
+    else if (mismatch !== undefined && task.mayContinue()) errors.handleMismatch(mismatch)
   }
 
-  /** Warns once for each field of the published state that a replay has changed. */
-  #logStateChange(): void {
-    const field = this.#function.stateChange?.field
-    const logged = this.definition.changedFields
-    if (field === undefined || logged === undefined || logged.has(field)) return
-    if (logged.size === maxLoggedFields) return
-    logged.add(field)
-    const hint = 'guard the change with workflow.patched, or compute the value in a step'
-    const message = "a replay has changed a workflow's stored state, and may do so in other runs"
-    this.#components.failures.log('warn', message, `the code now computes another ${field}`, { hint })
+  /** Ends a run whose compensations are done, and lists the steps in `finally` blocks that it has not run. */
+  async #endRollback(): Promise<void> {
+    const { record, lifecycle, job } = this.journal
+    const skipped = this.definition.isUserFunction
+      ? await skippedCleanup(this.#function, record, job.signal)
+      : []
+    if (skipped.length > 0)
+      lifecycle.note({ effects: { unresolved: [...(record.effects.unresolved ?? []), ...skipped] } })
+    await this.journal.endRun('aborted')
   }
 
   /** A signal that only a loser of `Promise.race` took, and that changed nothing, counts as unread. */

@@ -14,12 +14,16 @@ export interface MarkedRun extends FlatRun {
   readonly defaults?: '0.5' | undefined
   /** With `defaults`: that worker's setting, from `0.6` on. */
   readonly setting?: string | undefined
+  /** In a run that has a version and quirks: its marks, whose usual place `versionedMarks` has taken. */
+  readonly ownMarks?: object | undefined
 }
 
 /** The first release that reads runs from the tables of PostgreSQL. */
 export const firstReleaseWithTables = '0.6'
 
 const workflowMarks = { release: '0.3', defaults: '0.5', setting: '0.7' } as const
+/** Workers of 0.7 know no versions. They leave a run with these marks alone. */
+const versionedMarks = { ...workflowMarks, setting: '0.8' } as const
 /** Release 0.7 gives commit protocols no further mark, under any setting. */
 const commitMarks = { release: '0.3' } as const
 
@@ -50,6 +54,16 @@ const quirksBySetting = new Map<string, Omit<RunQuirks, 'marks'>>([
 
 /** Returns a copy of a stored run in which quirks replace the marks. The run may lack its older steps. */
 export function upgradeRun<Run extends FlatRun>(stored: Run & MarkedRun): Run {
+  if (stored.setting === versionedMarks.setting) {
+    const {
+      ownMarks = workflowMarks,
+      release: _release,
+      defaults: _defaults,
+      setting: _setting,
+      ...unmarked
+    } = stored
+    return upgradeRun({ ...(unmarked as Run), ...ownMarks })
+  }
   const { rules: storedRules, release, defaults, setting, ...fields } = stored
   const record = fields as Run
   const isOfFirstRelease = record.checkedFrom === undefined && record.steps.length > 0
@@ -87,6 +101,8 @@ export function upgradeFromSteps(record: FlatRun): void {
 /** Adds the marks in place. A run with quirks keeps the marks that it came with. */
 export function markedRun<Run extends FlatRun>(record: Run): Run & MarkedRun {
   const marks = record.quirks?.marks ?? (isWorkflow(record) ? workflowMarks : commitMarks)
+  const hidesMarks = record.version !== undefined && record.quirks?.neededVersion === undefined
+  const ownMarks = record.quirks?.marks
   record.quirks = undefined
-  return Object.assign(record, marks)
+  return Object.assign(record, hidesMarks ? { ...versionedMarks, ownMarks } : marks)
 }

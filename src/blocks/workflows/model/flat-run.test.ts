@@ -15,11 +15,10 @@ const storedFields =
   hasExhaustedStep expected cleanups choices hasKeptSignals turn tags lineage keepMs isKeepUnset isKeepDefault
   inheritedKeepMs steps worker quirks checkedFrom patches isInputUnchecked isInputRaw droppedSignal reported trace shared
   isSharedByStep seed keyNonce run parent takenSignals state isFinal finalAt reason error culprit stack cause unresolved
-  hasUnresolved parked parkedAt bug result locks hasOutput outputName queue timer timerMs job owner startedBy`.split(
-    /\s+/,
-  )
+  hasUnresolved parked parkedAt bug result locks hasOutput outputName queue timer timerMs job owner startedBy
+  version accepted redelivered sharedAt ownTags`.split(/\s+/)
 
-const unknownFields = fc.dictionary(fc.constantFrom('version', 'handlers', 'status', 'extra'), fc.jsonValue())
+const unknownFields = fc.dictionary(fc.constantFrom('region', 'handlers', 'status', 'extra'), fc.jsonValue())
 
 test('each stored field has a place in the record', () => {
   const flat = Object.fromEntries(storedFields.map((field) => [field, field])) as unknown as FlatRun

@@ -15,8 +15,7 @@ type RequiredField = 'kind' | 'state' | 'nonce' | 'input' | 'atMs' | 'keepMs' | 
 export const toFlatRun: (record: RunRecord) => FlatRun = flatFields
 
 function flatFields(record: RunRecord) {
-  const { identity, origin, input, timing, retention, dispatch, replay, repair, signals, output, effects } =
-    record
+  const { identity, origin, input, timing, retention, dispatch, replay, repair, signals, effects } = record
   return {
     kind: record.kind,
     ...flatStatus(record.status),
@@ -48,6 +47,8 @@ function flatFields(record: RunRecord) {
     timer: dispatch.timer,
     timerMs: dispatch.timerMs,
     turn: dispatch.turn,
+    version: record.code.version,
+    accepted: record.code.accepted,
     checkedFrom: replay.checkedFrom,
     expected: replay.expected,
     cleanups: replay.cleanups,
@@ -58,12 +59,8 @@ function flatFields(record: RunRecord) {
     hasExhaustedStep: repair.hasExhaustedStep,
     takenSignals: signals.taken,
     droppedSignal: signals.dropped,
-    shared: output.state,
-    isSharedByStep: output.isStateFromStep,
-    hasOutput: output.hasStream,
-    outputName: output.streamName,
-    reported: output.reported,
-    trace: output.trace,
+    redelivered: signals.batches,
+    ...flatOutput(record.output),
     locks: effects.locks,
     unresolved: effects.unresolved,
     steps: record.steps,
@@ -89,6 +86,19 @@ function flatStatus(status: RunStatus) {
     bug: status.bug,
     parked: status.parked?.text,
     parkedAt: status.parked?.step,
+  }
+}
+
+function flatOutput(output: RunRecord['output']) {
+  return {
+    shared: output.state,
+    sharedAt: output.stateAt,
+    isSharedByStep: output.isStateFromStep,
+    ownTags: output.ownTags,
+    hasOutput: output.hasStream,
+    outputName: output.streamName,
+    reported: output.reported,
+    trace: output.trace,
   }
 }
 
@@ -136,6 +146,7 @@ function groupedFields(flat: FlatRun): RunRecord & { readonly extra: Record<stri
       timerMs: flat.timerMs,
       turn: flat.turn,
     },
+    code: { version: flat.version, accepted: flat.accepted },
     replay: {
       checkedFrom: flat.checkedFrom,
       expected: flat.expected,
@@ -144,15 +155,8 @@ function groupedFields(flat: FlatRun): RunRecord & { readonly extra: Record<stri
       finalAt: flat.finalAt,
     },
     repair: { resumed: flat.resumed, choices: flat.choices, hasExhaustedStep: flat.hasExhaustedStep },
-    signals: { taken: flat.takenSignals, dropped: flat.droppedSignal },
-    output: {
-      state: flat.shared,
-      isStateFromStep: flat.isSharedByStep,
-      hasStream: flat.hasOutput,
-      streamName: flat.outputName,
-      reported: flat.reported,
-      trace: flat.trace,
-    },
+    signals: { taken: flat.takenSignals, dropped: flat.droppedSignal, batches: flat.redelivered },
+    output: outputIn(flat),
     effects: { locks: flat.locks, unresolved: flat.unresolved },
     steps: flat.steps,
     tags: flat.tags,
@@ -177,4 +181,17 @@ function statusIn(flat: FlatRun): RunStatus {
     bug: flat.bug,
     parked: flat.parked === undefined ? undefined : { text: flat.parked, step: flat.parkedAt },
   } as RunStatus
+}
+
+function outputIn(flat: FlatRun): RunRecord['output'] {
+  return {
+    state: flat.shared,
+    stateAt: flat.sharedAt,
+    isStateFromStep: flat.isSharedByStep,
+    ownTags: flat.ownTags,
+    hasStream: flat.hasOutput,
+    streamName: flat.outputName,
+    reported: flat.reported,
+    trace: flat.trace,
+  }
 }

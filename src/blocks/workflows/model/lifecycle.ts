@@ -18,6 +18,7 @@ import {
   type RunUpdate,
   stepNonceOf,
   type StepRecord,
+  unanchored,
   updatedGroups,
 } from './run-record.ts'
 import { alarmingOf, mayHaveEffect } from './unresolved.ts'
@@ -31,7 +32,9 @@ import {
   type RunStatus,
   type TerminationReason,
 } from './run-status.ts'
-import { dueWork, parkedStep } from './parked-work.ts'
+import { dueWork, parkedStep, suspendingBug } from './parked-work.ts'
+import { publishedState } from './facts.ts'
+import { startTagsOf } from './run-tags.ts'
 
 /** A run's state in more detail. A `suspended` run has a bug and retries by itself. A parked one awaits an operator. */
 export type Phase = RunStatus['state'] | 'suspended' | 'parked' | 'rollback-parked'
@@ -61,27 +64,40 @@ type StepNotes =
   | 'isAbandoned'
   | 'isBranch'
   | 'isUnused'
+  | 'isDeclined'
+  | 'sent'
   | 'lateSignal'
 
 export type StepTraits = Pick<
   StepRecord,
-  'isBranch' | 'isInternal' | 'effect' | 'isSql' | 'lock' | 'token' | 'drawn' | 'within' | 'isLate'
+  | 'isBranch'
+  | 'isInternal'
+  | 'effect'
+  | 'isSql'
+  | 'lock'
+  | 'token'
+  | 'drawn'
+  | 'within'
+  | 'isLate'
+  | 'handles'
+  | 'role'
+  | 'sent'
 >
 
 const maxResultsBytes = 32 * 1024 * 1024
 const resultsTooLarge = `the step results of one run may total at most ${maxResultsBytes} bytes; use continueAsNew or child workflows`
 const maxTries = 5
+const maxAccepted = 100
 /** The most steps that one repair reopens, since its changes must fit into one commit. */
 const maxReopened = 64
 const maxTryErrorChars = 100
 export const noAttempts = (): Attempts => ({ state: 'open', attempts: 0, failures: 0 })
 
 export function phaseOf({ status }: RunRecord): Phase {
-  const { state, parked, bug } = status
+  const { state, parked } = status
   if (state === 'compensating' && parked !== undefined) return 'rollback-parked'
-  if (state !== 'running') return state
-  if (parked !== undefined) return 'parked'
-  return bug === undefined ? 'running' : 'suspended'
+  if (state === 'running' && parked !== undefined) return 'parked'
+  return suspendingBug(status) === undefined ? state : 'suspended'
 }
 
 /** Gives an open step and its compensation their attempts back, and makes them due now. */
@@ -139,11 +155,30 @@ export class Lifecycle {
     Object.assign(this.#record, updatedGroups(this.#record, update))
   }
 
-  /** The function has called `setState`. */
-  publish(state: string | undefined): void {
-    if (state === this.#record.output.state) return
+  /** The first worker gives the run its version. That is stored before any step runs. */
+  adoptVersion(version: number): void {
+    this.#record.code = { ...this.#record.code, version }
     this.hasUnsavedChanges = true
-    this.note({ output: { state } })
+  }
+
+  /** The function has called `setState`. An unchanged state keeps its anchor, if it has one. */
+  publish(state: string | undefined, stateAt: number): void {
+    const { output } = this.#record
+    if (state === output.state && (output.stateAt ?? unanchored) !== unanchored) return
+    this.hasUnsavedChanges ||= state !== output.state
+    this.note({ output: { state, stateAt } })
+  }
+
+  /** The function has called `setTags`. Stores see a change by the identity of `tags`. */
+  setTags(own: readonly string[]): void {
+    const record = this.#record
+    const atStart = startTagsOf(record)
+    const tags = [...new Set([...atStart, ...own])]
+    if (record.status.state !== 'running' || JSON.stringify(tags) === JSON.stringify(record.tags ?? []))
+      return
+    record.tags = tags.length === 0 ? undefined : tags
+    this.note({ output: { ownTags: tags.length - atStart.length } })
+    this.hasUnsavedChanges = true
   }
 
   passPointOfNoReturn(): void {
@@ -398,6 +433,9 @@ export class Lifecycle {
 
   /** Reopens the wait, and the losers of its race, as if its message had never come. Timers keep their due times. */
   waitAgain(wait: StepRecord): void {
+    // A handler has no open wait. Its step keeps its place, and a replay passes over it.
+    if (wait.handles !== undefined)
+      return this.#change(wait, { state: 'failed', isLost: true, result: undefined })
     for (const step of [wait, ...this.#endedAfter(wait).filter(({ isLost }) => isLost)]) {
       this.#change(step, { state: 'open' })
       for (const field of ['result', 'order', 'endMs', 'error', 'isLost'] as const) step[field] = undefined
@@ -467,6 +505,24 @@ export class Lifecycle {
     }
     this.#unpark()
     return work?.unended === undefined ? true : 'interrupt'
+  }
+
+  /** An operator lets the run go on with the changed facts that suspend it. Returns false if there are none. */
+  accept(): boolean {
+    const record = this.#record
+    const subjects = record.status.bug?.changedFacts
+    if (subjects === undefined) return false
+    const isOfState = (subject: string): boolean => subject.endsWith(publishedState)
+    // The next replay publishes its own state, which is a fact from then on.
+    if (subjects.some(isOfState)) this.note({ output: { stateAt: unanchored } })
+    const added = subjects
+      .filter((subject) => !isOfState(subject))
+      .map((subject) => [subject, record.steps.length] as const)
+    const others = record.code.accepted?.filter(([subject]) => !subjects.includes(subject)) ?? []
+    record.code = { ...record.code, accepted: [...others, ...added].slice(-maxAccepted) }
+    this.#setTrouble({ bug: undefined })
+    this.note({ dispatch: { timerMs: undefined } })
+    return true
   }
 
   /** Removes the cause of the bug that suspends the run. Returns false if only a change of the code can do that. */

@@ -1,7 +1,7 @@
 // Finds the work that holds a run up. A parked run has stopped until an operator acts. Overdue work has failed often
 // and is still retried, but its run also shows as parked.
 import { type Attempts, hasEnded, type RunRecord, type StepRecord } from './run-record.ts'
-import type { RunStatus } from './run-status.ts'
+import type { Bug, RunStatus } from './run-status.ts'
 
 type RunSteps = { readonly status: Pick<RunStatus, 'state'>; readonly steps: readonly StepRecord[] }
 
@@ -19,10 +19,15 @@ export function parkedCandidates(state: RunStatus['state'], steps: readonly Step
 
 /** Why an operator should look at the run. Only `status.parked` also stops the run. */
 export function parkedReason(record: RunRecord): string | undefined {
-  const { state, parked, bug } = record.status
-  const reason = parked?.text ?? (state === 'running' ? bug?.text : undefined)
+  const reason = record.status.parked?.text ?? suspendingBug(record.status)?.text
   const step = reason === undefined ? overdueStep(record) : undefined
   return step === undefined ? reason : `${step.name}: ${dueWork(record, step)?.error}`
+}
+
+/** The bug that keeps the run from going on. Most bugs do not stop a rollback. */
+export function suspendingBug({ state, bug }: RunStatus): Bug | undefined {
+  const stopsRollback = state === 'compensating' && bug?.changedFacts !== undefined
+  return state === 'running' || stopsRollback ? bug : undefined
 }
 
 function overdueStep(record: RunRecord): StepRecord | undefined {

@@ -14,6 +14,7 @@ export const unresolvedReasons = [
   'unfinished',
   'terminated',
   'unread-signal',
+  'skipped-cleanup',
 ] as const
 
 /** A step or child that may have taken effect, but is neither part of the workflow's result nor safely compensated. */
@@ -29,6 +30,8 @@ export interface UnresolvedEffect {
    * - `terminated`: the workflow was terminated, which compensates nothing.
    * - `unread-signal`: a signal with this name was accepted, but the workflow ended without reading it. Or only
    *   a loser of `Promise.race` got it, which changed nothing.
+   * - `skipped-cleanup`: this step never ran. It is in a `finally` block of a run that was stopped, or it was
+   *   deferred in a run that was terminated.
    */
   readonly reason: (typeof unresolvedReasons)[number]
 }
@@ -163,9 +166,15 @@ export interface StepRecord extends Attempts {
   readonly effect?: StepEffect | undefined
   /** For the wait of a token: the name of the signal that answers it. */
   readonly token?: string | undefined
+  /** For a message that a handler has taken: the stored name of its signal or update. */
+  readonly handles?: string | undefined
+  /** `condition` marks the wait of `workflow.until`, and `cleanup` the step of `workflow.defer`. */
+  readonly role?: 'condition' | 'cleanup' | undefined
+  /** The reply, child's input or declared arguments that have left the run with this step. See `facts.ts`. */
+  sent?: string | undefined
   /** The error with which the step failed for good. */
   cause?: StoredError
-  /** True if the step's own code has rejected it, which is not logged as an error. */
+  /** True if the step's own code has rejected it, which is not logged as an error. Or it took an update that was refused. */
   isDeclined?: true | undefined
   /** True if the step calls a participant of a distributed transaction. */
   isBranch?: boolean
@@ -185,6 +194,10 @@ export interface StepRecord extends Attempts {
   /** In a choreography, the queue of the service that ran the step. */
   readonly queue?: string
 }
+
+/** The names of the internal steps that run compensations while the run goes on. */
+export const compensateLosers = 'compensate losers'
+export const runCleanups = 'run cleanups'
 
 export const runKinds = ['saga', 'choreography', '2pc', '3pc', 'tcc'] as const
 
@@ -229,6 +242,7 @@ export interface RunRecord {
   timing: Timing
   retention: Retention
   dispatch: Dispatch
+  code: Code
   replay: ReplayMarks
   repair: Repair
   signals: Signals
@@ -236,8 +250,8 @@ export interface RunRecord {
   effects: Effects
   /** The steps, in start order. */
   readonly steps: StepRecord[]
-  /** Labels for searches. Set at the start. */
-  readonly tags?: readonly string[] | undefined
+  /** Labels for searches: those of the start, and after them those of the last `setTags`. */
+  tags?: readonly string[] | undefined
   /** Set on reading a run that an older release began. Cleared if a worker finds the run without steps. */
   quirks?: RunQuirks | undefined
   /** Stored fields that the engine does not know: those of an adapter, or of a newer release. A save keeps them. */
@@ -322,6 +336,14 @@ interface Dispatch {
   readonly turn?: { readonly key: string; readonly job: string } | undefined
 }
 
+/** Which code may advance the run. A restart and a resume keep these fields. */
+interface Code {
+  /** Set by a starter that knows the definition's `version`, or else by the first worker. Changed by an upgrade. */
+  readonly version?: number | undefined
+  /** The changes of facts that an operator has accepted. Each holds for the steps that the run had by then. */
+  readonly accepted?: readonly (readonly [subject: string, steps: number])[] | undefined
+}
+
 /** What the workflow's code must match when it is replayed. */
 interface ReplayMarks {
   /** The index of the first step that the code must reach again. Set by the first replay, and raised by repairs. */
@@ -350,14 +372,20 @@ interface Signals {
   readonly taken?: readonly string[] | undefined
   /** The id of a signal that the schema refuses. Set by a skip, and cleared once a worker has dropped the signal. */
   readonly dropped?: string | undefined
+  /** The latest restarts that have put messages back into the inbox, oldest first. See `repair/redelivery.ts`. */
+  readonly batches?: readonly string[] | undefined
 }
 
 /** What the run shows to the outside before its end. */
 interface Output {
   /** Set by `setState`: its value, as JSON text. */
   readonly state?: string | undefined
+  /** The state's anchor: the `order` of the function's last outcome before it set the state, plus 1. Or `unanchored`. */
+  readonly stateAt?: number | undefined
   /** Set once a step may have called `setState`. A replay must then not replace the state with an older one. */
   readonly isStateFromStep?: boolean | undefined
+  /** How many of the run's last `tags` are from `setTags`. */
+  readonly ownTags?: number | undefined
   /** Set at the start, or by a worker, if the definition has an `output` stream. */
   readonly hasStream?: true | undefined
   /** The name of that stream. Set by each task. */
@@ -448,6 +476,20 @@ export function periodStartOf({ identity, timing }: RunRecord): number {
 /** Whether the run still waits for the `delay` or `at` of its start. */
 export function isDelayed({ status, timing }: RunRecord): boolean {
   return timing.dueMs !== undefined && status.state === 'running'
+}
+
+export function versionOf({ code }: RunRecord): number {
+  return code.version ?? 1
+}
+
+/** The anchor of a state that a replay need not set again, such as one from a step or from an earlier run. */
+export const unanchored = -1
+
+/** An older release stored no anchor. The function has then set the state at some point, unless it is inherited. */
+export function stateAnchorOf(record: RunRecord): number {
+  const { stateAt, isStateFromStep } = record.output
+  const mayBeInherited = runNumberOf(record) > 1 || wasRerun(record)
+  return stateAt ?? (mayBeInherited || isStateFromStep === true ? unanchored : 0)
 }
 
 /** The value of `dispatch.job` until a worker has begun a run that has a key. */

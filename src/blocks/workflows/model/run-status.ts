@@ -37,6 +37,8 @@ export interface Bug {
   readonly gap?: { readonly missing: readonly string[]; readonly added: readonly string[] } | undefined
   /** For a mismatch: true if a skip may repeat an effect. */
   readonly isSkipUnsafe?: true | undefined
+  /** The subjects of the facts that the replay has changed. This also suspends a rollback. */
+  readonly changedFacts?: readonly string[] | undefined
   /** True if the schema refuses the stored input. */
   readonly isOfInput?: true | undefined
   /** The wait whose signal the function had just received. A skip drops that signal. */

@@ -55,7 +55,9 @@ export function alarmingOf(record: RunRecord, state: RunStatus['state']): Unreso
 /** The last step of a run that was not waiting. Even if the step has succeeded, the run never used its result. */
 function lastStepIfBusy({ steps }: RunRecord): StepRecord | undefined {
   if (steps.some(({ kind, state }) => kind !== 'step' && state === 'open')) return undefined
-  const last = steps.findLast(({ kind, attempts }) => kind !== 'step' || attempts > 0)
+  const last = steps.findLast(
+    ({ kind, attempts, role }) => kind !== 'step' || (attempts > 0 && role !== 'cleanup'),
+  )
   // The run was waiting for a model's reply, and the application's own step had finished beside that.
   const awaitsModel = steps.some(({ effect, state }) => effect === 'none' && state === 'open')
   return awaitsModel && last?.effect === undefined ? undefined : last
@@ -64,9 +66,12 @@ function lastStepIfBusy({ steps }: RunRecord): StepRecord | undefined {
 export function warnOfUnresolved(world: World, path: string, effects: readonly UnresolvedEffect[]): void {
   if (effects.length === 0) return
   const unresolved = effects.map(({ name, reason }) => `${name} (${reason})`).join(', ')
-  const why = effects.every(({ reason }) => reason === 'unread-signal')
-    ? 'it did not read the listed signals'
-    : 'the listed steps may have changed external systems without being compensated'
+  const areAll = (wanted: UnresolvedEffect['reason']): boolean =>
+    effects.every(({ reason }) => reason === wanted)
+  let why = 'the listed steps may have changed external systems without being compensated'
+  if (areAll('unread-signal')) why = 'it did not read the listed signals'
+  if (areAll('skipped-cleanup'))
+    why = 'the listed cleanup did not run. Only workflow.defer outlasts a cancellation'
   const message = `a workflow ended with effects that may need a manual check: ${why}`
   world.logger.log('warn', message, { ...logFieldsOf(path), unresolved })
 }
@@ -94,6 +99,7 @@ function reasonOf(step: StepRecord, state: RunStatus['state']): UnresolvedEffect
     child !== undefined && child.rollsBack !== true && (step.state !== 'failed' || step.isLost === true)
   if (!isChildLeft && !mayHaveEffect(step)) return undefined
   if (undo?.state === 'done') return step.isAbandoned === true ? 'unfinished' : undefined
+  if (step.role === 'cleanup') return 'skipped-cleanup'
   if (state !== 'completed') return state === 'terminated' ? 'terminated' : 'no-compensation'
   if (step.isLost === true || step.isUnused === true) return 'lost-race'
   if (step.state === 'done') return undefined

@@ -21,9 +21,10 @@ export const stepStates = [
   'undoing',
   'undone',
   'dropped',
+  'deferred',
 ] as const
 const openStates: readonly string[] = ['running', 'retrying', 'waiting', 'undoing']
-export const runActions = ['cancel', 'retry', 'skip'] as const
+export const runActions = ['cancel', 'retry', 'skip', 'accept'] as const
 
 /** A run is in exactly one of these. The SQL view `workflow_runs` has the same. */
 export const workflowStates = [
@@ -47,7 +48,7 @@ export interface StepStatus {
   readonly name: string
   /**
    * The step's state. `undoing` and `undone` mean that its compensation is running or has finished. `dropped`
-   * means that the step lost a race, or that the workflow stopped first.
+   * means that the step lost a race, or that the workflow stopped first. `deferred` is a cleanup that has yet to run.
    */
   readonly state: (typeof stepStates)[number]
   /** The number of attempts so far. */
@@ -84,9 +85,11 @@ export interface WorkflowStatus {
   /** The name that the workflow or coordinator was defined with. */
   readonly name: string
   readonly id: string
+  /** The version of the workflow that runs it. Absent if its definition has none. */
+  readonly version?: number
   /** The `key` that it was started with. */
   readonly key?: string
-  /** The `tags` that it was started with. */
+  /** The `tags` that it was started with, and those of its last `setTags`. */
   readonly tags?: readonly string[]
   /** The workflow that started it with `workflow.child`. */
   readonly parent?: { readonly name: string; readonly id: string }
@@ -127,6 +130,7 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
     skip:
       parkedStep(record) !== undefined ||
       (state === 'running' && bug?.isMismatch === true && !bug.isSkipUnsafe),
+    accept: !hasEnded(record) && bug?.changedFacts !== undefined,
   }
   const direction = isForward ? 'commit' : 'abort'
   const decision = mayBeCancelled(record) || state === 'terminated' ? undefined : direction
@@ -144,6 +148,7 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
     decision,
     ...(turn && { key: turn.key, isQueued: job === queuedJob }),
     ...(isDelayed(record) && { dueMs: timing.dueMs }),
+    ...(record.code.version && { version: record.code.version }),
     ...(priority && { priority }),
     ...(tags && { tags }),
     ...(origin.parent && { parent: placeOf(origin.parent.path) }),
@@ -172,6 +177,9 @@ function stepStatus(step: StepRecord, record: RunRecord): StepStatus {
   const { name, undo } = step
   const work = undo !== undefined && (undo.attempts > 0 || undo.state === 'done') ? undo : step
   const { attempts, error, dueMs } = work
+  if (step.role === 'cleanup' && work === step)
+    return { name, attempts: 0, state: hasEnded(record) ? 'dropped' : 'deferred' }
+  if (step.role === 'cleanup' && work.state === 'done') return { name, attempts, state: 'done' }
   if (work.state === 'done') return { name, attempts, state: work === undo ? 'undone' : 'done' }
   if (step.child?.state === 'cancelled' && record.status.state === 'compensating')
     return { name, attempts, state: 'undoing' }

@@ -30,20 +30,25 @@ export function moreText(cursor: string | undefined): string {
   return cursor === undefined ? '' : `there may be more: add --cursor "${cursor}"\n`
 }
 
-export function formatPlan({ repeats = [], keeps: kept = [], undecided, drops }: Partial<RerunPlan>): string {
+export function formatPlan({
+  repeats = [],
+  keeps: kept = [],
+  undecided,
+  redelivers,
+  drops,
+}: Partial<RerunPlan>): string {
   return (
     textLines([
       `runs again: ${repeats.join(', ') || 'no step; if a result has caused the failure, resume with --repeat STEP'}`,
       `keeps: ${kept.join(', ') || 'no step'}`,
+      ...(redelivers ? [`gets again: ${redelivers.join(', ')}`] : []),
       ...(undecided ? [`needs --repeat or --keep: ${undecided.join(', ')}`] : []),
     ]) + formatDrops(drops)
   )
 }
 
 export function formatDrops(drops: RerunPlan['drops']): string {
-  return drops
-    ? `warning: drops these signals and updates, which you must send again: ${drops.join(', ')}\n`
-    : ''
+  return drops ? `warning: forgets these refused updates and answers to tokens: ${drops.join(', ')}\n` : ''
 }
 
 export function formatSkipPlan({ applies, skips, repeats, isSafe }: SkipPlan): string {
@@ -126,6 +131,7 @@ function headOf(shown: WorkflowStatus, more: Readonly<Record<string, string | un
     priority: shown.priority?.toString(),
     key: shown.key,
     tags: shown.tags?.join(', '),
+    version: shown.version?.toString(),
     because: error,
     'parked at': parked,
     unresolved,

@@ -43,6 +43,7 @@ import type { QueueServiceOptions } from '../../queues/queue-service.ts'
 import type { RunStore } from '../storage/run-store.ts'
 import { runStates } from '../model/run-status.ts'
 import type { RunSearch } from '../storage/run-search.ts'
+import { maxVersion } from '../engine/versions.ts'
 
 export const about = 'find, inspect and repair workflows and transactions'
 
@@ -52,6 +53,7 @@ const statusFields = z.object({
   name: words,
   id: words,
   kind: kindField,
+  version: whole.optional().describe('the version of the workflow that runs it'),
   key: words.optional(),
   tags: z.array(words).optional(),
   parent: place,
@@ -90,10 +92,14 @@ const plan = z.object({
   repeats: z.array(words).describe('in a reply to restart or resume: the steps that run again'),
   keeps: z.array(words).describe('in a reply to restart or resume: the steps that keep their results'),
   undecided: z.array(words).optional().describe('in a reply to resume: the steps that need repeat or keep'),
+  redelivers: z
+    .array(words)
+    .optional()
+    .describe('in a reply to restart: the waits whose messages the run gets again'),
   drops: z
     .array(words)
     .optional()
-    .describe('in a reply to restart: the waits whose signals and updates are forgotten'),
+    .describe('in a reply to restart: the waits whose refused updates or answers to tokens are forgotten'),
 })
 
 const status = statusFields.meta({ id: 'WorkflowStatus' })
@@ -143,6 +149,9 @@ const history = z
       quirks: z.record(z.string(), z.unknown()).optional(),
       dated: z.record(z.string(), z.string()).optional(),
       draws: z.record(z.string(), z.any()).optional(),
+      traits: z.record(z.string(), z.any()).optional(),
+      state: z.object({ text: words, at: z.number() }).optional(),
+      accepted: z.array(z.any()).optional(),
     }),
   })
   .meta({ id: 'WorkflowHistory' }) satisfies Describes<WorkflowHistory>
@@ -182,11 +191,13 @@ const details = {
   result: words.optional().describe('the result of the skipped step, as JSON'),
   reason: text(300).optional().describe('the reason for terminating'),
   dryRun: z.boolean().optional().describe('show which steps would run again, and change nothing'),
+  toVersion: wholeFrom(1, maxVersion).optional().describe('the version to upgrade to (default: the newest)'),
 }
 
 interface Details extends ResumeChoices {
   readonly dryRun?: boolean | undefined
   readonly force?: boolean | undefined
+  readonly toVersion?: number | undefined
   readonly step?: string | undefined
   readonly result?: unknown
   readonly reason?: string | undefined
@@ -206,6 +217,9 @@ const acts = {
     dryRun
       ? workflow.skip(id, { ...call, step, dryRun }).then((plan) => plan.applies && plan)
       : workflow.skip(id, { ...call, step, result }),
+  accept: (workflow, id, _, call) => workflow.accept(id, call),
+  upgrade: (workflow, id, { toVersion, dryRun }, call) =>
+    workflow.upgrade(id, { ...call, version: toVersion, dryRun }).then(({ from, to }) => from !== to),
   resume: (workflow, id, { dryRun, repeat, keep }, call) =>
     workflow.resume(id, { ...call, dryRun, repeat, keep }),
   restart: (workflow, id, { step, dryRun }, call) =>
@@ -223,7 +237,8 @@ const usedBy = {
   reason: ['terminate'],
   repeat: ['resume'],
   keep: ['resume'],
-  dryRun: ['resume', 'restart', 'skip'],
+  toVersion: ['upgrade'],
+  dryRun: ['resume', 'restart', 'skip', 'upgrade'],
 }
 const maxStartBytes = 2 * 1024 * 1024
 const actsAtOnce = 16
@@ -439,6 +454,32 @@ export const operations = {
       workflows.open(name).skip(id, { ...limitsOf(call), step, dryRun: true }),
     show: formatSkipPlan,
   }),
+  accept: action(
+    'accept',
+    'let a workflow go on although its code now computes other values than it has sent',
+    {},
+  ),
+  upgrade: change({
+    http: 'POST /workflows/{name}/{id}/upgrade',
+    summary: 'move an open workflow to another version, if a worker can replay it with that version',
+    input: {
+      ...which,
+      toVersion: details.toVersion,
+      dryRun: z.boolean().optional().describe('only replay it, and change nothing'),
+    },
+    answer: z.object({ from: whole, to: whole }),
+    run: ({ workflows, search }, { name, id, toVersion, dryRun }, call) =>
+      workflows
+        .open(name)
+        .upgrade(id, { ...limitsOf(call), version: toVersion, dryRun })
+        .catch(suggesting(search, name, call)),
+    show: ({ from, to }, { dryRun }) =>
+      textLines([
+        from === to
+          ? `it already has version ${to}`
+          : `${dryRun ? 'it can move' : 'moved'} from version ${from} to ${to}`,
+      ]),
+  }),
   resume: change({
     http: 'POST /workflows/{name}/{id}/resume',
     summary: 'continue a failed workflow; finished steps keep their results',
@@ -509,10 +550,19 @@ export const operations = {
     }),
     run: async (
       { workflows, runs, search },
-      { action: kind, force, step, result, reason, dryRun, repeat, keep, ...query },
+      { action: kind, force, step, result, reason, dryRun, repeat, keep, toVersion, ...query },
       call,
     ) => {
-      const given = parsed({ force, step, result, reason, repeat, keep, dryRun: dryRun || undefined })
+      const given = parsed({
+        force,
+        step,
+        result,
+        reason,
+        repeat,
+        keep,
+        toVersion,
+        dryRun: dryRun || undefined,
+      })
       for (const [field, kinds] of Object.entries(usedBy))
         if (Reflect.get(given, field) !== undefined && !kinds.includes(kind))
           throw invalidArgument(

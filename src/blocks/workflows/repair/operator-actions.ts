@@ -31,6 +31,8 @@ type Outcome = Promise<boolean | undefined>
 /** After this many lost races, the run's task is interrupted. Its steps may end faster than we can read and write. */
 const conflictsBeforeStop = 3
 const childrenAtOnce = 32
+/** Begins the id of the job that tells a worker of a termination. */
+export const terminatedJobPrefix = 'terminated-'
 
 export async function interruptTask({ jobs, ownTasks }: RunParts, run: RunHead): Promise<void> {
   const { queue, job } = run.record.dispatch
@@ -105,6 +107,10 @@ export function retry(
   })
 }
 
+export function accept(parts: RunParts, path: string, options?: CallOptions): Outcome {
+  return changeRun(parts, path, options, (lifecycle) => lifecycle.accept())
+}
+
 /** `result` is JSON text. Without a `name`, this skips the parked step, or else the bug that has suspended the run. */
 export function skip(
   parts: RunParts,
@@ -151,9 +157,12 @@ export async function terminate(
       continue
     countWorkflow(path, endedRecord(record, end))
     warnOfUnresolved(world, path, alarmingOf(record, 'terminated'))
-    const { queue, timer, timerMs } = record.dispatch
+    const { queue, timer, timerMs, priority } = record.dispatch
     if (timer !== undefined && timerMs !== undefined) await jobs.remove(queue, timer)
     await terminateChildren(parts, record, options)
+    // Only a worker has the code, and can list the steps in its `finally` blocks.
+    if (record.kind === 'saga' && record.steps.length > 0)
+      await runs.commit({ wake: { queue, path, priority, id: terminatedJobPrefix + jobs.newId() } }, options)
     return true
   }
 }

@@ -19,9 +19,11 @@ export interface RerunPlan {
    * A resume fails until `repeat` or `keep` names each. Absent if there are none.
    */
   readonly undecided?: readonly string[]
+  /** The waits that a restart forgets, and whose signals and updates the run gets again. Absent if there are none. */
+  readonly redelivers?: readonly string[]
   /**
-   * The waits whose signals and updates a restart forgets. The run waits for them again, so send them again.
-   * Absent if there are none.
+   * The waits that a restart forgets together with their messages: refused updates, and the answers to tokens that are
+   * created again. Absent if there are none.
    */
   readonly drops?: readonly string[]
 }
@@ -48,7 +50,7 @@ export async function replaceRun(
 ): Promise<boolean> {
   const { runs, jobs, world } = parts
   const { path, record } = run
-  if (successor.repair.resumed && record.status.hasKeptSignals) await runs.restoreSignals(run)
+  if (record.status.hasKeptSignals) await runs.restoreSignals(run)
   if (successor.repair.resumed) await repeatRefusedSignals(parts, run, successor.repair.choices)
   const isNewWork = hasEnded(record)
   // A run that was never due keeps its time.

@@ -5,15 +5,15 @@ import { replaceRun, rerunOf, type RerunPlan } from './rerun.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import {
   hasEnded,
-  logFieldsOf,
   placeOf,
   type RunRecord,
   stepKeyOf,
   type StepRecord,
   updated,
 } from '../model/run-record.ts'
+import { forgottenMessages, stageMessages } from './redelivery.ts'
 
-const maxLoggedDrops = 20
+const maxBatches = 100
 
 /** Forgets a run's steps from `from` on, and runs them again under new idempotency keys. It undoes no effects. */
 export async function restart(
@@ -22,32 +22,36 @@ export async function restart(
   { from, isDry }: { readonly from: string | undefined; readonly isDry: boolean },
   options?: CallOptions,
 ): Promise<RerunPlan | undefined> {
+  const batch = parts.jobs.newId()
   for (;;) {
     const run = await parts.runs.read(path, options)
     if (run === undefined) return undefined
     const { record } = run
     const count = keptStepCount(path, record, from)
     const repeats = ({ index, state }: StepRecord): boolean => index >= count || state === 'open'
-    const drops = record.steps
-      .slice(count)
-      .flatMap(({ kind, state, name }) => (kind === 'wait' && state === 'done' ? name : []))
+    const { redelivered, dropped } = forgottenMessages(record, count)
     const plan = {
-      repeats: record.steps.filter(repeats).map(({ name }) => name),
-      keeps: record.steps.filter((step) => !repeats(step)).map(({ name }) => name),
-      ...(drops.length > 0 && { drops }),
+      repeats: namesOf(record.steps.filter(repeats)),
+      keeps: namesOf(record.steps.filter((step) => !repeats(step))),
+      ...(redelivered.length > 0 && { redelivers: namesOf(redelivered) }),
+      ...(dropped.length > 0 && { drops: namesOf(dropped) }),
     }
     if (isDry) return plan
     if (!hasEnded(record)) await interruptTask(parts, run)
-    if (!(await replaceRun(parts, run, restarted(parts, record, count), {}, options))) continue
-    if (drops.length > 0)
-      parts.world.logger.log('warn', 'a restart has dropped signals or updates; send them again', {
-        ...logFieldsOf(path),
-        count: drops.length,
-        waits: drops.slice(0, maxLoggedDrops).join(', '),
-      })
+    await stageMessages(parts.runs, run, { batch, messages: redelivered }, options)
+    const batches = [...(record.signals.batches ?? []), batch].slice(-maxBatches)
+    const next = updated(
+      restarted(parts, record, count),
+      redelivered.length > 0 ? { signals: { batches } } : {},
+    )
+    if (!(await replaceRun(parts, run, next, {}, options))) continue
     await Promise.all(runningChildren(record.steps.slice(count)).map((child) => cancelChild(parts, child)))
     return plan
   }
+}
+
+function namesOf(steps: readonly StepRecord[]): string[] {
+  return steps.map(({ name }) => name)
 }
 
 /** How many steps the restart keeps. Throws `conflict` if the outcome of one of them no longer holds. */
@@ -73,9 +77,10 @@ function keptStepCount(path: string, record: RunRecord, from: string | undefined
 }
 
 function whyInvalid(
-  { lock, undo, child, state, isUnused }: StepRecord,
+  { lock, undo, child, state, isUnused, role }: StepRecord,
   record: RunRecord,
 ): string | undefined {
+  if (role === 'cleanup' && undo?.attempts !== 0) return 'has run its cleanup'
   if (isUnused === true && undo?.state === 'done') return undefined
   if (undo !== undefined && (undo.attempts > 0 || undo.state === 'done')) return 'was compensated'
   if (state === 'open' && child !== undefined && (hasEnded(record) || record.status.state === 'compensating'))

@@ -136,7 +136,7 @@ async function resumed(
   const mustPassFinalAgain = finalAt !== undefined && isFinal !== true
   const forgotten = record.steps.filter(({ index, isAbandoned }) => isAbandoned && !steps[index]?.isAbandoned)
   const unresolved = record.effects.unresolved?.filter(
-    ({ reason }) => !hasKeptSignals || reason !== 'unread-signal',
+    ({ reason }) => reason !== 'skipped-cleanup' && (!hasKeptSignals || reason !== 'unread-signal'),
   )
   const { resumed: earlier } = record.repair
   const nonce = earlier?.nonce ?? record.identity.keyNonce ?? stepNonceOf(record)
@@ -166,7 +166,7 @@ async function planOf(
   parts: RunParts,
   { next, undecided }: Resumed,
   options?: CallOptions,
-): Promise<Required<Omit<RerunPlan, 'drops'>>> {
+): Promise<Required<Omit<RerunPlan, 'drops' | 'redelivers'>>> {
   const plan = { repeats: [] as string[], keeps: [] as string[], undecided: [...undecided] }
   for (const { name, state, child } of next.steps) {
     if (!undecided.includes(name)) plan[state === 'open' ? 'repeats' : 'keeps'].push(name)

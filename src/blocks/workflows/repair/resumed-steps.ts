@@ -1,8 +1,10 @@
 // Decides which steps of an ended run a resume repeats (docs/decisions/0143-resume-repeats-what-failed.md). No I/O.
 import { noAttempts } from '../model/lifecycle.ts'
 import {
+  compensateLosers,
   expectedRange,
   type ResumeChoices,
+  runCleanups,
   type RunRecord,
   stepKeyOf,
   type StepRecord,
@@ -41,18 +43,21 @@ export function resumedSteps(record: RunRecord, nowMs: number, choices: ResumeCh
     // A race that a failure has ended is run again. A step without an `order` counts as the last to end.
     const isUndecided = (step.order ?? Infinity) > firstFailure
     const isLoser = step.isLost === true || (step.isUnused === true && step.state === 'done')
+    // A handler's message stays at its place, since no wait could take it again.
+    if (step.handles !== undefined) return 'keep'
+    if (step.role === 'cleanup' && step.undo?.state === 'done') return 'redo'
     if (isLoser ? !isUndecided : hasFailed(step) && !failures.has(step)) return 'keep'
     if (isVoid(step) || (endsRace(step) && isUndecided)) return 'redo'
     return step.state === 'done' ? 'keep' : 'retry'
   }
   // A finished step may have built on any outcome that came before it, and that will now be another.
   const afterFailure = [...failures].reduce((min, step) => Math.min(min, firstAfter(record, step)), Infinity)
-  let firstRedone = Infinity
+  // A cleanup may have undone any step, also an earlier one.
+  const hasCleanedUp = record.steps.some(({ role, undo }) => role === 'cleanup' && undo?.state === 'done')
+  let firstRedone = hasCleanedUp ? -1 : Infinity
   const steps = record.steps.map((step) => {
-    const { kind, state, index, order = Infinity, isInternal, isUnused, lock } = step
-    // The sender of an update has its reply, and will not send it again.
-    const isUpdate = kind === 'wait' && updateIdIn(step.result) !== undefined
-    const isWork = state === 'done' && kind !== 'sleep' && !isUpdate && !isInternal && !lock
+    const { index, order = Infinity, isUnused } = step
+    const isWork = isFinishedWork(step)
     let fate = fateOf(step)
     if (
       fate === 'keep' &&
@@ -118,6 +123,7 @@ function resumedStep(step: StepRecord, fate: Fate, nowMs: number): StepRecord {
     effect,
     lock,
     token,
+    role: step.role,
     atMs: nowMs,
     ...noAttempts(),
   }
@@ -128,6 +134,7 @@ function resumedStep(step: StepRecord, fate: Fate, nowMs: number): StepRecord {
     step
   const again = {
     ...fresh,
+    sent: step.sent,
     key,
     attempts,
     tries,
@@ -150,12 +157,21 @@ function resumedStep(step: StepRecord, fate: Fate, nowMs: number): StepRecord {
   return { ...ended, undo, child: { ...child, state: 'ended' } }
 }
 
+/** Whether the step has done something that an operator could want to repeat. */
+function isFinishedWork({ kind, state, result, isInternal, lock, role, handles }: StepRecord): boolean {
+  // The sender of an update has its reply, and will not send it again.
+  const isUpdate = kind === 'wait' && updateIdIn(result) !== undefined
+  const isBookkeeping = isInternal || lock || role || handles
+  return state === 'done' && kind !== 'sleep' && !isUpdate && !isBookkeeping
+}
+
 function hasFailed({ state, isLost }: StepRecord): boolean {
   return state === 'failed' && isLost !== true
 }
 
+/** True for an internal step that has run compensations: after a race, or at the function's end. */
 function endsRace({ isInternal, name }: StepRecord): boolean {
-  return isInternal === true && name.startsWith('compensate losers')
+  return isInternal === true && (name.startsWith(compensateLosers) || name === runCleanups)
 }
 
 /** Whether the step's effect is gone: it was compensated, released its lock, or is a SQL step that was fenced off. */

@@ -8,7 +8,7 @@ import type { RerunPlan } from './rerun.ts'
 import { parkedStep } from '../model/parked-work.ts'
 
 /** What a skip would do. */
-export interface SkipPlan extends Omit<RerunPlan, 'undecided' | 'drops'> {
+export interface SkipPlan extends Omit<RerunPlan, 'undecided' | 'drops' | 'redelivers'> {
   /** False if there is nothing to skip. */
   readonly applies: boolean
   /** The step that is marked as done, the wait whose signal is dropped, or up to ten recorded steps that the code no longer reaches. */

@@ -1,16 +1,18 @@
 import { commandLine, type StuckWork, stuckAfterMs } from '../../../core/block/stuck-work.ts'
 import type { Scrape } from '../../../server/metrics/block-metrics.ts'
 import { QueueKeys } from '../../queues/queue-keys.ts'
-import { placeOf, queuedJob, queueOf, type RunRecord } from '../model/run-record.ts'
+import { placeOf, queuedJob, queueOf, type RunRecord, versionOf } from '../model/run-record.ts'
 import { isInState, type SearchState } from '../model/run-states.ts'
 import { holdsTurn } from '../engine/turns.ts'
 import { anyTime, type FoundRun, type RunQuery, type RunSearch } from '../storage/run-search.ts'
 import { inRounds } from '../../../core/base/in-rounds.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
 
 /** How many parked runs of each name are examined. */
 const maxParked = 10
+const maxNewest = 100
 
-/** Finds, for `doctor`, runs that have no worker or that wait behind a parked one. It reads a few of each name. */
+/** Finds, for `doctor`, runs that have no worker of their version, or that wait behind a parked one. It reads a few of each name. */
 export class StuckRuns {
   readonly #search: RunSearch
   readonly #scrape: Scrape
@@ -25,7 +27,8 @@ export class StuckRuns {
     const names = await this.#search.names({ timeoutMs: this.#scrape.timeoutMs })
     const unserved = await inRounds(names, (name) => this.#withoutWorker(name))
     const blocking = await inRounds(parkedNames, (name) => this.#blocking(name))
-    return [...unserved, ...blocking].flat()
+    const stranded = await inRounds(names, (name) => this.#withoutVersion(name))
+    return [...unserved, ...stranded, ...blocking].flat()
   }
 
   async #withoutWorker(name: string): Promise<StuckWork[]> {
@@ -42,6 +45,36 @@ export class StuckRuns {
         advice:
           'start a process that defines it under this name. If the runs are no longer wanted, run this command without --dry-run; it compensates nothing',
         command: `${commandLine('workflows bulk terminate open --name', name)} --dry-run`,
+      },
+    ]
+  }
+
+  /** A run that sleeps would park only when it wakes, perhaps long after the deploy that has taken its version away. */
+  async #withoutVersion(name: string): Promise<StuckWork[]> {
+    const { store, timeoutMs } = this.#scrape
+    const { kvs } = await store.range(new QueueKeys(queueOf(name)).range('members'), { timeoutMs })
+    const stated = kvs.map(
+      (kv) => recordIn<{ readonly workflow?: { readonly versions?: number[] } }>(kv).workflow?.versions,
+    )
+    if (stated.length === 0) return []
+    const versions = new Set(stated.flatMap((each) => each ?? [1]))
+    const isStranded = (record: RunRecord): boolean => {
+      const hasVersion = (record.code.version ?? record.replay.checkedFrom) !== undefined
+      return record.kind === 'saga' && hasVersion && !versions.has(versionOf(record))
+    }
+    // Code without versions can strand runs only by a rollback, so the newest runs are enough.
+    const candidates = stated.every((each) => each === undefined)
+      ? await this.#runs('open', { name, order: 'newest', limit: maxNewest })
+      : await this.#runs('open', { name, limit: 1 }, isStranded)
+    const run = candidates.find(({ record }) => isStranded(record))
+    if (run === undefined) return []
+    return [
+      {
+        subject: `workflow ${name} (version)`,
+        message: `'${name}' has unfinished runs of version ${versionOf(run.record)}, such as '${placeOf(run.path).id}', but no process has that version`,
+        advice:
+          'deploy code that has it, as its version or under earlier. Or move the runs to another version',
+        command: `${commandLine('workflows bulk upgrade open --name', name)} --dry-run`,
       },
     ]
   }
@@ -71,7 +104,7 @@ export class StuckRuns {
 
   async #runs(
     state: SearchState,
-    query: Pick<RunQuery, 'name' | 'key' | 'limit'>,
+    query: Pick<RunQuery, 'name' | 'key' | 'order' | 'limit'>,
     isWanted: RunQuery['matches'] = () => true,
   ): Promise<readonly FoundRun[]> {
     const matches = (record: RunRecord): boolean => isInState(record, state) && isWanted(record)

@@ -45,6 +45,8 @@ export interface StoredSignal extends SenderMarks {
   readonly start?: FlatRun | undefined
   /** True if this signal has started the current run. */
   readonly hasStarted?: boolean
+  /** Set if a restart has put this message back: the id of that restart, and the message's place in it. */
+  readonly redelivery?: { readonly batch: string; readonly position: number } | undefined
   /** For an update that may be withdrawn: the wall time at which its caller gives up. */
   readonly untilMs?: number | undefined
 }
@@ -191,8 +193,8 @@ export function ifUnchanged(run: RunHead, ...changes: RunChange[]): RunCommit {
 }
 
 /** A commit that is refused if one with this id came before. Its receipt lasts until this wall time. */
-export function onlyOnce(id: string, untilMs: number): RunCommit {
-  return { expect: [{ is: 'no-receipt', id }], changes: [{ do: 'receipt', id, untilMs }] }
+export function onlyOnce(id: string, untilMs: number, value?: object): RunCommit {
+  return { expect: [{ is: 'no-receipt', id }], changes: [{ do: 'receipt', id, untilMs, value }] }
 }
 
 /** Reads one run, or one message. `open`, `signal` and `cancellation` share a request per turn of the event loop. */

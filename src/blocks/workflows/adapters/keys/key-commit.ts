@@ -29,6 +29,7 @@ import {
   type RunChange,
   type RunCommit,
   type RunCondition,
+  type RunHead,
   type SaveRun,
 } from '../../storage/run-store.ts'
 import { keepSignals } from './kept-signals.ts'
@@ -106,7 +107,9 @@ export class KeyCommit {
   #cleanUp: Write | undefined
   #lockReleases: readonly Operation[] = []
   #hasKeptSignals = false
-  #savedRun: { readonly run: PagedRun; readonly indexed: readonly RareState[] } | undefined
+  #savedRun:
+    | { readonly run: PagedRun; readonly indexed: readonly RareState[]; readonly tags: RunRecord['tags'] }
+    | undefined
 
   constructor(parts: KeyParts, commit: RunCommit) {
     this.#parts = parts
@@ -150,9 +153,10 @@ export class KeyCommit {
   /** Moves the saved run to its new version. A commit with a job gives revision 0, so that run must be read again. */
   succeeded(revision: number): void {
     if (this.#savedRun === undefined) return
-    const { run, indexed } = this.#savedRun
+    const { run, indexed, tags } = this.#savedRun
     run.kv = { ...run.kv, value: this.saved ?? new Uint8Array(), modRevision: revision }
     run.indexed = indexed
+    run.listedTags = tags
     if (!run.record.extra?.isListed) run.record.extra = { ...run.record.extra, isListed: true }
     run.unwritten.length = 0
   }
@@ -260,7 +264,7 @@ export class KeyCommit {
       ...deleteHistory(old.record),
     )
     this.#then.push(...ownerMark(path, record), ...reindex(path, old.indexed, record))
-    this.#listWrites.push(...relist(entriesOf(old), entriesOf({ path, record })))
+    this.#listWrites.push(...relist(entriesOf(asLastListed(old)), entriesOf({ path, record })))
   }
 
   #amend(run: PagedRun, record: RunRecord): void {
@@ -322,11 +326,14 @@ export class KeyCommit {
     const { path, record } = run
     const indexed = rareStatesOf(next)
     this.#droppable.push(...reindex(path, run.indexed, next))
-    this.#savedRun = { run, indexed }
+    this.#savedRun = { run, indexed, tags: next.tags }
     const staysInSameLists =
-      record.extra?.isListed && !hasEnded(next) && indexed.join() === run.indexed.join()
+      record.extra?.isListed &&
+      !hasEnded(next) &&
+      indexed.join() === run.indexed.join() &&
+      next.tags === run.listedTags
     if (staysInSameLists) return
-    const before = entriesOf(run, run.indexed, 'open')
+    const before = entriesOf(asLastListed(run), run.indexed, 'open')
     const stored = record.extra?.isListed ? before : []
     this.#listWrites.push(...relist(before, entriesOf({ path, record: next }, indexed), stored))
   }
@@ -335,6 +342,10 @@ export class KeyCommit {
     this.#compare.push(...compare)
     this.#then.push(...then)
   }
+}
+
+function asLastListed({ path, record, listedTags }: PagedRun): RunHead {
+  return { path, record: { ...record, tags: listedTags } }
 }
 
 function inboxDeletes({ run, inbox }: EndRun): Operation[] {

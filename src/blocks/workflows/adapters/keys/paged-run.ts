@@ -106,6 +106,8 @@ export class PagedRun implements StoredRun, KeyedHead {
   kv: RecordKey
   /** The states under which the index lists this run. */
   indexed: readonly RareState[]
+  /** The tags under which the search lists have this run. */
+  listedTags: RunRecord['tags']
   /** Every page, as it is stored. */
   readonly #pages: Uint8Array[]
   /** For each large value that is in pages, the reference that is stored in its place. */
@@ -157,6 +159,7 @@ export class PagedRun implements StoredRun, KeyedHead {
     const steps = [...byName.values()].sort((a, b) => a.index - b.index)
     this.record = pages.length === 0 ? { ...head, steps } : this.#wholeRecord(head, input, steps, pages)
     this.indexed = rareStatesOf(this.record)
+    this.listedTags = this.record.tags
   }
 
   /** Resolves the references to large values, and derives the error codes and older behaviours that need all steps. */

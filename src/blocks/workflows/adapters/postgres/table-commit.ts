@@ -303,7 +303,7 @@ export class TableCommit {
       ...fields,
       stamp,
     })
-    return { stamp, bytes, head, isParked: false }
+    return { stamp, bytes, head, isParked: false, tags }
   }
 
   #save({ run, fields, isRetried, reportsParked }: SaveRun): void {
@@ -349,6 +349,9 @@ export class TableCommit {
     const result = untilMs === undefined ? undefined : record.status.result
     const bytes = Math.min(maxSqlInteger, version.bytes + stepBytes + (result?.length ?? 0))
     const isParked = state !== stateCodes.running && rareStatesOf(record).includes('parked')
+    const { tags } = record
+    // Only an insert writes a run's tags. It replaces the row and its steps, and needs no newer SQL functions.
+    if (tags !== version.tags) this.#insertRun(run.path, run.record)
     this.stamp = stamp
     this.#change(run.path, events, {
       ...{ do: 'save', state, untilMs, result, head: head === version.head ? undefined : head },
@@ -356,7 +359,7 @@ export class TableCommit {
     })
     // Steps that change while this commit is in flight are added again, so the next save writes them.
     for (const step of written) run.changed.delete(step)
-    this.#onSuccess = () => Object.assign(version, { stamp, bytes, head, isParked })
+    this.#onSuccess = () => Object.assign(version, { stamp, bytes, head, isParked, tags })
     this.#onRefusal = () => written.forEach((step) => run.changed.add(step))
     return isParked
   }

@@ -35,6 +35,7 @@ export interface Version {
   /** The text of the column `head`, so that a save can skip it if it is unchanged. */
   head: string | undefined
   isParked: boolean
+  tags: RunRecord['tags']
   readonly row?: RunRow
 }
 
@@ -79,7 +80,7 @@ export function runIn(row: RunRow): TableRun {
   const record = fromFlatRun(upgradeRun(flat))
   const isParked = rareStatesOf(record).includes('parked')
   const path = `${encodeURIComponent(name)}/${encodeURIComponent(id)}`
-  const run = new TableRun(path, record, { stamp, bytes, head, isParked, row })
+  const run = new TableRun(path, record, { stamp, bytes, head, isParked, tags: record.tags, row })
   for (const step of unsettled) run.changed.add(step)
   return run
 }
@@ -133,7 +134,7 @@ export function storedSteps(steps: Iterable<StepRecord>) {
 }
 
 /** A run that the tables have read or adopted has a version. */
-type Versioned = RunHead & Partial<StoredRun> & { version?: Version }
+type Versioned = RunHead & Partial<StoredRun> & { version?: Version; readonly listedTags?: RunRecord['tags'] }
 
 export const versionOf = (run: Versioned): Version | undefined => run.version
 
@@ -142,6 +143,6 @@ export function adopt(run: Versioned, stamp: number): void {
   if (run.version !== undefined) return
   const { record } = run
   const isParked = rareStatesOf(record).includes('parked')
-  run.version = { stamp, bytes: record.input.text.length, head: undefined, isParked }
+  run.version = { stamp, bytes: record.input.text.length, head: undefined, isParked, tags: run.listedTags }
   for (const step of record.steps) run.changed?.add(step)
 }

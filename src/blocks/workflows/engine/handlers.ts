@@ -1,0 +1,116 @@
+// Runs the handlers from `workflow.onSignal` and `onUpdate`, one message at a time. A message becomes a finished step
+// when a handler takes it. A replay gives each such step to its handler again, at its place among the outcomes.
+import { checkedName } from '../../../core/block/names.ts'
+import { updatePrefix } from '../commits/run-inbox.ts'
+import type { StepRecord } from '../model/run-record.ts'
+import type { StoredSignal } from '../storage/run-store.ts'
+import type { Components } from './components.ts'
+import { HandlerRun } from './outcomes.ts'
+import { maxSteps, tooManySteps } from './replay.ts'
+import type { Waiter } from './signal-waits.ts'
+
+type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'outcomes' | 'task' | 'errors'>
+
+export interface Handler {
+  /** The message is the step's `result`. */
+  run(step: StepRecord): unknown
+  /** Throws to refuse a new update. */
+  validate?: Waiter['validate']
+}
+
+export class Handlers {
+  readonly #deps: Deps
+  /** By the stored name of the signal, which has a prefix for an update. */
+  readonly #bySignal = new Map<string, Handler>()
+  /** Recorded messages whose turn came while a handler was running, as it may after a resume. */
+  readonly #backlog: StepRecord[] = []
+  /** The number of messages that wait in the scheduler. */
+  #queued = 0
+  #isClosed = false
+  /** Resolves when the running handler has finished. */
+  #running: Promise<void> | undefined
+
+  constructor(deps: Deps) {
+    this.#deps = deps
+  }
+
+  /** A later handler for the same signal replaces the earlier one. */
+  register(signal: string, handler: Handler): void {
+    checkedName('step', stepNameFor(signal))
+    const isFirst = !this.#bySignal.has(signal)
+    this.#bySignal.set(signal, handler)
+    if (!isFirst) return
+    for (const step of this.#deps.journal.record.steps)
+      if (step.handles === signal) this.#queue(step, 'replayed')
+    this.#deps.scheduler.notify()
+  }
+
+  /** True if a handler would take a new message now. */
+  get isListening(): boolean {
+    if (this.#bySignal.size === 0 || this.#isClosed || this.#running !== undefined) return false
+    const { replay, task } = this.#deps
+    return this.#queued === 0 && replay.mayBeginWork && !task.hasYielded && task.mayContinue()
+  }
+
+  /** The waiter that takes this entry of the inbox, if a handler can do so now. */
+  waiterFor({ signal = '' }: StoredSignal): Waiter | undefined {
+    const { journal, replay, task, errors } = this.#deps
+    const handler = this.#bySignal.get(signal)
+    if (handler === undefined || !this.isListening || task.yieldIfNeeded()) return undefined
+    if (journal.record.steps.length >= maxSteps) {
+      errors.handle(tooManySteps())
+      return undefined
+    }
+    const onSignal = ({ value = '' }: StoredSignal): void => {
+      const step = journal.lifecycle.schedule(replay.reach(stepNameFor(signal)), 'wait', { handles: signal })
+      journal.lifecycle.complete(step, value)
+      this.#queue(step, 'new')
+    }
+    return { onSignal, validate: handler.validate }
+  }
+
+  /** Takes no further messages. If a handler is still running, the result resolves when that has finished. */
+  close(): Promise<void> | undefined {
+    this.#isClosed = true
+    return this.#running
+  }
+
+  #queue(step: StepRecord, source: 'new' | 'replayed'): void {
+    const { scheduler, replay } = this.#deps
+    this.#queued += 1
+    scheduler.deliver(step.order, () => {
+      this.#queued -= 1
+      if (this.#running !== undefined) return void this.#backlog.push(step)
+      if (source === 'replayed') {
+        replay.reach(stepNameFor(step.handles ?? ''))
+        replay.fits(step, 'wait', undefined)
+      }
+      // A failed step is a message that was taken back, because its handler threw.
+      if (step.state === 'done') this.#running = this.#run(step, source)
+    })
+  }
+
+  async #run(step: StepRecord, source: 'new' | 'replayed'): Promise<void> {
+    const { scheduler, outcomes, errors } = this.#deps
+    const run = new HandlerRun()
+    outcomes.beginHandler(run, step, source)
+    try {
+      await this.#bySignal.get(step.handles ?? '')?.run(step)
+    } catch (error) {
+      // The function's variables may be half changed, so this pass takes no other message.
+      run.hasFailed = true
+      errors.handle(error)
+      await scheduler.halt()
+    }
+    outcomes.endHandler()
+    this.#running = undefined
+    for (const waiting of this.#backlog.splice(0)) this.#queue(waiting, 'replayed')
+    scheduler.notify()
+  }
+}
+
+function stepNameFor(signal: string): string {
+  return signal.startsWith(updatePrefix)
+    ? `on update ${signal.slice(updatePrefix.length)}`
+    : `on signal ${signal}`
+}

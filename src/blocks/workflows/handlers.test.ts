@@ -1,0 +1,277 @@
+// Handlers for signals and updates, conditions, and tags that change.
+import { expect, test } from 'vitest'
+import { simulate } from '../../core/block/test-bed.test-support.ts'
+import { reject } from '../../core/retries/retry-errors.ts'
+import { replayWorkflow, testWorkflow } from '../../programs/testing/workflows/index.ts'
+import { deployBed } from './deploy-bed.test-support.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
+
+const id = '1'
+
+const wallet =
+  (limit: number, booked = new Map<string, number>()) =>
+  async (workflow: WorkflowContext) => {
+    let [balance, isClosed] = [0, false]
+    const deposit = async (cents: number) => {
+      const before = balance
+      await workflow.step('book', ({ key }) => void booked.set(key, cents))
+      return (balance = before + cents)
+    }
+    workflow.onUpdate('deposit', deposit, { validate: (cents) => cents <= limit })
+    workflow.onSignal('gift', deposit)
+    workflow.onSignal('close', () => (isClosed = true))
+    await workflow.until('closed', () => isClosed)
+    return balance
+  }
+
+test('handlers run one at a time, in order of arrival, through a crash at every commit', () =>
+  testWorkflow(
+    async ({ althing }) => {
+      const booked = new Map<string, number>()
+      const wallets = althing.workflows.open('wallet', wallet(100, booked))
+      await wallets.start(null, { id })
+      for (const cents of [1, 2]) await wallets.signal(id, 'gift', cents)
+      expect(await wallets.update(id, 'deposit', 10)).toBe(13)
+      await expect(wallets.update(id, 'deposit', 101)).rejects.toThrow('validator')
+      await wallets.signal(id, 'gift', 20)
+      await wallets.signal(id, 'close')
+      expect([await wallets.result(id), [...booked.values()]]).toEqual([33, [1, 2, 10, 20]])
+    },
+    { crashes: true },
+  ))
+
+test('a validator sees only new updates, and a refusal costs no step', async () => {
+  const history = await simulate(async (app) => {
+    const { runs, deploy } = deployBed(app)
+    await deploy(wallet(100)).start(null, { id })
+    await runs.update(id, 'deposit', 80)
+    const { steps } = await runs.status(id)
+    await expect(runs.update(id, 'deposit', 900)).rejects.toMatchObject({ code: 'failed' })
+    expect((await runs.status(id)).steps).toHaveLength(steps.length)
+    deploy(wallet(10))
+    expect(await runs.update(id, 'deposit', 5)).toBe(85)
+    deploy(wallet(1_000))
+    expect(await runs.update(id, 'deposit', 5)).toBe(90)
+    return await runs.history(id)
+  })
+  await replayWorkflow(wallet(0), JSON.parse(JSON.stringify(history)))
+})
+
+test('a validator sees the earlier updates, also those that came at the same time', () =>
+  simulate(async (app) => {
+    const { runs, deploy } = deployBed(app)
+    await deploy(async (workflow) => {
+      let seats = 2
+      workflow.onUpdate('book', () => workflow.step('pay', () => {}).then(() => --seats), {
+        validate: () => seats > 0,
+      })
+      await workflow.waitFor('end')
+    }).start(null, { id })
+    const replies = await Promise.all([1, 2, 3, 4].map(() => runs.update(id, 'book').catch(() => 'full')))
+    expect(replies.map(String).sort()).toEqual(['0', '1', 'full', 'full'])
+  }))
+
+test.each([
+  ['retrying', 0],
+  ['running', 20_000],
+])('a handler runs while a step is %s', (_, stepMs) =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    await deploy(async (workflow) => {
+      let address = 'nowhere'
+      workflow.onUpdate<string>('move', (to) => (address = to))
+      return await workflow.step('ship', async () => {
+        await settle(stepMs)
+        if (address === 'nowhere') throw new Error('unknown address')
+        return address
+      })
+    }).start(null, { id })
+    await settle(5_000)
+    expect(await runs.update(id, 'move', 'Oslo', { timeout: '2s' })).toBe('Oslo')
+    expect(await runs.result(id)).toBe('Oslo')
+  }),
+)
+
+test('the function does not resume during the steps of a handler', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    let attempts = 0
+    await deploy(async (workflow, carried: number) => {
+      if (carried > 0) return carried
+      let total = 0
+      workflow.onSignal<number>('add', async (cents) => {
+        await workflow.step('book', () => (++attempts < 5 ? Promise.reject(new Error('down')) : undefined))
+        total += cents
+      })
+      await workflow.race({ due: workflow.sleep('month', '5s'), early: workflow.waitFor('early') })
+      return await workflow.continueAsNew(total)
+    }).start(0, { id })
+    await runs.signal(id, 'add', 7).then(() => settle(6_000))
+    await runs.signal(id, 'early')
+    expect(await runs.result(id)).toBe(7)
+    expect((await runs.status(id)).unresolved).toEqual([{ name: 'early', reason: 'unread-signal' }])
+  }))
+
+test('a handler that waits lets the function go on, and finishes before the run ends', () =>
+  simulate(async (app) => {
+    const { runs, deploy } = deployBed(app)
+    await deploy(async (workflow) => {
+      let price: number | undefined
+      workflow.onUpdate('price', async () => {
+        await workflow.until('priced', () => price !== undefined)
+        await workflow.sleep('a moment', '1s')
+        return price
+      })
+      await workflow.sleep('think', '5s')
+      price = 9
+    }).start(null, { id })
+    expect(await runs.update(id, 'price')).toBe(9)
+    await runs.result(id)
+  }))
+
+test('an error of a handler refuses its update, and leaves no trace unless it is a verdict', () =>
+  simulate(async (app) => {
+    const { runs, deploy } = deployBed(app)
+    await deploy(async (workflow) => {
+      let count = 0
+      workflow.onUpdate<string>('do', async (what) => {
+        workflow.setState(++count)
+        if (what === 'throw') throw new Error('half done')
+        if (what === 'reject') throw reject('no')
+        if (what === 'step') await workflow.step('charge', () => Promise.reject(reject('declined')))
+        return count
+      })
+      await workflow.waitFor('end')
+    }).start(null, { id })
+    for (const [what, error] of Object.entries({ throw: 'half done', reject: 'no', step: 'declined' }))
+      await expect(runs.update(id, 'do', what)).rejects.toThrow(error)
+    expect(await runs.update(id, 'do', 'count')).toBe(3)
+  }))
+
+test('a malformed signal parks the run, and skip drops it', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle, stateOf } = deployBed(app)
+    await deploy(async (workflow) => {
+      const names: string[] = []
+      workflow.onSignal<{ name: string }>('add', ({ name }) => names.push(name))
+      await workflow.until('two', () => names.length === 2)
+      return names
+    }).start(null, { id })
+    for (const value of [{ name: 'a' }, null, { name: 'b' }]) await runs.signal(id, 'add', value)
+    await settle()
+    expect([await stateOf(), await runs.skip(id)]).toEqual(['parked', true])
+    expect(await runs.result(id)).toEqual(['a', 'b'])
+  }))
+
+test('a deploy may add a handler, but not remove one that has run', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    const code = (hasHandler: boolean) => async (workflow: WorkflowContext) => {
+      if (hasHandler) workflow.onSignal('note', (note) => workflow.setState(note))
+      await workflow.waitFor('end')
+    }
+    await deploy(code(false)).start(null, { id })
+    await runs.signal(id, 'note', 'early').then(() => settle())
+    deploy(code(true))
+    await runs.signal(id, 'other').then(() => settle())
+    expect(await runs.state(id)).toBe('early')
+    deploy(code(false))
+    await runs.signal(id, 'end').then(() => settle())
+    expect((await runs.status(id)).parked).toContain('the history has step "on signal note"')
+  }))
+
+test('a condition times out, joins a race, and may not be async', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    await deploy(async (workflow) => {
+      const code = await workflow.until('never', () => false, { timeout: '1s' }).catch((error) => error.code)
+      const first = await workflow.race({
+        a: workflow.until('no', () => false),
+        b: workflow.until('yes', () => true),
+      })
+      workflow.setState([code, first.name])
+      await workflow.until('async', async () => false)
+    }).start(null, { id })
+    await settle()
+    expect(await runs.state(id)).toEqual(['timeout', 'b'])
+    expect((await runs.status(id)).parked).toContain('must not be async')
+  }))
+
+test('a restart delivers the taken messages again, in order, except refused ones', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    const code = (limit: number) => async (workflow: WorkflowContext) => {
+      const seen: unknown[] = []
+      workflow.onUpdate<number>('add', (value) =>
+        value > limit ? Promise.reject(reject('too much')) : seen.push(value),
+      )
+      for (let i = 0; i < 40; i++) seen.push(await workflow.waitFor('next'))
+      await workflow.waitFor('end')
+      return [...seen, await workflow.waitFor('next')]
+    }
+    const numbers = Array.from({ length: 41 }, (_, i) => i)
+    await deploy(code(100)).start(null, { id })
+    await runs.update(id, 'add', 99)
+    await expect(runs.update(id, 'add', 500)).rejects.toThrow('too much')
+    for (const i of numbers) await runs.signal(id, 'next', i, { key: `key ${i}` })
+    await settle()
+    deploy(code(1_000))
+    expect(await runs.restart(id, { dryRun: true })).toMatchObject({
+      drops: ['on update add#2'],
+      redelivers: { length: 41 },
+    })
+    for (const _ of [1, 2]) await runs.restart(id)
+    expect(await runs.sendSignal(id, 'next', 0, { key: 'key 0' })).toBe('duplicate')
+    await runs.signal(id, 'end')
+    expect(await runs.result(id)).toEqual([99, ...numbers])
+  }))
+
+test('a key holds through continueAsNew, but not for the next run of the id', () =>
+  simulate(async (app) => {
+    const { runs, deploy } = deployBed(app)
+    const plans = deploy(async (workflow, plan: string) => {
+      await (await workflow.waitForUpdate('confirm')).reply(plan)
+      await workflow.waitFor('paid')
+      if (plan === 'basic') await workflow.continueAsNew('renewed')
+    })
+    const send = async (key: string) => [
+      await runs.update(id, 'confirm', 0, { key }),
+      await runs.sendSignal(id, 'paid', 0, { key }),
+    ]
+    await plans.start('basic', { id })
+    expect([await send('a'), await send('a'), await send('b')]).toEqual([
+      ['basic', 'accepted'],
+      ['basic', 'duplicate'],
+      ['renewed', 'accepted'],
+    ])
+    await runs.result(id)
+    await plans.start('pro', { id, replaceEnded: true })
+    expect([await send('a'), await send('a')]).toEqual([
+      ['pro', 'accepted'],
+      ['pro', 'duplicate'],
+    ])
+  }))
+
+test('setTags replaces its own tags, and a replay shows no older ones', () =>
+  simulate(async (app) => {
+    const { runs, service, deploy, settle } = deployBed(app)
+    await deploy(async (workflow) => {
+      for (const phase of ['new', 'packing', 'sent']) {
+        workflow.setTags([`phase:${phase}`])
+        if (phase !== 'sent') await workflow.waitFor('next')
+      }
+    }).start(null, { id, tags: ['web'] })
+    const found = async () => {
+      const tags = ['web', 'phase:new', 'phase:packing', 'phase:sent']
+      const pages = await Promise.all(tags.map((tag) => service.search({ tags: [tag] })))
+      return tags.filter((_, i) => pages[i]?.runs.length === 1)
+    }
+    for (const phase of ['new', 'packing', 'sent']) {
+      await settle()
+      expect([await found(), (await runs.status(id)).tags]).toEqual([
+        ['web', `phase:${phase}`],
+        ['web', `phase:${phase}`],
+      ])
+      await runs.signal(id, 'next')
+    }
+  }))

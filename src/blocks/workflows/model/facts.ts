@@ -1,0 +1,93 @@
+// A fact is a value that has left a run: a reply, the published state, a child's input or a step's declared arguments.
+// This module gives facts a short stored form, and compares a stored one with what a replay computes. No I/O.
+import { isDate, isPlainObject } from '../../../core/base/any-realm.ts'
+import { exactJson } from '../../../core/base/exact-json.ts'
+import { digestOf } from '../../../core/block/digest.ts'
+import { valueIn } from './values.ts'
+
+/** One part of a fact that a replay computes differently. */
+export interface FactChange {
+  /** Such as `fees.*.cents in the published state`. It holds no data, so it may be logged. */
+  readonly subject: string
+  /** Such as `from 200 to 300`. */
+  readonly values: string
+}
+
+export const publishedState = 'the published state'
+/** The fact for an update that was rejected. The error's wording may change. */
+export const refusedUpdate = '(a refusal)'
+
+const maxFactChars = 512
+const maxFields = 32
+const digestStart = '(a large value with the digest '
+const digestChars = 16
+/** A field that is no longer than its digest is always kept. */
+const minFieldChars = 50
+const shownChars = 80
+/** A time that is this close to the present was read from the clock. */
+const clockReadingMs = 60_000
+
+/** The stored form of a fact. In a large one, digests take the place of the long fields. */
+export function factText(value: unknown): string {
+  const text = exactJson(value)
+  if (text.length <= maxFactChars) return text
+  const fields = isRecord(value) ? Object.entries(value) : []
+  if (fields.length === 0 || fields.length > maxFields) return JSON.stringify(digestFor(text))
+  const fieldChars = Math.max(minFieldChars, maxFactChars / fields.length)
+  const shortened = fields.map(([name, field]) => {
+    const fieldText = exactJson(field)
+    return [name, fieldText.length <= fieldChars ? field : digestFor(fieldText)]
+  })
+  return exactJson(Object.fromEntries(shortened))
+}
+
+/** Compares two JSON texts of the fact that `name` describes. `stored` may come from {@link factText}. */
+export function changesOf(name: string, stored: string, replayed: string, nowMs: number): FactChange[] {
+  const changes = new Map<string, string>()
+  const compare = (path: readonly string[], before: unknown, after: unknown): void => {
+    if (isRecord(before) && isRecord(after)) {
+      // A field that only the replay has was never told to anybody, so it contradicts nothing.
+      for (const field of Object.keys(before)) compare([...path, field], before[field], after[field])
+    } else if (Array.isArray(before) && Array.isArray(after) && before.length === after.length) {
+      for (const [i, item] of before.entries()) compare([...path, '*'], item, after[i])
+    } else if (!isSame(before, after) && !isTimestamp(before, after, nowMs)) {
+      const subject = path.length === 0 ? name : `${path.join('.')} in ${name}`
+      if (!changes.has(subject)) changes.set(subject, `from ${shown(before)} to ${shown(after)}`)
+    }
+  }
+  compare([], valueIn(stored), valueIn(replayed))
+  return [...changes].map(([subject, values]) => ({ subject, values }))
+}
+
+function isSame(before: unknown, after: unknown): boolean {
+  const text = exactJson(after)
+  const isDigest = typeof before === 'string' && before.startsWith(digestStart)
+  return isDigest ? before === digestFor(text) : exactJson(before) === text
+}
+
+/** A field such as `updatedAt: new Date()` differs in every replay, although the code is the same. */
+function isTimestamp(before: unknown, after: unknown, nowMs: number): boolean {
+  return Math.abs(timeIn(after) - nowMs) < clockReadingMs && timeIn(before) <= nowMs + clockReadingMs
+}
+
+/** Returns NaN unless the value is a date, an ISO time or a number. */
+function timeIn(value: unknown): number {
+  if (typeof value === 'string') return /^\d{4}-\d\d-\d\dT/.test(value) ? Date.parse(value) : Number.NaN
+  return typeof value === 'number' || isDate(value) ? Number(value) : Number.NaN
+}
+
+function digestFor(text: string): string {
+  return `${digestStart}${digestOf(text).slice(0, digestChars)})`
+}
+
+function shown(value: unknown): string {
+  const isPlaceholder =
+    typeof value === 'string' && (value === refusedUpdate || value.startsWith(digestStart))
+  if (isPlaceholder) return value
+  const text = exactJson(value) || 'undefined'
+  return text.length > shownChars ? `${text.slice(0, shownChars)}…` : text
+}
+
+function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && isPlainObject(value)
+}
