@@ -66,6 +66,10 @@ test("the assertions of the tokens' example hold", async () => {
   await expect(import('../docs/examples/workflows/token.ts')).resolves.toBeDefined()
 })
 
+test('the examples of handlers, cleanup, facts and versions hold', async () => {
+  await expect(import('../docs/examples/workflows/visit.ts')).resolves.toBeDefined()
+})
+
 test.each([
   ['langgraph', '// Streaming and erasure are new.'],
   ['openai-agents', '// Streaming is new.'],
