@@ -80,7 +80,8 @@ export const distantDefaults: Readonly<Record<string, readonly string[]>> = {
   'stream-options maxAhead': ['SourceOptions.maxAhead'],
   'workflows stopTimeouts': ['WorkflowContext.step(3).stopTimeout'],
   'demo-command defaultPictures': ['althing demo --pictures'],
-  'after-failure backoff': ['StepOptions.backoff'],
+  'after-failure defaultBackoff': ['StepOptions.backoff'],
+  'after-failure retryForMs': ['WorkflowStepOptions.retryFor'],
   'retention usualKeepMs': ['StartOptions.keepFor'],
   'actor-listing limit': ['ActorPeekIdsOptions.limit'],
 }

@@ -179,7 +179,8 @@ function limitsOf({ run, step, work, isCompensation, options, hint, nowMs }: Fai
   const isOpenEnded = options.isOpenEnded === true && !isLastAttempt
   const isOrdinaryStep = run.isWorkflow && !run.isFinal && !isCompensation
   const isLongPoll = waitMs !== undefined && work.isOverdue === true
-  let backoff = options.backoff ?? (isOrdinaryStep ? patientRetries.backoff : shortBackoff)
+  const defaultBackoff = isOrdinaryStep ? patientRetries.backoff : shortBackoff
+  let backoff = options.backoff ?? defaultBackoff
   if (isOpenEnded && backoff === patientRetries.backoff) backoff = openEndedBackoff
   else if (isLongPoll) backoff = shortBackoff
   const attempts = isLastAttempt ? 1 : (options.attempts ?? Infinity)
