@@ -1,6 +1,5 @@
 import * as fs from 'node:fs'
-import type { FileHandle } from 'node:fs/promises'
-import { open } from 'node:fs/promises'
+import { type FileHandle, open } from 'node:fs/promises'
 import { AlthingError } from '../core/contracts/errors.ts'
 import type { DiskFile } from '../core/contracts/world.ts'
 import { fileReason } from './system-errors.ts'

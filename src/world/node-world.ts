@@ -19,10 +19,7 @@ export interface NodeWorldOptions {
   readonly logger?: Logger
   /** TLS settings for connections, including those of worker threads. Default: unencrypted connections. */
   readonly tls?: TlsOptions
-  /**
-   * Whether background timers keep the process alive. If false, it can exit once no call is waiting. Default:
-   * true.
-   */
+  /** Whether background timers keep the process alive. If false, it can exit once no call is waiting. Default: true. */
   readonly keepAlive?: boolean
 }
 

@@ -77,10 +77,7 @@ export interface JobFilter {
 export interface JobPage {
   /** The jobs, grouped by state and in queue order. Completed and cancelled jobs are sorted newest first. */
   readonly jobs: readonly JobSummary[]
-  /**
-   * Pass this to fetch the next page. Each call scans a limited number of jobs, so more may follow a short
-   * page.
-   */
+  /** Pass this to fetch the next page. Each call scans a limited number of jobs, so more may follow a short page. */
   readonly cursor?: string | undefined
 }
 

@@ -23,8 +23,13 @@ import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { ifError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
-import type { CallOptions, Compare, Operation, WriteOptions } from '../../core/contracts/store.ts'
-import { limitsOf } from '../../core/contracts/store.ts'
+import {
+  type CallOptions,
+  type Compare,
+  limitsOf,
+  type Operation,
+  type WriteOptions,
+} from '../../core/contracts/store.ts'
 import { isTraced } from '../../core/contracts/tracing.ts'
 import { abortedError, keepingAlive, pause, settledWithin } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'

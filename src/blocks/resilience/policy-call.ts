@@ -200,8 +200,10 @@ export class PolicyCall {
     const { world } = this.#policy
     const { skip }: SkippingClock = world.clock
     if (stop === undefined) return pause(world, ms, this.#signal, true)
-    if (skip !== undefined) return skip(Math.ceil(ms))
-    return withAnySignal([this.#signal, stop], (signal) => pause(world, ms, signal, true))
+    if (skip === undefined)
+      return withAnySignal([this.#signal, stop], (signal) => pause(world, ms, signal, true))
+    skip(Math.ceil(ms))
+    return undefined
   }
 
   #enterBulkhead(): Promise<void> | undefined {

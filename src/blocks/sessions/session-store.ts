@@ -4,8 +4,14 @@ import { equalBytes, bytesFromText, textFromBytes } from '../../core/base/bytes.
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Compare, KeyValue, Operation, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
-import { limitsOf } from '../../core/contracts/store.ts'
+import {
+  type Compare,
+  type KeyValue,
+  limitsOf,
+  type Operation,
+  type TxnReply,
+  type TxnRequest,
+} from '../../core/contracts/store.ts'
 import { resultJson, valueDialects } from '../../core/contracts/values.ts'
 import { retry } from '../../core/contracts/waiting.ts'
 import type { LeaseShare, SharedLeases } from '../discovery/shared-leases.ts'

@@ -1,6 +1,5 @@
 // The stored records of access control: its settings, users, roles and tokens, with their keys and validation.
-import type { Grant, Right } from './grants.ts'
-import { rights } from './grants.ts'
+import { type Grant, type Right, rights } from './grants.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { accessPrefix } from '../../core/model/system-keys.ts'
 

@@ -11,25 +11,26 @@ import {
   isAlthingError,
   withOutcome,
 } from '../../core/contracts/errors.ts'
-import type {
-  CallOptions,
-  LeaseGrant,
-  LeaseId,
-  LeaseStatus,
-  RangeReply,
-  RangeRequest,
-  ReadOptions,
-  RenewalSource,
-  Store,
-  StoreCapabilities,
-  TxnOptions,
-  TxnReply,
-  TxnRequest,
-  Watch,
-  WatchRequest,
+import {
+  type CallOptions,
+  type LeaseGrant,
+  type LeaseId,
+  type LeaseStatus,
+  nodeConsistency,
+  type RangeReply,
+  type RangeRequest,
+  type ReadOptions,
+  readsOwnCopy,
+  type RenewalSource,
+  type Store,
+  type StoreCapabilities,
+  type TxnOptions,
+  type TxnReply,
+  type TxnRequest,
+  type Watch,
+  type WatchRequest,
 } from '../../core/contracts/store.ts'
 import type { ShardAdmin } from '../../core/contracts/shards.ts'
-import { nodeConsistency, readsOwnCopy } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Credentials } from '../access/access-control.ts'

@@ -1,5 +1,4 @@
-import type { AuditLog } from '../access/audit-log.ts'
-import { withoutSecrets } from '../access/audit-log.ts'
+import { type AuditLog, withoutSecrets } from '../access/audit-log.ts'
 import { asAlthingError } from '../../core/contracts/errors.ts'
 import { type Caller, isByInvitation } from './operator-calls.ts'
 

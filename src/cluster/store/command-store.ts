@@ -1,17 +1,17 @@
 import { AlthingError, invalidArgument, type Outcome } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
-import type {
-  CallOptions,
-  GrantLeaseRequest,
-  LeaseGrant,
-  LeaseId,
-  ReadOptions,
-  Store,
-  TxnReply,
-  TxnRequest,
-  WriteOptions,
+import {
+  type CallOptions,
+  type GrantLeaseRequest,
+  type LeaseGrant,
+  type LeaseId,
+  type ReadOptions,
+  readsOwnCopy,
+  type Store,
+  type TxnReply,
+  type TxnRequest,
+  type WriteOptions,
 } from '../../core/contracts/store.ts'
-import { readsOwnCopy } from '../../core/contracts/store.ts'
 import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
 import { validateMutation } from '../../core/model/validate.ts'

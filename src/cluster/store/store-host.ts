@@ -2,17 +2,17 @@ import { noSession } from './command-store.ts'
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { ValuesAre } from '../../core/contracts/binary.ts'
 import { mayHaveLiars } from '../../protocols/consensus.ts'
-import type {
-  KeyRange,
-  LeaseGrant,
-  LeaseId,
-  RangeReply,
-  RangeRequest,
-  TxnReply,
-  WatchEvent,
-  WatchRequest,
+import {
+  type KeyRange,
+  type LeaseGrant,
+  type LeaseId,
+  type RangeReply,
+  type RangeRequest,
+  storeLimits,
+  type TxnReply,
+  type WatchEvent,
+  type WatchRequest,
 } from '../../core/contracts/store.ts'
-import { storeLimits } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { decodeLoggedCommand } from '../../core/model/bulk-txn.ts'
 import { decodeClientCommand, encodeCommand } from '../../core/model/codec.ts'

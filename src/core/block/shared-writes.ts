@@ -3,8 +3,7 @@ import { detached } from '../base/async-context.ts'
 import { flattened } from '../base/flattened.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { isAlthingError } from '../contracts/errors.ts'
-import type { Compare, Operation, Store } from '../contracts/store.ts'
-import { limitsOf } from '../contracts/store.ts'
+import { type Compare, limitsOf, type Operation, type Store } from '../contracts/store.ts'
 
 export interface QueueWrite {
   readonly compare: readonly Compare[]

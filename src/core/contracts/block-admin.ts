@@ -20,10 +20,7 @@ export interface BlockSettings {
   readonly scrubEveryMs: number
   /** The read rate limit for verifying blocks. */
   readonly scrubBytesPerSecond: number
-  /**
-   * How often each node looks for missing and unused files, in milliseconds. A file found unused twice is
-   * deleted.
-   */
+  /** How often each node looks for missing and unused files, in milliseconds. A file found unused twice is deleted. */
   readonly tidyEveryMs: number
 }
 

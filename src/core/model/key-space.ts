@@ -2,8 +2,15 @@ import { assert } from '../base/assert.ts'
 import { BTree } from '../base/btree.ts'
 import type { ByteString } from '../base/bytes.ts'
 import { AlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
-import type { KeyRange, KeyValue, LeaseId, RangeReply, RangeRequest, WatchEvent } from '../contracts/store.ts'
-import { storeLimits } from '../contracts/store.ts'
+import {
+  type KeyRange,
+  type KeyValue,
+  type LeaseId,
+  type RangeReply,
+  type RangeRequest,
+  storeLimits,
+  type WatchEvent,
+} from '../contracts/store.ts'
 import { History, type RevisionChanges } from './history.ts'
 import { KeySums } from './key-sums.ts'
 import { LayeredVersions } from './layered-versions.ts'

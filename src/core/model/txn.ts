@@ -1,8 +1,14 @@
 // Evaluates a transaction on the store's model: its comparisons, then a check of the branch, then its operations.
 import { compareBytes } from '../base/bytes.ts'
 import { AlthingError, refusal } from '../contracts/errors.ts'
-import type { Compare, CompareOp, KeyValue, Operation, OperationReply } from '../contracts/store.ts'
-import { storeLimits } from '../contracts/store.ts'
+import {
+  type Compare,
+  type CompareOp,
+  type KeyValue,
+  type Operation,
+  type OperationReply,
+  storeLimits,
+} from '../contracts/store.ts'
 import { type KeySpace, keyValueBytes, type ReplyBudget } from './key-space.ts'
 import type { KeySpan } from './key-span.ts'
 import type { LeaseTable } from './leases.ts'

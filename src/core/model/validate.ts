@@ -1,7 +1,12 @@
 import type { ByteString } from '../base/bytes.ts'
 import { AlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
-import type { Compare, KeyRange, Operation, RangeRequest } from '../contracts/store.ts'
-import { storeLimits } from '../contracts/store.ts'
+import {
+  type Compare,
+  type KeyRange,
+  type Operation,
+  type RangeRequest,
+  storeLimits,
+} from '../contracts/store.ts'
 import { hashOf } from './changed-keys.ts'
 import { mutationForms } from './command-forms.ts'
 import { rangeEnd } from './key-space.ts'

@@ -1,12 +1,12 @@
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
-import type {
-  CallOptions,
-  LeaseGrant,
-  LeaseId,
-  LeaseStatus,
-  ReadOptions,
+import {
+  type CallOptions,
+  type LeaseGrant,
+  type LeaseId,
+  type LeaseStatus,
+  type ReadOptions,
+  readsOwnCopy,
 } from '../../core/contracts/store.ts'
-import { readsOwnCopy } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { leaseNotFound } from '../../core/model/txn.ts'
 import { type Attempt, type EtcdCalls, unary } from './calls.ts'

@@ -4,12 +4,13 @@ import {
   type CallOptions,
   type LeaseGrant,
   type LeaseId,
-  limitsOf,
   type LeaseStatus,
+  limitsOf,
   type Operation,
   type RangeReply,
   type RangeRequest,
   type ReadOptions,
+  readsOwnCopy,
   type RenewalSource,
   type Store,
   type StoreCapabilities,
@@ -17,7 +18,6 @@ import {
   type Watch,
   type WatchRequest,
 } from '../../core/contracts/store.ts'
-import { readsOwnCopy } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'

@@ -7,9 +7,9 @@ import {
   type RangeReply,
   type RangeRequest,
   type ReadOptions,
+  readsOwnCopy,
   storeLimits,
 } from '../../core/contracts/store.ts'
-import { readsOwnCopy } from '../../core/contracts/store.ts'
 import { type EtcdCalls, unary } from './calls.ts'
 import { etcdRange, etcdRangeRequest, rangeReplyOf } from './key-ranges.ts'
 import { methods } from './messages.ts'

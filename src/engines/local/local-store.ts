@@ -8,22 +8,22 @@ import type { Blobs } from '../../core/contracts/blobs.ts'
 import { type AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Log } from '../../core/contracts/log.ts'
-import type {
-  CallOptions,
-  LeaseGrant,
-  LeaseId,
-  LeaseStatus,
-  RangeReply,
-  RangeRequest,
-  ReadOptions,
-  Store,
-  StoreCapabilities,
-  TxnReply,
-  TxnRequest,
-  Watch,
-  WatchRequest,
+import {
+  type CallOptions,
+  type LeaseGrant,
+  type LeaseId,
+  type LeaseStatus,
+  nodeConsistency,
+  type RangeReply,
+  type RangeRequest,
+  type ReadOptions,
+  type Store,
+  type StoreCapabilities,
+  type TxnReply,
+  type TxnRequest,
+  type Watch,
+  type WatchRequest,
 } from '../../core/contracts/store.ts'
-import { nodeConsistency } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { decodeCommand, encodeMutation } from '../../core/model/codec.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'

@@ -1,5 +1,4 @@
-import type { AlthingError } from '../../core/contracts/errors.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
+import { type AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { LeaseGrant, LeaseId } from '../../core/contracts/store.ts'
 import { decodeCommand } from '../../core/model/codec.ts'
 import { StoreModel } from '../../core/model/store-model.ts'

@@ -7,11 +7,12 @@ import {
   type CallOptions,
   type LeaseGrant,
   type LeaseId,
-  limitsOf,
   type LeaseStatus,
+  limitsOf,
   type RangeReply,
   type RangeRequest,
   type ReadOptions,
+  readsOwnCopy,
   type RenewalSource,
   type Store,
   type StoreCapabilities,
@@ -20,7 +21,6 @@ import {
   type Watch,
   type WatchRequest,
 } from '../../core/contracts/store.ts'
-import { readsOwnCopy } from '../../core/contracts/store.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { isReadOnly, withOwnConditions, type TxnMutation } from '../../core/model/txn.ts'

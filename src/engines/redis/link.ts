@@ -3,10 +3,7 @@ import type { RedisArgument, RedisClient } from './library.ts'
 import { isWrongServerError, replyCodeOf } from './redis-errors.ts'
 import type { Script } from './script.ts'
 
-/**
- * A pipelined connection to a Redis server or Cluster. It is closed if a reply is overdue, and is never
- * reopened.
- */
+/** A pipelined connection to a Redis server or Cluster. It is closed if a reply is overdue, and is never reopened. */
 export class Link {
   readonly #world: World
   readonly #client: RedisClient

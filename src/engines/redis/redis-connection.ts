@@ -33,10 +33,7 @@ export type LinkCall = (link: Link) => Promise<unknown>
 export interface Founding {
   /** The number of partitions for plain Redis keys, or 0 if the store uses none. */
   readonly partitions: number
-  /**
-   * Whether the store must check for missing keys, because the server's `maxmemory-policy` may evict any of
-   * them.
-   */
+  /** Whether the store must check for missing keys, because the server's `maxmemory-policy` may evict any of them. */
   readonly isGuarded: boolean
 }
 

@@ -7,8 +7,18 @@ import { createDeferred } from '../../core/base/deferred.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
-import type { Generated, Model, Part, Request, Streamed } from './model-reply.ts'
-import { assertComplete, packedResult, partsOf, storedReply, unpackedResult } from './model-reply.ts'
+import {
+  assertComplete,
+  type Generated,
+  type Model,
+  packedResult,
+  type Part,
+  partsOf,
+  type Request,
+  storedReply,
+  type Streamed,
+  unpackedResult,
+} from './model-reply.ts'
 import { type ModelAttempt, modelStep } from './model-step.ts'
 import { ModelStream, type PartReader } from './model-stream.ts'
 import { type Pipe, type Turn, writeFitting } from './turn.ts'

@@ -7,8 +7,16 @@ import { type StepLife, stepLife, type WithStepLife } from '../../core/block/ste
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import type { Timer } from '../../core/contracts/world.ts'
-import type { Model, Part, Request, StoredReply, Streamed } from './model-reply.ts'
-import { assertComplete, Parts, storedReply } from './model-reply.ts'
+import {
+  assertComplete,
+  type Model,
+  type Part,
+  Parts,
+  type Request,
+  type StoredReply,
+  storedReply,
+  type Streamed,
+} from './model-reply.ts'
 
 export interface PartReader {
   /** Called when the provider begins to answer. */

@@ -1,8 +1,13 @@
 // Lets a tool call in `durable` wait for a person's approval, by a workflow token. On its own, the SDK ends its loop
 // at such a call, and awaits the rules of parallel calls one by one. So we tell the SDK that no approval is needed,
 // and each call waits for its token just before it runs.
-import type { ToolApprovalConfiguration, ToolApprovalStatus, ToolSet, UIMessageChunk } from 'ai'
-import { asSchema } from 'ai'
+import {
+  asSchema,
+  type ToolApprovalConfiguration,
+  type ToolApprovalStatus,
+  type ToolSet,
+  type UIMessageChunk,
+} from 'ai'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { mapValues } from '../../core/base/map-values.ts'
 import { digestOf } from '../../core/block/digest.ts'

@@ -57,7 +57,8 @@ export function writeFitting(write: (chunk: UIMessageChunk) => void, chunk: UIMe
 /** Returns the error's message if the chunk is too large. */
 function tryWrite(write: (chunk: UIMessageChunk) => void, chunk: UIMessageChunk): string | undefined {
   try {
-    return write(chunk)
+    write(chunk)
+    return undefined
   } catch (error) {
     if (!isAlthingError(error, 'too-large')) throw error
     return error.message

@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import { errorCodes, type ErrorCode } from '../../core/contracts/errors.ts'
 import type { Describes, Sent } from '../../core/block/operation.ts'
-import { whole } from '../../core/block/operation-fields.ts'
+import { namedObject, optional, whole } from '../../core/block/operation-fields.ts'
 import {
   type ConsensusStatus,
   endpointNames,
@@ -14,20 +14,18 @@ import { consensusProtocols } from '../../protocols/consensus.ts'
 import { checks, type Finding } from '../../server/diagnosis/finding.ts'
 import type { ProcessStatus } from '../node/supervisor.ts'
 
-export const errorAnswer = z
-  .object({
-    error: z.object({
-      code: z.enum(Object.keys(errorCodes) as [ErrorCode, ...ErrorCode[]]),
-      message: z.string(),
-      retryable: z.boolean(),
-      outcome: z
-        .enum(['none', 'unknown'])
-        .optional()
-        .describe('whether the failed write took effect: `none` (no) or `unknown` (perhaps)'),
-      details: z.record(z.string(), z.unknown()).optional(),
-    }),
-  })
-  .meta({ id: 'Error' })
+export const errorAnswer = namedObject('Error', {
+  error: z.object({
+    code: z.enum(Object.keys(errorCodes) as [ErrorCode, ...ErrorCode[]]),
+    message: z.string(),
+    retryable: z.boolean(),
+    outcome: optional.enum(
+      ['none', 'unknown'],
+      'whether the failed write took effect: `none` (no) or `unknown` (perhaps)',
+    ),
+    details: z.record(z.string(), z.unknown()).optional(),
+  }),
+})
 
 const operationsStatus = z.object({
   store: z
@@ -82,7 +80,7 @@ const operationsStatus = z.object({
     .object({
       changesTotal: whole,
       changesLastHour: whole,
-      forMs: z.number().optional().describe('milliseconds since the leader last changed or was lost'),
+      forMs: optional.number('milliseconds since the leader last changed or was lost'),
     })
     .describe('leader changes of the default store, as seen by this node'),
   disk: z.object({ freeBytes: z.number().optional(), isLow: z.boolean() }),
@@ -125,18 +123,12 @@ const memberSight = z
     state: z.enum(['alive', 'degraded', 'suspect', 'failed', 'recovered', 'left']),
     forMs: z.number(),
     incarnation: whole,
-    degraded: z
-      .string()
-      .optional()
-      .describe('why the member is considered slow or unhealthy, although it still responds'),
+    degraded: optional.string('why the member is considered slow or unhealthy, although it still responds'),
     suspectedBy: z.array(whole).optional().describe('members whose probes this member did not answer'),
     roundTripMs: z.number().optional(),
-    healthScore: z
-      .number()
-      .optional()
-      .describe(
-        "the member's estimate of its own slowness in answering and receiving pings: 0 is best, 8 is worst",
-      ),
+    healthScore: optional.number(
+      "the member's estimate of its own slowness in answering and receiving pings: 0 is best, 8 is worst",
+    ),
   })
   .describe("the member's health, as seen by the reporting node") satisfies Describes<MemberSight>
 
@@ -165,185 +157,154 @@ const endpointAddress = z.object({
   hasTls: z.boolean(),
 })
 
-export const nodeStatus = z
-  .object({
-    id: whole,
-    clusterId: z.string(),
-    address: z.string(),
-    region: z.string().optional(),
-    zone: z.string().optional(),
-    httpAddress: z.string().optional(),
-    doors: z
-      .array(endpointAddress.extend({ clients: whole }))
-      .optional()
-      .describe("the node's etcd and ZooKeeper endpoints, with their connection counts"),
-    version: z.string(),
-    consensus: consensusStatus.optional(),
-    role: z.enum(['follower', 'pre-candidate', 'candidate', 'leader']),
-    term: whole,
-    leader: whole.describe('member id of the leader, or 0 if unknown'),
-    commitIndex: whole,
-    appliedIndex: whole,
-    lastIndex: whole,
-    firstIndex: whole,
-    persistedIndex: whole,
-    revision: whole,
-    compactRevision: whole,
-    keys: whole,
-    leases: whole,
-    watchers: whole,
-    clients: whole,
-    uptimeMs: z.number(),
-    wallMs: z.number().describe("the node's current time, in milliseconds since the Unix epoch"),
-    vitals: z
-      .object({
-        loopDelay: z.object({
-          meanMs: z.number(),
-          p50Ms: z.number(),
-          p99Ms: z.number(),
-          maxMs: z.number(),
-        }),
-        diskSyncP50Ms: z.number().optional(),
-        diskSyncP99Ms: z.number().optional(),
-        sustainedP99Ms: z.object({ disk: z.number(), loop: z.number() }).optional(),
-        diskWaitP99Ms: z
-          .number()
-          .optional()
-          .describe(
-            '99th percentile of disk write latency, excluding time when the process was not scheduled',
-          ),
-        heap: z.object({ usedBytes: z.number(), limitBytes: z.number() }).optional(),
-        recovery: z
-          .string()
-          .optional()
-          .describe('progress of startup recovery; present only while it advances'),
-        certificates: z
-          .array(z.object({ file: z.string(), endsWallMs: z.number() }))
-          .optional()
-          .describe('certificates that the node presents or trusts, with their expiry times'),
-        unreadableCertificates: z
-          .array(z.object({ file: z.string(), problem: z.string() }))
-          .optional()
-          .describe('certificate files that currently cannot be read or parsed'),
-      })
-      .optional()
-      .describe("recent health metrics of the node's process"),
-    isReady: z.boolean(),
-    problem: z.string().optional(),
-    members: z.array(
-      z.object({
-        id: whole,
-        address: z.string(),
-        region: z.string().optional(),
-        zone: z.string().optional(),
-        isVoter: z.boolean().describe('whether the member votes; false for a learner'),
-        isConnected: z.boolean(),
-        protocol: whole.optional().describe('peer protocol version that the member supports'),
-        learnerForMs: z
-          .number()
-          .optional()
-          .describe(
-            'milliseconds that a learner awaiting promotion has been catching up; reported only by the leader',
-          ),
-        matchIndex: whole
-          .optional()
-          .describe('highest log index replicated to the member; reported only by the leader'),
-        state: z.enum(['probe', 'replicate', 'snapshot']).optional(),
-        sinceReplyMs: z
-          .number()
-          .optional()
-          .describe('milliseconds since the member last replied; reported only by the leader'),
-        hasLostData: z
-          .boolean()
-          .optional()
-          .describe('whether the member has lost log entries that it had acknowledged'),
-        seen: memberSight.optional(),
-        doors: z
-          .array(endpointAddress)
-          .optional()
-          .describe("the member's etcd and ZooKeeper endpoints, as last advertised"),
+export const nodeStatus = namedObject('NodeStatus', {
+  id: whole,
+  clusterId: z.string(),
+  address: z.string(),
+  region: z.string().optional(),
+  zone: z.string().optional(),
+  httpAddress: z.string().optional(),
+  doors: z
+    .array(endpointAddress.extend({ clients: whole }))
+    .optional()
+    .describe("the node's etcd and ZooKeeper endpoints, with their connection counts"),
+  version: z.string(),
+  consensus: consensusStatus.optional(),
+  role: z.enum(['follower', 'pre-candidate', 'candidate', 'leader']),
+  term: whole,
+  leader: whole.describe('member id of the leader, or 0 if unknown'),
+  commitIndex: whole,
+  appliedIndex: whole,
+  lastIndex: whole,
+  firstIndex: whole,
+  persistedIndex: whole,
+  revision: whole,
+  compactRevision: whole,
+  keys: whole,
+  leases: whole,
+  watchers: whole,
+  clients: whole,
+  uptimeMs: z.number(),
+  wallMs: z.number().describe("the node's current time, in milliseconds since the Unix epoch"),
+  vitals: z
+    .object({
+      loopDelay: z.object({
+        meanMs: z.number(),
+        p50Ms: z.number(),
+        p99Ms: z.number(),
+        maxMs: z.number(),
       }),
-    ),
-    groups: z
-      .object({ copies: whole, leading: whole })
-      .describe('number of replicas on this node, and how many of them are leaders'),
-    blocked: z.array(whole).describe('members that an injected network partition has cut this node off from'),
-    operations: operationsStatus.optional(),
-  })
-  .meta({ id: 'NodeStatus' }) satisfies Describes<NodeStatus>
+      diskSyncP50Ms: z.number().optional(),
+      diskSyncP99Ms: z.number().optional(),
+      sustainedP99Ms: z.object({ disk: z.number(), loop: z.number() }).optional(),
+      diskWaitP99Ms: optional.number(
+        '99th percentile of disk write latency, excluding time when the process was not scheduled',
+      ),
+      heap: z.object({ usedBytes: z.number(), limitBytes: z.number() }).optional(),
+      recovery: optional.string('progress of startup recovery; present only while it advances'),
+      certificates: z
+        .array(z.object({ file: z.string(), endsWallMs: z.number() }))
+        .optional()
+        .describe('certificates that the node presents or trusts, with their expiry times'),
+      unreadableCertificates: z
+        .array(z.object({ file: z.string(), problem: z.string() }))
+        .optional()
+        .describe('certificate files that currently cannot be read or parsed'),
+    })
+    .optional()
+    .describe("recent health metrics of the node's process"),
+  isReady: z.boolean(),
+  problem: z.string().optional(),
+  members: z.array(
+    z.object({
+      id: whole,
+      address: z.string(),
+      region: z.string().optional(),
+      zone: z.string().optional(),
+      isVoter: z.boolean().describe('whether the member votes; false for a learner'),
+      isConnected: z.boolean(),
+      protocol: optional.whole('peer protocol version that the member supports'),
+      learnerForMs: optional.number(
+        'milliseconds that a learner awaiting promotion has been catching up; reported only by the leader',
+      ),
+      matchIndex: optional.whole('highest log index replicated to the member; reported only by the leader'),
+      state: z.enum(['probe', 'replicate', 'snapshot']).optional(),
+      sinceReplyMs: optional.number(
+        'milliseconds since the member last replied; reported only by the leader',
+      ),
+      hasLostData: optional.boolean('whether the member has lost log entries that it had acknowledged'),
+      seen: memberSight.optional(),
+      doors: z
+        .array(endpointAddress)
+        .optional()
+        .describe("the member's etcd and ZooKeeper endpoints, as last advertised"),
+    }),
+  ),
+  groups: z
+    .object({ copies: whole, leading: whole })
+    .describe('number of replicas on this node, and how many of them are leaders'),
+  blocked: z.array(whole).describe('members that an injected network partition has cut this node off from'),
+  operations: operationsStatus.optional(),
+}) satisfies Describes<NodeStatus>
 
-export const cluster = z
-  .object({
-    clusterId: z.string(),
-    leader: whole.describe('member id of the leader, or 0 if there is none'),
-    members: z.array(
-      z.object({
-        id: whole,
-        address: z.string(),
-        httpAddress: z.string().optional(),
-        status: nodeStatus.nullable().describe("the member's status, or null if it does not respond"),
-        clockAheadMs: z
-          .number()
-          .optional()
-          .describe(
-            "offset of the member's clock from the reporting node's, accurate to half of roundTripMs",
-          ),
-        roundTripMs: z.number().optional(),
-      }),
-    ),
-    at: z.number().describe('when the status was collected, in milliseconds since the Unix epoch'),
-  })
-  .meta({ id: 'Cluster' })
+export const cluster = namedObject('Cluster', {
+  clusterId: z.string(),
+  leader: whole.describe('member id of the leader, or 0 if there is none'),
+  members: z.array(
+    z.object({
+      id: whole,
+      address: z.string(),
+      httpAddress: z.string().optional(),
+      status: nodeStatus.nullable().describe("the member's status, or null if it does not respond"),
+      clockAheadMs: optional.number(
+        "offset of the member's clock from the reporting node's, accurate to half of roundTripMs",
+      ),
+      roundTripMs: z.number().optional(),
+    }),
+  ),
+  at: z.number().describe('when the status was collected, in milliseconds since the Unix epoch'),
+})
 
-export const finding = z
-  .object({
-    check: z.enum(checks),
-    severity: z.enum(['ok', 'warning', 'problem']),
-    message: z.string(),
-    advice: z.string().optional().describe('recommended action'),
-    command: z
-      .string()
-      .optional()
-      .describe('command for the recommended action; replace the upper-case placeholders'),
-    node: whole.optional().describe('the affected member; absent if the finding concerns the whole cluster'),
-    subject: z.string().optional().describe('the affected group or file'),
-    forMs: z.number().optional().describe('how long the condition is known to have lasted, in milliseconds'),
-    isAdvisory: z.boolean().optional().describe('true if a deploy or a shared server can cause it'),
-  })
-  .meta({ id: 'Finding' }) satisfies Describes<Finding>
+export const finding = namedObject('Finding', {
+  check: z.enum(checks),
+  severity: z.enum(['ok', 'warning', 'problem']),
+  message: z.string(),
+  advice: optional.string('recommended action'),
+  command: optional.string('command for the recommended action; replace the upper-case placeholders'),
+  node: optional.whole('the affected member; absent if the finding concerns the whole cluster'),
+  subject: optional.string('the affected group or file'),
+  forMs: optional.number('how long the condition is known to have lasted, in milliseconds'),
+  isAdvisory: optional.boolean('true if a deploy or a shared server can cause it'),
+}) satisfies Describes<Finding>
 
-export const memberList = z
-  .object({
-    leader: whole,
-    members: z.array(
-      z.object({
-        id: whole,
-        address: z.string().optional(),
-        region: z.string().optional(),
-        zone: z.string().optional(),
-        role: z.enum(['voter', 'learner', 'none']),
-        state: z.enum(['invited', 'joined', 'leaving', 'removed']),
-        isAnswering: z.boolean(),
-        matchIndex: whole.optional(),
-        behind: whole.optional().describe('replication lag, in log entries'),
-        replacedBy: whole.optional(),
-        expiresWallMs: z.number().optional().describe('when the invitation expires'),
-        seen: memberSight.optional().describe("the member's health, as seen by the leader"),
-      }),
-    ),
-  })
-  .meta({ id: 'MemberList' })
+export const memberList = namedObject('MemberList', {
+  leader: whole,
+  members: z.array(
+    z.object({
+      id: whole,
+      address: z.string().optional(),
+      region: z.string().optional(),
+      zone: z.string().optional(),
+      role: z.enum(['voter', 'learner', 'none']),
+      state: z.enum(['invited', 'joined', 'leaving', 'removed']),
+      isAnswering: z.boolean(),
+      matchIndex: whole.optional(),
+      behind: optional.whole('replication lag, in log entries'),
+      replacedBy: whole.optional(),
+      expiresWallMs: optional.number('when the invitation expires'),
+      seen: memberSight.optional().describe("the member's health, as seen by the leader"),
+    }),
+  ),
+})
 
 export type MemberList = Sent<z.output<typeof memberList>>
 export type ListedMember = MemberList['members'][number]
 
-export const invitation = z
-  .object({
-    id: whole,
-    token: z.string().describe('token to pass to `althing join`'),
-    expiresWallMs: z.number(),
-  })
-  .meta({ id: 'Invitation' })
+export const invitation = namedObject('Invitation', {
+  id: whole,
+  token: z.string().describe('token to pass to `althing join`'),
+  expiresWallMs: z.number(),
+})
 
 export type Invitation = Sent<z.output<typeof invitation>>
 
@@ -356,40 +317,33 @@ export const createdGroup = z.object({
 
 export type CreatedGroup = Sent<z.output<typeof createdGroup>>
 
-export const group = z
-  .object({
-    id: whole,
-    name: z.string(),
-    protocol: z.string().describe("the group's replication protocol"),
-    replicas: whole,
-    members: z
-      .array(whole)
-      .describe('members that should hold the replicas; the first is the preferred leader'),
-    isSettled: z.boolean(),
-    leader: whole.describe('member id of the leader, or 0 if there is none'),
-    term: whole,
-    keys: whole,
-    bytes: whole,
-    quotaBytes: whole,
-    copies: z.array(z.object({ node: whole, isVoter: z.boolean(), behind: whole })),
-  })
-  .meta({ id: 'Group' })
+export const group = namedObject('Group', {
+  id: whole,
+  name: z.string(),
+  protocol: z.string().describe("the group's replication protocol"),
+  replicas: whole,
+  members: z
+    .array(whole)
+    .describe('members that should hold the replicas; the first is the preferred leader'),
+  isSettled: z.boolean(),
+  leader: whole.describe('member id of the leader, or 0 if there is none'),
+  term: whole,
+  keys: whole,
+  bytes: whole,
+  quotaBytes: whole,
+  copies: z.array(z.object({ node: whole, isVoter: z.boolean(), behind: whole })),
+})
 
-export const item = z
-  .object({
-    key: z.string().optional(),
-    keyBase64: z.string().optional().describe('the key in base64; replaces `key` if it is not valid UTF-8'),
-    value: z.string().optional(),
-    valueBase64: z
-      .string()
-      .optional()
-      .describe('the value in base64; replaces `value` if it is not valid UTF-8'),
-    createRevision: whole,
-    modRevision: whole,
-    version: whole,
-    lease: whole.describe("id of the key's lease, or 0 if it has none"),
-  })
-  .meta({ id: 'Item' })
+export const item = namedObject('Item', {
+  key: z.string().optional(),
+  keyBase64: optional.string('the key in base64; replaces `key` if it is not valid UTF-8'),
+  value: z.string().optional(),
+  valueBase64: optional.string('the value in base64; replaces `value` if it is not valid UTF-8'),
+  createRevision: whole,
+  modRevision: whole,
+  version: whole,
+  lease: whole.describe("id of the key's lease, or 0 if it has none"),
+})
 
 const txnReply = z.discriminatedUnion('op', [
   z.object({ op: z.literal('put'), previous: item.optional() }),
@@ -403,25 +357,18 @@ export const txn = z.object({
   replies: z.array(txnReply),
 })
 
-export const processStatus = z
-  .object({
-    name: z.string(),
-    kind: z.enum(['node', 'gateway', 'worker', 'load', 'wall']),
-    state: z.enum(['running', 'paused', 'stopped']),
-    pid: whole.optional(),
-    starts: whole,
-    lastExit: z.string().optional(),
-  })
-  .meta({ id: 'Process' }) satisfies Describes<ProcessStatus>
+export const processStatus = namedObject('Process', {
+  name: z.string(),
+  kind: z.enum(['node', 'gateway', 'worker', 'load', 'wall']),
+  state: z.enum(['running', 'paused', 'stopped']),
+  pid: whole.optional(),
+  starts: whole,
+  lastExit: z.string().optional(),
+}) satisfies Describes<ProcessStatus>
 
-export const lease = z
-  .object({
-    lease: whole,
-    ttlMs: z.number(),
-    keys: z.array(z.string()),
-    remainingMs: z
-      .number()
-      .optional()
-      .describe('milliseconds until the lease expires; reported only by the leader'),
-  })
-  .meta({ id: 'Lease' })
+export const lease = namedObject('Lease', {
+  lease: whole,
+  ttlMs: z.number(),
+  keys: z.array(z.string()),
+  remainingMs: optional.number('milliseconds until the lease expires; reported only by the leader'),
+})

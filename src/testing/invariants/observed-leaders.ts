@@ -1,5 +1,4 @@
-import type { ByteString } from '../../core/base/bytes.ts'
-import { textFromBytes } from '../../core/base/bytes.ts'
+import { type ByteString, textFromBytes } from '../../core/base/bytes.ts'
 import type { EventLog } from '../checkers/event-log.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'
 

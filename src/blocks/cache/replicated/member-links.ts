@@ -1,7 +1,12 @@
 import { errorText } from '../../../core/base/error-text.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
-import type { Connection, Listener, PeerKey, World } from '../../../core/contracts/world.ts'
-import { maxFrameBytes } from '../../../core/contracts/world.ts'
+import {
+  type Connection,
+  type Listener,
+  maxFrameBytes,
+  type PeerKey,
+  type World,
+} from '../../../core/contracts/world.ts'
 import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 
 export interface MemberLinksOptions {

@@ -1,5 +1,4 @@
-import type { ByteString } from '../../../core/base/bytes.ts'
-import { textFromBytes } from '../../../core/base/bytes.ts'
+import { type ByteString, textFromBytes } from '../../../core/base/bytes.ts'
 import { byCreation } from '../../../core/block/range-pages.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import type { ElectionKeys } from '../election-view.ts'

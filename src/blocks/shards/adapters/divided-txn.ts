@@ -1,14 +1,14 @@
 // Splits a transaction by the shards that own its keys, and merges the shards' replies.
 import { sum } from '../../../core/base/sum.ts'
-import type {
-  KeyRange,
-  KeyValue,
-  Operation,
-  OperationReply,
-  RangeRequest,
-  TxnReply,
+import {
+  type KeyRange,
+  type KeyValue,
+  type Operation,
+  type OperationReply,
+  type RangeRequest,
+  storeLimits,
+  type TxnReply,
 } from '../../../core/contracts/store.ts'
-import { storeLimits } from '../../../core/contracts/store.ts'
 import type { MappedShard, ShardFinder, TxnPart } from '../model/shard-map.ts'
 import { keyValueBytes } from '../../../core/model/key-space.ts'
 import type { TxnMutation } from '../../../core/model/txn.ts'

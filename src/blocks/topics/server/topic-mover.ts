@@ -7,8 +7,14 @@ import { storedNames } from '../../../core/messages/stored-names.ts'
 import { readGroup } from '../group-view.ts'
 import { resolveOpenTransactions } from '../open-transactions.ts'
 import { allPartitions } from '../positions.ts'
-import type { OffsetRecord } from '../topic-keys.ts'
-import { groupKeys, groupsPrefix, topicPrefix, topicsPrefix, writerKeys } from '../topic-keys.ts'
+import {
+  groupKeys,
+  groupsPrefix,
+  type OffsetRecord,
+  topicPrefix,
+  topicsPrefix,
+  writerKeys,
+} from '../topic-keys.ts'
 import { covers } from '../../../server/migration/marker.ts'
 import { checkHandOver, handOver } from './hand-over.ts'
 import { copyStep, isCopy, trimTarget } from './partition-mover.ts'

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { formatTable } from '../../../core/base/format-table.ts'
-import { whole } from '../../../core/block/operation-fields.ts'
+import { optional, whole } from '../../../core/block/operation-fields.ts'
 import type { Describes } from '../../../core/block/operation.ts'
 import type { DefinitionSummary } from '../api/workflow-definitions.ts'
 import { shownKinds } from '../model/workflow-status.ts'
@@ -12,7 +12,7 @@ const definition = z.object({
   name: z.string(),
   kind: kindField.optional().describe('absent while it has no run'),
   running: whole.describe('includes the failing and parked ones that are not rolling back'),
-  queued: whole.optional().describe("the running ones that wait for their key's turn"),
+  queued: optional.whole("the running ones that wait for their key's turn"),
   failing: whole,
   parked: whole,
   compensating: whole,

@@ -7,10 +7,12 @@ import { inChunks } from '../../../core/messages/in-chunks.ts'
 import { guarantees } from '../../../core/block/guarantees.ts'
 import { type Describes, type Fields, operationsOn } from '../../../core/block/operation.ts'
 import {
-  quickField,
   durationField,
   jsonFrom,
   momentFrom,
+  namedObject,
+  optional,
+  quickField,
   text,
   whole,
   wholeFrom,
@@ -53,12 +55,12 @@ const statusFields = z.object({
   name: words,
   id: words,
   kind: kindField,
-  version: whole.optional().describe('the version of the workflow that runs it'),
+  version: optional.whole('the version of the workflow that runs it'),
   key: words.optional(),
   tags: z.array(words).optional(),
   parent: place,
-  isQueued: z.boolean().optional().describe('it waits for its turn among the runs of its key'),
-  dueMs: z.number().optional().describe('it is delayed until this time'),
+  isQueued: optional.boolean('it waits for its turn among the runs of its key'),
+  dueMs: optional.number('it is delayed until this time'),
   priority: whole.optional(),
   state: z.enum(runStates),
   runState: z.enum(workflowStates).describe('the state as searches, the console and the SQL view name it'),
@@ -109,67 +111,63 @@ const which = {
   id: text(256).describe('the id of the workflow or transaction'),
 }
 
-const history = z
-  .object({
-    ...statusFields.shape,
-    input: z.unknown().optional(),
-    result: z.unknown().optional(),
-    published: z.unknown().optional().describe('the value last passed to setState'),
-    stack: words.optional(),
-    startedBy: z.object({ kind: z.enum(['actor', 'workflow']), name: words, id: words }).optional(),
-    resumes: whole.optional(),
-    run: whole,
-    patches: z.array(words),
-    steps: z.array(
-      status.shape.steps.element.extend({
-        kind: z.enum(stepKinds),
-        atMs: z.number(),
-        endMs: z.number().optional(),
-        outcome: z.enum(['done', 'failed', 'lost']).optional(),
-        order: whole.optional(),
-        result: z.unknown().optional(),
-        tries: z
-          .array(z.object({ atMs: z.number(), endMs: z.number().optional(), error: words.optional() }))
-          .optional(),
-        failure: words.optional(),
-        cause: z.record(words, z.unknown()).optional(),
-        stack: words.optional(),
-        progress: z.unknown().optional(),
-        child: place,
-      }),
-    ),
-    replay: z.object({
-      seed: words,
-      startMs: z.number(),
-      checkedFrom: whole,
-      isFinal: z.boolean(),
-      guards: z.record(z.string(), whole).optional(),
-      isInputUnchecked: z.boolean().optional(),
-      isInputRaw: z.boolean().optional(),
-      quirks: z.record(z.string(), z.unknown()).optional(),
-      dated: z.record(z.string(), z.string()).optional(),
-      draws: z.record(z.string(), z.any()).optional(),
-      traits: z.record(z.string(), z.any()).optional(),
-      state: z.object({ text: words, at: z.number() }).optional(),
-      accepted: z.array(z.any()).optional(),
+const history = namedObject('WorkflowHistory', {
+  ...statusFields.shape,
+  input: z.unknown().optional(),
+  result: z.unknown().optional(),
+  published: z.unknown().optional().describe('the value last passed to setState'),
+  stack: words.optional(),
+  startedBy: z.object({ kind: z.enum(['actor', 'workflow']), name: words, id: words }).optional(),
+  resumes: whole.optional(),
+  run: whole,
+  patches: z.array(words),
+  steps: z.array(
+    status.shape.steps.element.extend({
+      kind: z.enum(stepKinds),
+      atMs: z.number(),
+      endMs: z.number().optional(),
+      outcome: z.enum(['done', 'failed', 'lost']).optional(),
+      order: whole.optional(),
+      result: z.unknown().optional(),
+      tries: z
+        .array(z.object({ atMs: z.number(), endMs: z.number().optional(), error: words.optional() }))
+        .optional(),
+      failure: words.optional(),
+      cause: z.record(words, z.unknown()).optional(),
+      stack: words.optional(),
+      progress: z.unknown().optional(),
+      child: place,
     }),
-  })
-  .meta({ id: 'WorkflowHistory' }) satisfies Describes<WorkflowHistory>
+  ),
+  replay: z.object({
+    seed: words,
+    startMs: z.number(),
+    checkedFrom: whole,
+    isFinal: z.boolean(),
+    guards: z.record(z.string(), whole).optional(),
+    isInputUnchecked: z.boolean().optional(),
+    isInputRaw: z.boolean().optional(),
+    quirks: z.record(z.string(), z.unknown()).optional(),
+    dated: z.record(z.string(), z.string()).optional(),
+    draws: z.record(z.string(), z.any()).optional(),
+    traits: z.record(z.string(), z.any()).optional(),
+    state: z.object({ text: words, at: z.number() }).optional(),
+    accepted: z.array(z.any()).optional(),
+  }),
+}) satisfies Describes<WorkflowHistory>
 
 const filter = {
   name: which.name.optional(),
-  key: text(256).optional().describe('only those that were started with this key'),
+  key: optional.text(256, 'only those that were started with this key'),
   tags: z.array(text(256)).max(maxTags).optional().describe('only those that have all of these tags'),
-  parentName: text(256).optional().describe('only the children of a workflow: its name'),
-  parentId: text(256).optional().describe('only the children of a workflow: its id'),
-  order: z.enum(['newest']).optional().describe('sort by start time, latest first'),
+  parentName: optional.text(256, 'only the children of a workflow: its name'),
+  parentId: optional.text(256, 'only the children of a workflow: its id'),
+  order: optional.enum(['newest'], 'sort by start time, latest first'),
   olderThan: durationField.optional().describe("the minimum age of a workflow, such as '2h'"),
   newerThan: durationField.optional(),
   endedWithin: durationField.optional().describe("only those that ended within this time, such as '2h'"),
-  error: text(300)
-    .optional()
-    .describe('only those whose error contains this text, such as the name of the failed step'),
-  cursor: text(8_192).optional().describe('the cursor of the previous page'),
+  error: optional.text(300, 'only those whose error contains this text, such as the name of the failed step'),
+  cursor: optional.text(8_192, 'the cursor of the previous page'),
 }
 const state = z.enum(queryStates)
 const step = text(300).optional()
@@ -179,18 +177,15 @@ const choices = {
 }
 const details = {
   ...choices,
-  force: z
-    .boolean()
-    .optional()
-    .describe(
-      'cancel a workflow and compensate its steps, even after a step that was declared its point of no return',
-    ),
+  force: optional.boolean(
+    'cancel a workflow and compensate its steps, even after a step that was declared its point of no return',
+  ),
   step: step.describe(
     'the step to skip (default: the one that the workflow has stopped at) or to restart from (default: the first)',
   ),
   result: words.optional().describe('the result of the skipped step, as JSON'),
-  reason: text(300).optional().describe('the reason for terminating'),
-  dryRun: z.boolean().optional().describe('show which steps would run again, and change nothing'),
+  reason: optional.text(300, 'the reason for terminating'),
+  dryRun: optional.boolean('show which steps would run again, and change nothing'),
   toVersion: wholeFrom(1, maxVersion).optional().describe('the version to upgrade to (default: the newest)'),
 }
 
@@ -357,14 +352,12 @@ export const operations = {
     input: {
       name: text(256).describe('the name of the workflow'),
       input: words.optional().describe('the input, as JSON'),
-      id: text(256).optional().describe('a unique id; a start with a known id is ignored'),
-      key: text(256)
-        .optional()
-        .describe('grouping key, such as a customer id, for searches and per-key limits'),
+      id: optional.text(256, 'a unique id; a start with a known id is ignored'),
+      key: optional.text(256, 'grouping key, such as a customer id, for searches and per-key limits'),
       tags: z.array(text(256)).max(maxTags).optional().describe('labels by which a search finds the run'),
       delay: durationField.optional().describe('how long to delay the run, such as 5m'),
-      at: text(64).optional().describe('the earliest start time, such as 2026-01-31T12:00:00Z'),
-      priority: whole.optional().describe('the priority; higher runs first'),
+      at: optional.text(64, 'the earliest start time, such as 2026-01-31T12:00:00Z'),
+      priority: optional.whole('the priority; higher runs first'),
       timeout: durationField.optional().describe('roll the run back unless it ends within this time'),
       keepFor: durationField.optional().describe('how long to keep the run after its end'),
     },
@@ -372,7 +365,7 @@ export const operations = {
     answer: z.object({
       id: words,
       isNew: z.boolean().describe('false if a run with this id already existed'),
-      existing: z.enum(['open', 'ended']).optional().describe('the state of that run'),
+      existing: optional.enum(['open', 'ended'], 'the state of that run'),
     }),
     run: ({ workflows }, { name, input, at, ...options }, { signal }) => {
       if (at !== undefined && options.delay !== undefined)
@@ -393,7 +386,7 @@ export const operations = {
       ...which,
       signal: text(256).describe('the signal name, as passed to waitFor'),
       value: words.optional().describe('JSON'),
-      key: text(256).optional().describe('an idempotency key; repeated signals with this key are dropped'),
+      key: optional.text(256, 'an idempotency key; repeated signals with this key are dropped'),
     },
     answer: z.object({ isNew: z.boolean() }),
     run: async ({ workflows }, { name, id, signal, value, key }, call) => ({
@@ -465,7 +458,7 @@ export const operations = {
     input: {
       ...which,
       toVersion: details.toVersion,
-      dryRun: z.boolean().optional().describe('only replay it, and change nothing'),
+      dryRun: optional.boolean('only replay it, and change nothing'),
     },
     answer: z.object({ from: whole, to: whole }),
     run: ({ workflows, search }, { name, id, toVersion, dryRun }, call) =>

@@ -5,6 +5,7 @@ import * as answers from '../answers.ts'
 import { groupOverview } from './group-overview.ts'
 import type { HttpContext } from '../http-context.ts'
 import { jsonRoute, plainRoute, type Route } from '../../../server/http/route.ts'
+import { optional } from '../../../core/block/operation-fields.ts'
 
 /** How long the response waits for a new group to serve. The group's start continues after that. */
 const waitMs = 5_000
@@ -31,12 +32,10 @@ export function groupRoutes(http: HttpContext): Route[] {
         json: z.strictObject({
           name: z.string().max(63),
           replicas: z.number().int().min(1).optional(),
-          protocol: z
-            .enum([...consensusProtocols, ...syncProtocols])
-            .optional()
-            .describe(
-              'replication protocol; pbft is not supported, because it cannot move replicas between members',
-            ),
+          protocol: optional.enum(
+            [...consensusProtocols, ...syncProtocols],
+            'replication protocol; pbft is not supported, because it cannot move replicas between members',
+          ),
           minInSync: z.number().int().min(1).optional(),
         }),
         bytesMax: 1_024,

@@ -4,6 +4,7 @@ import type { Member } from '../../../cluster/transport/peer-transport.ts'
 import * as answers from '../answers.ts'
 import type { HttpContext } from '../http-context.ts'
 import { jsonRoute, plainRoute, type Route } from '../../../server/http/route.ts'
+import { optional } from '../../../core/block/operation-fields.ts'
 
 /** How long the response waits. A membership change continues after that, and the response says how far it is. */
 const waitMs = 5_000
@@ -64,7 +65,7 @@ function inviteRoute(http: HttpContext): Route {
     body: {
       json: z.strictObject({
         address,
-        learner: z.boolean().optional().describe('add the member as a non-voting learner'),
+        learner: optional.boolean('add the member as a non-voting learner'),
       }),
       bytesMax: maxBodyBytes,
     },

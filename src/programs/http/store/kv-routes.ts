@@ -11,7 +11,7 @@ import {
   readsOwnCopy,
   storeLimits,
 } from '../../../core/contracts/store.ts'
-import { flagField, whole } from '../../../core/block/operation-fields.ts'
+import { flagField, optional, whole } from '../../../core/block/operation-fields.ts'
 import { deletedBy } from '../../../core/store/typed-store.ts'
 import { keyRange, prefixKeyRange } from './key-range.ts'
 import { keyValueView, shownValue } from './key-value-view.ts'
@@ -70,7 +70,7 @@ function listItems(http: StoreContext): Route {
         .describe(
           'return only keys that contain this text, without values; cannot be combined with `revision`',
         ),
-      from: z.string().optional().describe('key to start from (inclusive)'),
+      from: optional.string('key to start from (inclusive)'),
       cursor: cursorField.optional().describe('the `cursor` of the page before this one'),
       limit: wholeField.min(1).max(maxLimit).default(100),
       keysOnly: flagField.optional(),
@@ -85,7 +85,7 @@ function listItems(http: StoreContext): Route {
         ),
         examined: whole.describe('number of keys scanned for this page'),
         more: z.boolean(),
-        cursor: z.string().optional().describe('where the next page begins; absent on the last one'),
+        cursor: optional.string('where the next page begins; absent on the last one'),
         revision: whole,
       }),
     },

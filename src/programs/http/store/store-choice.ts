@@ -7,7 +7,7 @@ import {
   type ReadOptions,
   type Store,
 } from '../../../core/contracts/store.ts'
-import { durationField, timeoutField } from '../../../core/block/operation-fields.ts'
+import { durationField, optional, timeoutField } from '../../../core/block/operation-fields.ts'
 import { Session } from '../../../core/store/session.ts'
 import { currentCaller } from '../../../server/http/access/caller-context.ts'
 import { callOptions, type StoreContext } from '../../../server/http/store-context.ts'
@@ -19,23 +19,18 @@ export const wholeField = z.number().int().min(0)
 
 /** The query fields of every route on keys. */
 export const storeFields = {
-  shards: z
-    .string()
-    .optional()
-    .describe(
-      `name of an existing sharded store; pass the ${sessionHeader} response header to later requests so that they see your earlier writes`,
-    ),
+  shards: optional.string(
+    `name of an existing sharded store; pass the ${sessionHeader} response header to later requests so that they see your earlier writes`,
+  ),
   timeout: timeoutField,
 }
 
 /** The further query fields of reads. */
 export const levelFields = {
-  consistency: z
-    .enum(consistencies)
-    .optional()
-    .describe(
-      "read consistency; 'eventual' and 'serializable' read one replica, work without a quorum, and may be stale",
-    ),
+  consistency: optional.enum(
+    consistencies,
+    "read consistency; 'eventual' and 'serializable' read one replica, work without a quorum, and may be stale",
+  ),
   maxStaleness: durationField
     .optional()
     .describe("with 'eventual' consistency: maximum age of the data returned"),

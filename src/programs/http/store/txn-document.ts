@@ -14,9 +14,10 @@ import { checkedDocument } from '../../../core/block/checked-document.ts'
 import type { txn } from '../answers.ts'
 import { prefixKeyRange } from './key-range.ts'
 import { keyValueView } from './key-value-view.ts'
+import { optional } from '../../../core/block/operation-fields.ts'
 
 const key = z.string().describe('the key, as UTF-8 text')
-const text = z.string().optional().describe('the value as text')
+const text = optional.string('the value as text')
 const base64 = z.base64().optional().describe('the value in base64, instead of `value`')
 const whole = z.number().int().min(0)
 const compareOp = z.enum(['=', '!=', '<', '>'])
@@ -33,8 +34,8 @@ const compare = z.discriminatedUnion('target', [
 
 const rangeFields = {
   key: key.optional(),
-  end: z.string().optional().describe('exclusive end of the range that starts at `key`'),
-  prefix: z.string().optional().describe('selects all keys with this prefix, instead of `key`'),
+  end: optional.string('exclusive end of the range that starts at `key`'),
+  prefix: optional.string('selects all keys with this prefix, instead of `key`'),
 }
 
 const operation = z.discriminatedUnion('op', [

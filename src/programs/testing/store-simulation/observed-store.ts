@@ -1,7 +1,6 @@
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { asAlthingError } from '../../../core/contracts/errors.ts'
-import type { Store } from '../../../core/contracts/store.ts'
-import { nodeConsistency } from '../../../core/contracts/store.ts'
+import { nodeConsistency, type Store } from '../../../core/contracts/store.ts'
 import { RecordedCalls } from '../../../testing/history/recorded-calls.ts'
 import type { WriteAnswer } from '../../../testing/invariants/answers.ts'
 import type { ClientContext } from './client-process.ts'

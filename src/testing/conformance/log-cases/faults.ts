@@ -1,6 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { LogCases, LogScene } from '../log-scene.ts'
-import { textOf } from '../log-scene.ts'
+import { type LogCases, type LogScene, textOf } from '../log-scene.ts'
 import { bytesOf } from '../plain.ts'
 import { staleChange } from '../refusals.ts'
 import { CountedAppends } from './calls.ts'

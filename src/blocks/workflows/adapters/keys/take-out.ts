@@ -1,9 +1,8 @@
 // Moves runs from the keys to tables. Once the store's level is raised, nobody writes these keys any more.
-import { prefixRange } from '../../../../core/base/bytes.ts'
+import { prefixRange, textFromBytes } from '../../../../core/base/bytes.ts'
 import { digestOf } from '../../../../core/block/digest.ts'
 import { deleteKey, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../../../core/block/range-pages.ts'
-import { textFromBytes } from '../../../../core/base/bytes.ts'
 import type { Store } from '../../../../core/contracts/store.ts'
 import { awaitsRepair, hasEnded } from '../../model/run-record.ts'
 import type { RunHead } from '../../storage/run-store.ts'
