@@ -15,7 +15,7 @@ const docComments = /^\s*\/\*\*[\s\S]*?\*\//gm
  */
 const privateMembers = /^(\s+)#private;$/gm
 /** What is loaded late is not for users, and its types may need packages that they do not have. */
-const lateImports = /typeof import\("[^"]+"\)/g
+const lateImports = /typeof import\("[^"]+"\)(?:\.\w+)?/g
 
 /** Beside each entry point, for CommonJS. Node.js can `require` an ES module, but TypeScript knows that only from 5.8 on, and never with `node16`. */
 const forRequire = `// @ts-ignore Node.js 20.19 and later can require an ES module.\nexport * from './index.js'\n`
