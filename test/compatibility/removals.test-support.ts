@@ -19,6 +19,10 @@ export const removals = {
     gone('Block(Admin|NodeStatus|Repair|Settings|sStatus)|ScrubReport'),
     // Internal members.
     gone('connections|serverRuns|protectTokens|assertAllSpeak|skipTo\\(gap\\)|openJobs\\(\\)\\.isAbsent'),
+    gone('dataWhenever|doorsOf|ownDoors'),
+    /^Althing\.locks\.(request|take)\(/,
+    // New members of a context that only Althing implements.
+    /^durable\(workflow\)\.(version|onSignal|onUpdate|until|defer|setTags): is new and required/,
     // Overloads and loose types that only older programs needed.
     /\(\): was (All|Promise<.*>), and is Listing</,
     /\.(skip|restart)\(\): was Plan,/,
