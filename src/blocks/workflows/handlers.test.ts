@@ -275,3 +275,59 @@ test('setTags replaces its own tags, and a replay shows no older ones', () =>
       await runs.signal(id, 'next')
     }
   }))
+
+test('a wait does not overtake earlier messages for handlers, nor time out behind them', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    await deploy(async (workflow) => {
+      const documents: string[] = []
+      workflow.onSignal<string>('add', async (name) =>
+        documents.push(await workflow.step('scan', () => settle(1_000).then(() => name))),
+      )
+      await workflow.waitFor('close', { timeout: '2s' })
+      return [...documents]
+    }).start(null, { id })
+    for (const name of 'abcd') await runs.signal(id, 'add', name)
+    await runs.signal(id, 'close')
+    expect(await runs.result(id)).toEqual([...'abcd'])
+  }))
+
+test('after a restart, a handler gets its message after the steps that came before it', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    await deploy(async (workflow) => {
+      let cents = 0
+      workflow.onUpdate<number>('adjust', (to) => (cents = to))
+      await workflow.sleep('cool off', '1s')
+      cents = await workflow.step('assess', () => settle(500).then(() => 900))
+      await workflow.waitFor('approved')
+      return cents
+    }).start(null, { id })
+    await settle()
+    await runs.update(id, 'adjust', 500)
+    await runs.signal(id, 'approved')
+    expect([await runs.result(id), await runs.restart(id), await runs.result(id)]).toEqual([
+      500,
+      undefined,
+      500,
+    ])
+  }))
+
+test('a guard in a handler is false for the messages that the old code has handled', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    const code = (hasFee: boolean) => async (workflow: WorkflowContext) => {
+      const paid: number[] = []
+      workflow.onSignal<number>('bill', (cents) =>
+        paid.push(hasFee && workflow.patched('fee') ? cents - 10 : cents),
+      )
+      await workflow.until('three', () => paid.length === 3)
+      return paid
+    }
+    await deploy(code(false)).start(null, { id })
+    for (const _ of [1, 2, 3]) {
+      await runs.signal(id, 'bill', 100).then(() => settle())
+      deploy(code(true))
+    }
+    expect(await runs.result(id)).toEqual([100, 90, 90])
+  }))

@@ -52,6 +52,18 @@ export class Handlers {
     return this.#queued === 0 && replay.mayBeginWork && !task.hasYielded && task.mayContinue()
   }
 
+  /** Whether this entry has a handler that will take it later: after its current steps, or at its place in a restart. */
+  mustWait({ signal = '', redelivery }: StoredSignal): boolean {
+    if (this.#isClosed || !this.#bySignal.has(signal)) return false
+    const { journal, outcomes } = this.#deps
+    if (outcomes.isHandlerWorking) return true
+    if (redelivery?.after === undefined) return false
+    const earlier = journal.history.get(redelivery.after)
+    // Changed code may never reach that step. The message then waits only while the run can advance by itself.
+    const advances = ({ kind, state }: StepRecord): boolean => kind !== 'wait' && state === 'open'
+    return earlier === undefined ? journal.record.steps.some(advances) : earlier.state === 'open'
+  }
+
   /** The waiter that takes this entry of the inbox, if a handler can do so now. */
   waiterFor({ signal = '' }: StoredSignal): Waiter | undefined {
     const { journal, replay, task, errors } = this.#deps

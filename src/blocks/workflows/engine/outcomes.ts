@@ -39,6 +39,8 @@ export class Outcomes {
   hasAdvanced = false
   /** The `order` of the function's last outcome, plus 1. It anchors a state that the function publishes now. */
   position = 0
+  /** False if an earlier pass has also got the function's last outcome. */
+  isFirstDelivery = false
   /** True once the replay has reached the anchor of the stored state. */
   hasPassedAnchor: boolean
   /** True if the function has got a failure since its last call. */
@@ -137,6 +139,7 @@ export class Outcomes {
     const { journal, replay, draws } = this.#deps
     const { record, lifecycle, world } = journal
     const isFirstDelivery = isNew || step.order === undefined
+    this.isFirstDelivery = isFirstDelivery
     this.count += 1
     draws.skipPast(step)
     if (isFirstDelivery) draws.storeCounts(step, step)

@@ -270,7 +270,7 @@ export class Replay {
   }
 
   /** Implements `workflow.patched`: false where the run passed this point before the change, and otherwise true. */
-  patched(name: string): boolean {
+  patched(name: string, isInReplayedHandler: boolean): boolean {
     const { record, lifecycle } = this.#run
     const { patches = [] } = record.replay
     checkedName('patch', name)
@@ -282,7 +282,8 @@ export class Replay {
       const [_name, _steps, falseCalls = 0] = recorded
       return earlierCalls >= falseCalls
     }
-    const hasPassed = this.#isBeforeNewest || record.status.state !== 'running'
+    // A handler may end without a further step, so the history need not show that it has passed this point.
+    const hasPassed = this.#isBeforeNewest || isInReplayedHandler || record.status.state !== 'running'
     if (hasPassed && !this.unpatched.has(name)) this.unpatched.set(name, this.#reached.size)
     const repeatsFirstAnswer = earlierCalls > 0 && record.quirks?.keepsGuards === true
     if (hasPassed || repeatsFirstAnswer) return false

@@ -293,7 +293,8 @@ export class RunContext implements api.WorkflowContext {
   }
 
   patched(name: string): boolean {
-    return this.#engine.replay.patched(name)
+    const { replay, outcomes } = this.#engine
+    return replay.patched(name, outcomes.isHandlersTurn && !outcomes.isFirstDelivery)
   }
 
   setState(value: unknown): void {

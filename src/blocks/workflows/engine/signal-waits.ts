@@ -37,6 +37,7 @@ export interface Waiter extends Wait {
 
 /** A loser passes up signals for at most this many outcomes, since a loop of steps may depend on its callback. */
 const maxPassedOutcomes = 5
+const recheckMs = 60_000
 
 export class SignalWaits {
   readonly #deps: Deps
@@ -48,6 +49,8 @@ export class SignalWaits {
   readonly #claims = new Map<string, boolean>()
   /** By entry id: the result of the schema's check. */
   readonly #checks = new Map<string, CheckedSignal>()
+  /** The topics of the signals that the last `take` has left behind the messages of a handler. */
+  readonly #blockedTopics = new Set<string>()
   readonly #courseOf: CourseOf
   /** True while the oldest entry waits for a claim, a check or a trial. */
   #isDeciding = false
@@ -79,10 +82,17 @@ export class SignalWaits {
         onSignal(signal)
       },
     }
-    const endTimer = this.#deps.scheduler.wait(dueMs, () => {
-      end()
-      onDue?.()
-    })
+    const { scheduler, journal } = this.#deps
+    const onTimer = (): void => {
+      // Its signal has come in time, and only waits behind the messages of a handler.
+      if (this.#blockedTopics.has(topic))
+        endTimer = scheduler.wait(journal.world.clock.wallMs() + recheckMs, onTimer)
+      else {
+        end()
+        onDue?.()
+      }
+    }
+    let endTimer = scheduler.wait(dueMs, onTimer)
     this.#waiters.set(topic, waiters.add(waiter))
     this.#mustReadInbox = true
     return end
@@ -108,17 +118,25 @@ export class SignalWaits {
    */
   take(): 'taken' | 'none' | 'wait' | 'again' {
     const { inbox, run, record } = this.#deps.journal
-    const { handlers, outcomes } = this.#deps
+    const { handlers, outcomes, attempts } = this.#deps
     if (this.#waiters.size === 0 && !handlers.isListening) return 'none'
     if (this.#isDeciding) return 'wait'
+    // No signal overtakes a message that waits for its handler, or a held outcome that may decide a race.
+    let isBlocked = outcomes.isHolding
+    this.#blockedTopics.clear()
     for (const [id, entry] of inbox) {
       const isClaimed = this.#claims.get(id)
       const isSkipped = id === record.signals.dropped
       const isWithdrawn = isClaimed === undefined ? this.#hasExpired(entry) : !isClaimed
       const isDropped = isSkipped || isWithdrawn
       const topic = entry.signal === undefined ? id : `signal ${entry.signal}`
-      // A held outcome may decide a race, whose other members must take no signal.
-      if (entry.signal !== undefined && outcomes.isHolding) continue
+      isBlocked ||= !isDropped && handlers.mustWait(entry)
+      if (isBlocked && entry.signal !== undefined) {
+        this.#blockedTopics.add(topic)
+        // While a step runs, no timer may win a race against this signal.
+        if (this.#waiters.has(topic) && attempts.size > 0) return 'wait'
+        continue
+      }
       const waiter = isDropped ? undefined : (this.#waiterFor(topic, entry) ?? handlers.waiterFor(entry))
       if (waiter === 'again' || waiter === 'wait') return waiter
       const mayBeAwaitedLater = !isDropped && (entry.signal !== undefined || this.#expectedEnds.has(id))

@@ -1,9 +1,9 @@
 // Moves a run to another version of its workflow. Only a worker has the code for the dry replay that must come first.
 // So the request travels as a job of the run, which also keeps it apart from the run's tasks. The worker then replies.
 import { formatDurationMs } from '../../../core/base/duration.ts'
-import { withAnySignal } from '../../../core/base/any-signal.ts'
+import { withinTime } from '../../../core/block/within-time.ts'
 import { digestOf } from '../../../core/block/digest.ts'
-import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { keepingAlive } from '../../../core/contracts/waiting.ts'
 import type { RunParts } from '../commits/run-parts.ts'
@@ -49,24 +49,19 @@ export async function requestUpgrade(
   const wake = { queue, path, priority, id: `upgrade-${isDry ? 'dry' : 'real'}-${version}-${jobs.newId()}` }
   const replyId = digestOf(wake.id)
   await runs.commit({ ...onlyOnce(replyId, world.clock.wallMs() + timeoutMs + replyKeptMs), wake }, options)
-  const timedOut = new AbortController()
-  const timer = world.timers.after(timeoutMs, () => timedOut.abort())
-  try {
-    const replied = withAnySignal([timedOut.signal, options.signal], (signal) =>
-      parts.replied(path, replyId, signal),
-    )
-    const reply = (await keepingAlive(world, replied)) ?? (await runs.reply(replyId))
-    if (reply?.value === undefined) throw refuse('it has ended')
-    const { problem, ...upgrade } = JSON.parse(reply.value) as Verdict
-    if (problem !== undefined) throw refuse(`with version ${upgrade.to}, ${problem}`)
-    return upgrade
-  } catch (error) {
-    if (!timedOut.signal.aborted) throw error
+  const replied = withinTime(world, timeoutMs, options.signal, (signal) =>
+    parts.replied(path, replyId, signal),
+  )
+  const reply = await keepingAlive(world, replied).catch((error: unknown) => {
+    if (!isAlthingError(error, 'timeout')) throw error
     const message = `no worker has checked ${name} ${id} within ${formatDurationMs(timeoutMs)}. The request stays queued behind its running steps`
     throw new AlthingError('timeout', message, { outcome: isDry ? 'none' : 'unknown' })
-  } finally {
-    timer.cancel()
-  }
+  })
+  const verdict = (reply ?? (await runs.reply(replyId)))?.value
+  if (verdict === undefined) throw refuse('it has ended')
+  const { problem, ...upgrade } = JSON.parse(verdict) as Verdict
+  if (problem !== undefined) throw refuse(`with version ${upgrade.to}, ${problem}`)
+  return upgrade
 }
 
 export function isUpgradeJob(job: RunJob): boolean {

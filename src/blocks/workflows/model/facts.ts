@@ -84,7 +84,7 @@ function shown(value: unknown): string {
   const isPlaceholder =
     typeof value === 'string' && (value === refusedUpdate || value.startsWith(digestStart))
   if (isPlaceholder) return value
-  const text = exactJson(value) || 'undefined'
+  const text = exactJson(value).replaceAll('\t', '') || 'undefined'
   return text.length > shownChars ? `${text.slice(0, shownChars)}…` : text
 }
 

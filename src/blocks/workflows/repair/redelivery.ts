@@ -37,16 +37,21 @@ export async function stageMessages(
   options?: CallOptions,
 ): Promise<void> {
   await inRounds([...messages.entries()], ([position, step]) => {
-    const signal = {
-      signal: signalOf(step, record.steps),
-      value: step.result ?? '',
-      redelivery: { batch, position },
-    }
+    const redelivery = { batch, position, after: step.handles && outcomeBefore(step, record.steps) }
+    const signal = { signal: signalOf(step, record.steps), value: step.result ?? '', redelivery }
     return runs.commit(
       { changes: [{ do: 'send', path, id: `again-${batch}-${step.index}`, signal }] },
       options,
     )
   })
+}
+
+/** The name of the last step, sleep or child whose outcome the function had got before this message. */
+function outcomeBefore({ order = Infinity }: StepRecord, steps: readonly StepRecord[]): string | undefined {
+  const earlier = steps.filter(
+    (step) => step.kind !== 'wait' && !step.isLost && (step.order ?? Infinity) < order,
+  )
+  return earlier.sort((a, b) => (a.order ?? 0) - (b.order ?? 0)).at(-1)?.name
 }
 
 function signalOf(step: StepRecord, steps: readonly StepRecord[]): string {

@@ -45,8 +45,10 @@ export interface StoredSignal extends SenderMarks {
   readonly start?: FlatRun | undefined
   /** True if this signal has started the current run. */
   readonly hasStarted?: boolean
-  /** Set if a restart has put this message back: the id of that restart, and the message's place in it. */
-  readonly redelivery?: { readonly batch: string; readonly position: number } | undefined
+  /** Set if a restart has put this message back. `after` names the step that had ended last when a handler took it. */
+  readonly redelivery?:
+    | { readonly batch: string; readonly position: number; readonly after?: string }
+    | undefined
   /** For an update that may be withdrawn: the wall time at which its caller gives up. */
   readonly untilMs?: number | undefined
 }
