@@ -63,6 +63,10 @@ export class BlobScene extends Stage<Blobs> {
     return this.blobs.put(this.key(name), Buffer.from(text), options)
   }
 
+  delete(name: string, options?: Parameters<Blobs['delete']>[1]): Promise<void> {
+    return this.blobs.delete(this.key(name), options)
+  }
+
   async bytes(name: string, options?: GetBlobOptions): Promise<Buffer> {
     return await joined((await this.blobs.get(this.key(name), options)).body)
   }

@@ -39,9 +39,12 @@ export type CasesOf<On, Claim, Ability> = Readonly<
 export type Cases = CasesOf<Scene, ConformanceClaim, ConformanceAbility>
 
 /** Cases that all prove the same claim. */
-export function proving(claim: ConformanceClaim, cases: Cases): Cases {
+export function proving<On, Claim, Ability>(
+  claim: NoInfer<Claim>,
+  cases: CasesOf<NoInfer<On>, NoInfer<Claim>, NoInfer<Ability>>,
+): CasesOf<On, Claim, Ability> {
   const proofs = Object.entries(cases).map(([name, each]) => [name, { proves: claim, ...definitionOf(each) }])
-  return Object.fromEntries(proofs) as Cases
+  return Object.fromEntries(proofs) as typeof cases
 }
 
 function definitionOf<On, Claim, Ability>(

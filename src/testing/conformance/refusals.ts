@@ -33,6 +33,17 @@ export const invalidChange = changeRefusedWith('invalid-argument')
 export const oversizedChange = changeRefusedWith('too-large')
 export const staleChange = changeRefusedWith('stale-token')
 export const conflictingChange = changeRefusedWith('conflict')
+export const notFoundChange = changeRefusedWith('not-found')
+export const futureChange = changeRefusedWith('future-revision')
+
+function readRefusedWith(code: ErrorCode) {
+  return (call: Promise<unknown>, what: string) => refused(call, code, what)
+}
+
+/** Each of these checks that a read is refused with its code. */
+export const invalidRead = readRefusedWith('invalid-argument')
+export const notFoundRead = readRefusedWith('not-found')
+export const compactedRead = readRefusedWith('compacted')
 
 /** Resolves with the call's error, or `undefined` if it succeeds. The error must be an `AlthingError`. */
 export async function failureOf(call: Promise<unknown>): Promise<AlthingError | undefined> {

@@ -64,6 +64,26 @@ export abstract class Stage<Client extends { close(): Promise<void> }> {
     this.bed.cut()
   }
 
+  /** Cuts all connections several times, with a pause after each. */
+  async cutOften(times: number, pauseMs: number): Promise<void> {
+    for (let n = 0; n < times; n++) {
+      this.cut()
+      await this.sleep(pauseMs)
+    }
+  }
+
+  /** Makes `count` calls, and aborts each one at once, after a microtask, or up to 2.25 ms later. */
+  async abortEach(count: number, call: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    for (let n = 0; n < count; n++) {
+      const controller = new AbortController()
+      const calling = call(controller.signal)
+      if (n % 3 === 1) await Promise.resolve()
+      if (n % 3 === 2) await this.sleep((n % 10) / 4)
+      controller.abort()
+      await calling
+    }
+  }
+
   nowMs(): number {
     return this.world.clock.monotonicMs()
   }

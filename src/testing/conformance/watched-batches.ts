@@ -48,17 +48,27 @@ export class WatchedBatches {
     return this.events.map((event) => eventText(event, this.#prefix))
   }
 
+  batchesOf(kind: WatchBatch['kind']): readonly WatchBatch[] {
+    return this.batches.filter((batch) => batch.kind === kind)
+  }
+
   close(): void {
     this.#watch.close()
   }
 
   created(): Promise<void> {
-    return this.until('the watch is created', () => this.batches.some(({ kind }) => kind === 'created'))
+    return this.until('the watch is created', () => this.batchesOf('created').length > 0)
   }
 
   /** Waits until this many events have arrived. */
   count(events: number): Promise<void> {
     return this.until(`${events} events have come`, () => this.events.length >= events)
+  }
+
+  /** Waits for one event for each of these {@link lines}, and checks that the watch has delivered exactly them. */
+  async delivers(...lines: readonly string[]): Promise<void> {
+    await this.count(lines.length)
+    check.deepEqual(this.lines, lines)
   }
 
   /** Waits until everything up to `revision` has been delivered, by events, progress or a resync. */

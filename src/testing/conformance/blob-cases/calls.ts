@@ -3,8 +3,8 @@ import { createDeferred } from '../../../core/base/deferred.ts'
 import { blobLimits, type Blobs } from '../../../core/contracts/blobs.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { type BlobCases, type BlobScene, checkBytes, joined, patterned, streamOf } from '../blob-scene.ts'
-import { invalidChange, oversizedChange, refused, refusedChange, staleChange } from '../refusals.ts'
-import { raise } from './conditions.ts'
+import { invalidChange, invalidRead, oversizedChange, refused, refusedChange } from '../refusals.ts'
+import { checkFencedOff, raise } from './conditions.ts'
 import { timeless } from './contents.ts'
 
 const byte = Buffer.from('x')
@@ -57,8 +57,7 @@ export const argumentCases: BlobCases = {
       ...[{ offset: -1 }, { offset: 0.5 }, { length: -1 }].map((range) => () => blobs.get(key, range)),
       ...[0, blobLimits.maxListed + 1].map((limit) => () => blobs.list({ limit })),
     ]
-    for (const [i, read] of reads.entries())
-      await refused(read(), 'invalid-argument', `invalid read number ${i}`)
+    for (const [i, read] of reads.entries()) await invalidRead(read(), `invalid read number ${i}`)
   },
   async 'keys and attributes have a limit in bytes'(scene) {
     await oversizedChange(
@@ -88,11 +87,7 @@ export const callCases: BlobCases = {
     await scene.put('a', 'old')
     const options = { signal: AbortSignal.abort() }
     await refusedChange(scene.put('a', 'new', options), 'aborted', 'a put with an aborted signal')
-    await refusedChange(
-      scene.blobs.delete(scene.key(), options),
-      'aborted',
-      'a delete with an aborted signal',
-    )
+    await refusedChange(scene.delete('a', options), 'aborted', 'a delete with an aborted signal')
     await refused(scene.blobs.get(scene.key(), options), 'aborted', 'a get with an aborted signal')
     await refused(scene.blobs.list(options), 'aborted', 'a list with an aborted signal')
     check.equal(await scene.text('a'), 'old')
@@ -130,7 +125,7 @@ export const faultCases: BlobCases = {
       const bytes = patterned(300_000)
       const info = await scene.blobs.put(scene.key(), streamOf(bytes, 7_000), { metadata: { a: 'b' } })
       await scene.put('deleted', 'x')
-      await scene.blobs.delete(scene.key('deleted'))
+      await scene.delete('deleted')
       const upload = await scene.blobs.beginUpload(scene.key('parts'))
       const part = await scene.blobs.putPart(upload, 1, byte)
       const name = scene.key('writer')
@@ -144,10 +139,7 @@ export const faultCases: BlobCases = {
       await scene.blobs.completeUpload(upload, [part])
       check.equal(await scene.text('parts'), 'x')
       if (scene.blobs.raiseFence === undefined) return
-      await staleChange(
-        scene.put('a', 'no', { fence: { name, token: 1 } }),
-        'a put with a stale fencing token',
-      )
+      await checkFencedOff(scene, { name, token: 1 })
     },
   },
 }

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import type { BlobInfo } from '../../../core/contracts/blobs.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { type BlobCases, checkBytes, joined, patterned, streamOf } from '../blob-scene.ts'
-import { refused } from '../refusals.ts'
+import { notFoundRead, refused } from '../refusals.ts'
 
 /** Drops `modifiedMs` for comparisons, since the server has its own clock, which may count in seconds. */
 export function timeless(info: BlobInfo | undefined): Omit<BlobInfo, 'modifiedMs'> | undefined {
@@ -61,9 +61,9 @@ export const contentCases: BlobCases = {
     await scene.put('a', 'a')
     await scene.put('ab', 'stays')
     for (let i = 0; i < 2; i++) {
-      await scene.blobs.delete(scene.key())
+      await scene.delete('a')
       check.equal(await scene.blobs.head(scene.key()), undefined)
-      await refused(scene.blobs.get(scene.key()), 'not-found', 'a get of a deleted blob')
+      await notFoundRead(scene.blobs.get(scene.key()), 'a get of a deleted blob')
     }
     check.deepEqual(await scene.names(), ['ab'])
   },
@@ -83,11 +83,7 @@ export const contentCases: BlobCases = {
         end += length
       }
       check.equal(end, 300_000)
-      await refused(
-        Promise.resolve(scene.blobs.locate?.(scene.key('b'))),
-        'not-found',
-        'locate() on a missing blob',
-      )
+      await notFoundRead(Promise.resolve(scene.blobs.locate?.(scene.key('b'))), 'locate() on a missing blob')
     },
   },
 }

@@ -2,25 +2,17 @@ import { strict as check } from 'node:assert'
 import { createHash } from 'node:crypto'
 import type { PartName, UploadName } from '../../../core/contracts/blobs.ts'
 import { type BlobCases, type BlobScene, checkBytes, patterned, streamOf } from '../blob-scene.ts'
-import { invalidChange, refused, refusedChange } from '../refusals.ts'
+import { invalidChange, notFoundChange, notFoundRead } from '../refusals.ts'
 import { timeless } from './contents.ts'
 
 const md5 = (bytes: Uint8Array): Buffer => createHash('md5').update(bytes).digest()
 
 /** Checks that every call on an upload fails with `not-found`. */
 async function checkEnded({ blobs }: BlobScene, upload: UploadName, part: PartName): Promise<void> {
-  await refusedChange(
-    blobs.putPart(upload, 1, Buffer.from('late')),
-    'not-found',
-    'putPart() on a missing upload',
-  )
-  await refused(blobs.listParts(upload), 'not-found', 'listParts() on a missing upload')
-  await refusedChange(
-    blobs.completeUpload(upload, [part]),
-    'not-found',
-    'completeUpload() on a missing upload',
-  )
-  await refusedChange(blobs.abortUpload(upload), 'not-found', 'abortUpload() on a missing upload')
+  await notFoundChange(blobs.putPart(upload, 1, Buffer.from('late')), 'putPart() on a missing upload')
+  await notFoundRead(blobs.listParts(upload), 'listParts() on a missing upload')
+  await notFoundChange(blobs.completeUpload(upload, [part]), 'completeUpload() on a missing upload')
+  await notFoundChange(blobs.abortUpload(upload), 'abortUpload() on a missing upload')
 }
 
 /** Conformance cases for multipart uploads. Each gets a `scene`: a client, and a key prefix of its own. */

@@ -2,7 +2,7 @@ import { strict as check } from 'node:assert'
 import type { ByteString } from '../../../core/base/bytes.ts'
 import type { Compare, Operation, RangeRequest, WatchRequest } from '../../../core/contracts/store.ts'
 import type { Cases } from '../conformance-case.ts'
-import { invalidChange, oversizedChange, refused, refusedChange } from '../refusals.ts'
+import { futureChange, invalidChange, invalidRead, oversizedChange, refused } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
 /** A key of exactly this many bytes, with the case's prefix. */
@@ -92,7 +92,7 @@ export const boundCases: Cases = {
       const value = new Uint8Array(1)
       for (const key of ['caf\u0119', wrong(5), wrong(undefined), wrong(null), wrong(value)]) {
         await invalidChange(scene.txn(put(key, value)), `a put of the key ${key}`)
-        await refused(scene.store.range({ key }), 'invalid-argument', `a read of the key ${key}`)
+        await invalidRead(scene.store.range({ key }), `a read of the key ${key}`)
       }
       for (const bad of [wrong('text'), wrong(undefined), wrong([1, 2]), wrong(5)]) {
         await invalidChange(scene.txn(put(scene.key('a'), bad)), `a put of the invalid value ${bad}`)
@@ -112,7 +112,7 @@ export const boundCases: Cases = {
       for (const part of bad) {
         const request = { ...scene.range, ...part }
         const what = `a range with ${JSON.stringify(part)}`
-        await refused(scene.store.range(request), 'invalid-argument', what)
+        await invalidRead(scene.store.range(request), what)
         await invalidChange(scene.txn({ op: 'range', ...request }), `${what} in a txn`)
       }
     }),
@@ -150,7 +150,7 @@ export const boundCases: Cases = {
   async 'leases: ids that are none are refused'(scene) {
     for (const lease of [0, -1, 1.5, 2 ** 53, wrong('1')]) {
       await invalidChange(scene.store.revokeLease(lease), `revoking the invalid lease id ${lease}`)
-      await refused(scene.store.keepLeaseAlive(lease), 'invalid-argument', `a renewal of lease ${lease}`)
+      await invalidRead(scene.store.keepLeaseAlive(lease), `a renewal of lease ${lease}`)
     }
   },
   'leases: no more in one renewal than the bound': {
@@ -169,11 +169,7 @@ export const boundCases: Cases = {
     for (const bad of [0, -1, 1.5, Number.NaN]) {
       await invalidChange(scene.store.compact(bad), `a compaction to the invalid revision ${bad}`)
     }
-    await refusedChange(
-      scene.store.compact(revision + 1),
-      'future-revision',
-      'a compaction to a future revision',
-    )
+    await futureChange(scene.store.compact(revision + 1), 'a compaction to a future revision')
     check.equal((await scene.list({ revision })).length, 1)
   },
   async 'watches: what cannot be watched ends the iteration with the reason, and does not throw before'(

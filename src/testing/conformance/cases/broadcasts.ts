@@ -12,7 +12,7 @@ function broadcastOf(store: Store): Broadcast {
 }
 
 /** Collects the broadcasts that begin with the case's prefix, since other users may share the server. */
-async function listening(scene: Scene, store: Store) {
+async function listening(scene: Scene, store = scene.store) {
   const heard: Uint8Array[] = []
   const stop = await broadcastOf(store).listen((message) => {
     if (Buffer.from(message).toString('latin1').startsWith(scene.prefix))
@@ -23,7 +23,7 @@ async function listening(scene: Scene, store: Store) {
   return { heard, texts, stop }
 }
 
-function send(scene: Scene, store: Store, content: Uint8Array | string): Promise<void> {
+function send(scene: Scene, content: Uint8Array | string, store = scene.store): Promise<void> {
   const bytes = typeof content === 'string' ? bytesOf(content) : content
   return broadcastOf(store).send(Buffer.concat([bytesOf(scene.prefix), bytes]))
 }
@@ -59,7 +59,7 @@ export const broadcastCases: Cases = {
       await reached(scene, store, other)
     }
     const sent = Array.from({ length: 20 }, (_, i) => `message ${i >> 1}`)
-    await Promise.all(sent.map((text) => send(scene, store, text)))
+    await Promise.all(sent.map((text) => send(scene, text, store)))
     for (const { texts } of listeners) {
       await scene.eventually('all broadcast messages arrive', async () => texts().length >= sent.length)
       check.deepEqual(texts(), sent)
@@ -84,37 +84,32 @@ export const broadcastCases: Cases = {
   }, 'clients'),
   'a message of any bytes arrives whole, up to the size of a value; a larger one is refused': needing(
     async (scene) => {
-      const { store, limits, prefix } = scene
-      const { heard } = await listening(scene, store)
+      const { limits, prefix } = scene
+      const { heard } = await listening(scene)
       const largest = Buffer.alloc(limits.valueBytesMax - prefix.length, 'abcdefgh')
       const bytes = Uint8Array.from({ length: 256 }, (_, i) => i)
       const contents = [new Uint8Array(), bytes, largest, largest.subarray(1), largest.subarray(1)]
-      for (const content of contents) await send(scene, store, content)
+      for (const content of contents) await send(scene, content)
       await scene.eventually('all broadcast messages arrive', async () => heard.length >= contents.length)
       for (const [i, content] of contents.entries())
         check.ok(Buffer.from(content).equals(heard[i] as Uint8Array), `message ${i} is as it was sent`)
-      await oversizedChange(
-        send(scene, store, Buffer.concat([largest, bytes])),
-        'broadcasting an oversized message',
-      )
+      await oversizedChange(send(scene, Buffer.concat([largest, bytes])), 'broadcasting an oversized message')
     },
   ),
   'who has stopped hears nothing more, and who comes later nothing of before': needing(async (scene) => {
-    const { store } = scene
-    const first = await listening(scene, store)
-    await send(scene, store, '1')
+    const first = await listening(scene)
+    await send(scene, '1')
     await scene.eventually('the broadcast message arrives', async () => first.texts().length === 1)
     first.stop()
-    const second = await listening(scene, store)
-    await send(scene, store, '2')
+    const second = await listening(scene)
+    await send(scene, '2')
     await scene.eventually('the broadcast message arrives', async () => second.texts().length > 0)
     check.deepEqual([first.texts(), second.texts()], [['1'], ['2']])
   }),
   'a message may be changed by its sender once it is sent': needing(async (scene) => {
-    const { store } = scene
-    const { texts } = await listening(scene, store)
+    const { texts } = await listening(scene)
     const message = Buffer.from(`${scene.prefix}before`)
-    const sending = broadcastOf(store).send(message)
+    const sending = broadcastOf(scene.store).send(message)
     message.fill('x', scene.prefix.length)
     await sending
     await scene.eventually('the broadcast message arrives', async () => texts().length > 0)
@@ -122,11 +117,10 @@ export const broadcastCases: Cases = {
   }),
   'messages are heard again after all connections were cut': needing(
     async (scene) => {
-      const { store } = scene
-      const { texts } = await listening(scene, store)
+      const { texts } = await listening(scene)
       scene.cut()
       await scene.eventually('a broadcast message arrives after reconnecting', async () => {
-        await failureOf(send(scene, store, 'again'))
+        await failureOf(send(scene, 'again'))
         await scene.sleep(50)
         return texts().length > 0
       })
@@ -135,9 +129,8 @@ export const broadcastCases: Cases = {
     'cut',
   ),
   'a closed store sends nothing': needing(async (scene) => {
-    const { store } = scene
-    await store.close()
-    const error = await failureOf(send(scene, store, '1'))
+    await scene.store.close()
+    const error = await failureOf(send(scene, '1'))
     check.equal(error?.code, 'closed')
   }),
 }

@@ -74,14 +74,7 @@ export const callCases: Cases = {
   },
   async 'a signal ends a call under way, whose outcome is told truly'(scene) {
     const puts = new CountedPuts(scene, ['aborted'])
-    for (let n = 0; n < 60; n++) {
-      const controller = new AbortController()
-      const put = puts.put(scene.store, { signal: controller.signal })
-      if (n % 3 === 1) await Promise.resolve()
-      if (n % 3 === 2) await scene.sleep((n % 10) / 4)
-      controller.abort()
-      await put
-    }
+    await scene.abortEach(60, (signal) => puts.put(scene.store, { signal }))
     check.ok(puts.failed > 0, 'some calls were aborted by their signal')
     await scene.sleep(50)
     await puts.check()

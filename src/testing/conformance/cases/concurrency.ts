@@ -1,7 +1,7 @@
 import { strict as check } from 'node:assert'
 import type { Store } from '../../../core/contracts/store.ts'
 import { concurrentRun } from '../concurrent-run.ts'
-import type { Cases } from '../conformance-case.ts'
+import { type Cases, proving } from '../conformance-case.ts'
 import type { Scene } from '../scene.ts'
 
 async function judged(scene: Scene, stores: readonly Store[], during?: () => Promise<void>): Promise<void> {
@@ -24,24 +24,19 @@ async function severalClients(scene: Scene): Promise<Store[]> {
 }
 
 /** Cases that check whole histories of concurrent calls. */
-export const concurrencyCases: Cases = {
-  'calls at the same time are linearizable: single keys, and transactions over several': {
-    proves: 'linearizable',
-    play: (scene) => judged(scene, [scene.store]),
-  },
+export const concurrencyCases: Cases = proving('linearizable', {
+  'calls at the same time are linearizable: single keys, and transactions over several': (scene) =>
+    judged(scene, [scene.store]),
   'calls of several clients are linearizable': {
-    proves: 'linearizable',
     needs: ['clients'],
     play: async (scene) => judged(scene, await severalClients(scene)),
   },
   'calls are linearizable through a change of leader': {
-    proves: 'linearizable',
     needs: ['clients', 'failover'],
     play: async (scene) => judged(scene, await severalClients(scene), () => scene.failover()),
   },
   'calls are linearizable through a restart': {
-    proves: 'linearizable',
     needs: ['clients', 'restart'],
     play: async (scene) => judged(scene, await severalClients(scene), () => scene.restart()),
   },
-}
+})

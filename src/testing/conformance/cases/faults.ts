@@ -1,12 +1,14 @@
 import { strict as check } from 'node:assert'
 import type { Cases } from '../conformance-case.ts'
-import { refused } from '../refusals.ts'
+import { compactedRead, refused } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 import { CountedPuts } from './calls.ts'
 import { checkOrder, replay } from './watches.ts'
 
 /** The codes with which a put may fail while a server is down or a connection is broken. */
 const outage = ['unavailable', 'timeout']
+
+const cutOften = (scene: Scene): Promise<void> => scene.cutOften(8, 30)
 
 /** Runs `fault` amid a stream of puts, some before it and some after. */
 async function putsAround(scene: Scene, fault: () => Promise<void>, writers = 4): Promise<CountedPuts> {
@@ -30,6 +32,12 @@ async function putsAround(scene: Scene, fault: () => Promise<void>, writers = 4)
   return puts
 }
 
+/** Checks that the outcome of every put is true, although `fault` happens meanwhile. */
+async function putsThrough(scene: Scene, fault: () => Promise<void>, writers?: number): Promise<void> {
+  const puts = await putsAround(scene, fault, writers)
+  await puts.check()
+}
+
 /** Checks that two watches deliver every put once and in order, although `fault` happens meanwhile. */
 async function watchThrough(scene: Scene, fault: () => Promise<void>): Promise<void> {
   const start = await scene.revision()
@@ -44,10 +52,7 @@ async function watchThrough(scene: Scene, fault: () => Promise<void>): Promise<v
     await each.told(last)
     checkOrder(each)
     check.deepEqual(replay(scene, each.batches), await scene.list())
-    check.ok(
-      each.batches.every(({ kind }) => kind !== 'resync'),
-      'nothing was compacted, so there is no resync',
-    )
+    check.equal(each.batchesOf('resync').length, 0, 'nothing was compacted, so there is no resync')
     const versions = each.events.flatMap((event) => (event.type === 'put' ? [event.kv.version] : []))
     versions.pop()
     check.deepEqual(
@@ -55,11 +60,7 @@ async function watchThrough(scene: Scene, fault: () => Promise<void>): Promise<v
       versions.map((_, i) => i + 1),
       'each version of the key came once, and none is missing',
     )
-    check.equal(
-      each.batches.filter(({ kind }) => kind === 'created').length,
-      1,
-      'the watch delivers exactly one created batch',
-    )
+    check.equal(each.batchesOf('created').length, 1, 'the watch delivers exactly one created batch')
   }
 }
 
@@ -111,33 +112,23 @@ export const faultCases: Cases = {
       const third = await scene.put('a', '3')
       await scene.store.compact(second)
       await scene.restart()
-      await refused(scene.list({ revision: first }), 'compacted', 'a read of a compacted revision')
+      await compactedRead(scene.list({ revision: first }), 'a read of a compacted revision')
       const watch = scene.watch({ fromRevision: third })
-      await watch.count(1)
-      check.deepEqual(watch.lines, [`put a=3 @${third}`])
+      await watch.delivers(`put a=3 @${third}`)
     },
   },
   'through a restart each put is done once, not at all, or as its outcome says': {
     proves: 'durable',
     needs: ['restart', 'clients'],
-    async play(scene) {
-      const puts = await putsAround(scene, () => scene.restart())
-      await puts.check()
-    },
+    play: (scene) => putsThrough(scene, () => scene.restart()),
   },
   'through a change of leader each put is done once, not at all, or as its outcome says': {
     needs: ['failover', 'clients'],
-    async play(scene) {
-      const puts = await putsAround(scene, () => scene.failover())
-      await puts.check()
-    },
+    play: (scene) => putsThrough(scene, () => scene.failover()),
   },
   'through broken connections each put is done once, not at all, or as its outcome says': {
     needs: ['cut', 'clients'],
-    async play(scene) {
-      const puts = await putsAround(scene, () => cutOften(scene), 8)
-      await puts.check()
-    },
+    play: (scene) => putsThrough(scene, () => cutOften(scene), 8),
   },
   'a put whose answer was lost on the way is answered all the same, and was done once': {
     proves: 'exactly-once',
@@ -168,13 +159,6 @@ export const faultCases: Cases = {
     needs: ['failover', 'clients'],
     play: leaseThroughFailover,
   },
-}
-
-async function cutOften(scene: Scene): Promise<void> {
-  for (let n = 0; n < 8; n++) {
-    scene.cut()
-    await scene.sleep(30)
-  }
 }
 
 async function leaseThroughFailover(scene: Scene): Promise<void> {

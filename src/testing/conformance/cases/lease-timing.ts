@@ -1,7 +1,7 @@
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { strict as check } from 'node:assert'
 import type { WatchEvent } from '../../../core/contracts/store.ts'
-import { proving } from '../conformance-case.ts'
+import { type Cases, proving } from '../conformance-case.ts'
 import { refused } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 import type { WatchedBatches } from '../watched-batches.ts'
@@ -9,6 +9,9 @@ import type { WatchedBatches } from '../watched-batches.ts'
 /** The shortest TTL that these cases use. An engine with a higher minimum gets that instead. */
 const shortTtlMs = 1_000
 const probeEveryMs = 20
+
+/** A lease's TTL, and the times before and after the call that began it. */
+type LeaseTimes = Readonly<Record<'startMs' | 'ackMs' | 'ttlMs', number>>
 
 /**
  * Watches a lease's keys, and meanwhile measures this machine's lag: how late its timers fire, and how long a write
@@ -38,10 +41,6 @@ class Stopwatch {
     return stopwatch
   }
 
-  get lagMs(): number {
-    return this.#lagMs
-  }
-
   /** When the deletion of the key was noticed. */
   async deletionOf(name: string): Promise<number> {
     const key = this.#scene.key(name)
@@ -50,6 +49,21 @@ class Stopwatch {
       this.#watch.batches.findIndex((batch) => batch.kind === 'events' && batch.events.some(isIt))
     await this.#watch.until(`${name} is deleted`, () => find() >= 0)
     return this.#watch.cameAtMs[find()] as number
+  }
+
+  /** Waits until the key is deleted, stops, and checks that this was neither early nor too late. Returns when. */
+  async checkEnd(name: string, { startMs, ackMs, ttlMs }: LeaseTimes): Promise<number> {
+    const atMs = await this.deletionOf(name)
+    await this.stop()
+    const lived = atMs - startMs
+    check.ok(lived >= ttlMs, `a lease of ${ttlMs} ms ended after ${Math.round(lived)} ms: too early`)
+    const lateMs = atMs - ackMs - ttlMs
+    const resolutionMs = this.#scene.capabilities.leaseExpiryResolutionMs
+    check.ok(
+      lateMs <= resolutionMs + this.#lagMs,
+      `a lease of ${ttlMs} ms ended ${Math.round(lateMs)} ms late; the engine says ${resolutionMs}, and ${Math.round(this.#lagMs)} ms were lost in noticing`,
+    )
+    return atMs
   }
 
   async stop(): Promise<void> {
@@ -74,23 +88,6 @@ function ttlOf(scene: Scene): number {
   return Math.max(shortTtlMs, scene.limits.leaseTtlMsMin)
 }
 
-/** Checks that a lease ended neither early nor too late. `startMs` and `ackMs` surround the call that began its TTL. */
-function checkEnd(
-  scene: Scene,
-  end: { readonly atMs: number; readonly startMs: number; readonly ackMs: number; readonly ttlMs: number },
-  lagMs: number,
-): void {
-  const { atMs, startMs, ackMs, ttlMs } = end
-  const lived = atMs - startMs
-  check.ok(lived >= ttlMs, `a lease of ${ttlMs} ms ended after ${Math.round(lived)} ms: too early`)
-  const lateMs = atMs - ackMs - ttlMs
-  const resolutionMs = scene.capabilities.leaseExpiryResolutionMs
-  check.ok(
-    lateMs <= resolutionMs + lagMs,
-    `a lease of ${ttlMs} ms ended ${Math.round(lateMs)} ms late; the engine says ${resolutionMs}, and ${Math.round(lagMs)} ms were lost in noticing`,
-  )
-}
-
 /**
  * A busy machine may renew a short lease too late, so this retries with longer ones. A broken engine fails them all.
  */
@@ -108,7 +105,7 @@ function renewing(play: (scene: Scene, stopwatch: Stopwatch, ttlMs: number) => P
 }
 
 /** Cases for when leases end. */
-export const leaseTimingCases = proving('server-time', {
+export const leaseTimingCases: Cases = proving('server-time', {
   async 'a lease that nobody renews ends after its time, not before, and at most as late as the engine says'(
     scene,
   ) {
@@ -117,9 +114,7 @@ export const leaseTimingCases = proving('server-time', {
     const { lease, ttlMs } = await scene.grant(ttlOf(scene))
     const ackMs = scene.nowMs()
     await scene.put('a', '1', lease)
-    const atMs = await stopwatch.deletionOf('a')
-    await stopwatch.stop()
-    checkEnd(scene, { atMs, startMs, ackMs, ttlMs }, stopwatch.lagMs)
+    await stopwatch.checkEnd('a', { startMs, ackMs, ttlMs })
     check.equal(await scene.valueOf('a'), undefined)
     await refused(scene.store.keepLeaseAlive(lease), 'lease-not-found', 'renewing an expired lease')
     check.ok(
@@ -150,9 +145,7 @@ export const leaseTimingCases = proving('server-time', {
       await scene.store.keepLeaseAlive(lease)
       ackMs = scene.nowMs()
     }
-    const atMs = await stopwatch.deletionOf(`a${askedMs}`)
-    await stopwatch.stop()
-    checkEnd(scene, { atMs, startMs, ackMs, ttlMs }, stopwatch.lagMs)
+    await stopwatch.checkEnd(`a${askedMs}`, { startMs, ackMs, ttlMs })
   }),
   'leases renewed by one call live on alike': {
     needs: ['bulk-renewal'],
@@ -167,9 +160,7 @@ export const leaseTimingCases = proving('server-time', {
       if (isAlthingError(renewal)) throw renewal
       const ackMs = scene.nowMs()
       const forgottenAtMs = await stopwatch.deletionOf(`forgotten${askedMs}`)
-      const atMs = await stopwatch.deletionOf(`renewed${askedMs}`)
-      await stopwatch.stop()
-      checkEnd(scene, { atMs, startMs, ackMs, ttlMs }, stopwatch.lagMs)
+      const atMs = await stopwatch.checkEnd(`renewed${askedMs}`, { startMs, ackMs, ttlMs })
       check.ok(forgottenAtMs < atMs, 'the lease that was not renewed expires first')
     }),
   },
@@ -192,9 +183,7 @@ export const leaseTimingCases = proving('server-time', {
       const ackMs = scene.nowMs()
       await granting.txn({ then: [scene.putting('a', '1', lease)] })
       await granting.close()
-      const atMs = await stopwatch.deletionOf('a')
-      await stopwatch.stop()
-      checkEnd(scene, { atMs, startMs, ackMs, ttlMs }, stopwatch.lagMs)
+      await stopwatch.checkEnd('a', { startMs, ackMs, ttlMs })
     },
   },
 })

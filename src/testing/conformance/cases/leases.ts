@@ -117,21 +117,10 @@ export const leaseCases: Cases = {
     await scene.store.revokeLease(lease)
     const revision = await scene.put('a', '1')
     for (const id of [lease, neverGranted]) {
-      await refused(
-        scene.store.keepLeaseAlive(id),
-        'lease-not-found',
-        `a renewal of the nonexistent lease ${id}`,
-      )
-      await refusedChange(
-        scene.store.revokeLease(id),
-        'lease-not-found',
-        `revoking the nonexistent lease ${id}`,
-      )
-      await refusedChange(
-        scene.put('a', '2', id),
-        'lease-not-found',
-        `a put with the nonexistent lease ${id}`,
-      )
+      const missing = `the nonexistent lease ${id}`
+      await refused(scene.store.keepLeaseAlive(id), 'lease-not-found', `a renewal of ${missing}`)
+      await refusedChange(scene.store.revokeLease(id), 'lease-not-found', `revoking ${missing}`)
+      await refusedChange(scene.put('a', '2', id), 'lease-not-found', `a put with ${missing}`)
     }
     check.equal(await scene.revision(), revision)
     check.equal(await scene.valueOf('a'), '1')

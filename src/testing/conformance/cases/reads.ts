@@ -1,7 +1,7 @@
 import { strict as check } from 'node:assert'
 import type { Cases } from '../conformance-case.ts'
 import { bytesOf, plainKeyValue } from '../plain.ts'
-import { refused } from '../refusals.ts'
+import { compactedRead, refused } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
 const names = (kvs: readonly { readonly key: string }[]): string => kvs.map(({ key }) => key).join(' ')
@@ -223,9 +223,8 @@ export const olderReadCases: Cases = {
     const { compactRevision } = await scene.store.compact(second)
     check.equal(compactRevision, second)
     for (const revision of [first, second - 1]) {
-      const error = await refused(
+      const error = await compactedRead(
         scene.list({ revision }),
-        'compacted',
         `a read at the compacted revision ${revision}`,
       )
       check.equal(error.details?.compactRevision, second, 'the error tells the oldest revision left')

@@ -1,7 +1,7 @@
 import { strict as check } from 'node:assert'
 import type { Compare, Operation, OperationReply, TxnReply } from '../../../core/contracts/store.ts'
 import type { Cases } from '../conformance-case.ts'
-import { invalidChange, refused, refusedChange } from '../refusals.ts'
+import { compactedRead, invalidChange, refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'
 
 /** Formats a reply, such as `[a=1 b=2] of 2`, `put after a=1` or `deleted 2 (a=1 b=2)`. */
@@ -202,7 +202,7 @@ export const transactionCases: Cases = {
     const second = await scene.put('a', '2')
     await scene.store.compact(second)
     const at = (revision: number): Promise<TxnReply> => scene.txn({ op: 'range', ...scene.range, revision })
-    await refused(at(first), 'compacted', 'a transaction that reads a compacted revision')
+    await compactedRead(at(first), 'a transaction that reads a compacted revision')
     await refused(at(second + 1), 'future-revision', 'a transaction that reads the next revision')
     check.deepEqual(allShown(scene, await at(second)), ['[a=2] of 1'])
   },

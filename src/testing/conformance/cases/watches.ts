@@ -50,13 +50,12 @@ export const watchCases: Cases = {
     const second = await scene.put('a', '2')
     const third = await scene.delete('a')
     const fourth = await scene.put('a', '3')
-    await watch.count(4)
-    check.deepEqual(watch.lines, [
+    await watch.delivers(
       `put a=1 @${first}`,
       `put a=2 @${second}`,
       `delete a @${third}`,
       `put a=3 @${fourth}`,
-    ])
+    )
     checkOrder(watch)
     const last = watch.events.at(-1)
     check.deepEqual(
@@ -64,7 +63,7 @@ export const watchCases: Cases = {
       await scene.get('a'),
       'events carry complete key-value pairs',
     )
-    check.equal(watch.batches.filter(({ kind }) => kind === 'created').length, 1)
+    check.equal(watch.batchesOf('created').length, 1)
   },
   async 'all events of a revision come in one batch, ordered by key'(scene) {
     await scene.txn(scene.putting('b', '0'), scene.putting('d', '0'))
@@ -76,15 +75,14 @@ export const watchCases: Cases = {
       scene.deleting('b'),
     )
     const next = await scene.put('z', '1')
-    await watch.count(5)
-    check.deepEqual(watch.lines, [
+    await watch.delivers(
       `put a=1 @${revision}`,
       `delete b @${revision}`,
       `put c=1 @${revision}`,
       `delete d @${revision}`,
       `put z=1 @${next}`,
-    ])
-    const batch = watch.batches.find(({ kind }) => kind === 'events')
+    )
+    const batch = watch.batchesOf('events')[0]
     check.ok(batch?.kind === 'events' && batch.events.length >= 4, 'the first batch has the whole revision')
     checkOrder(watch)
   },
@@ -133,8 +131,7 @@ export const watchCases: Cases = {
     await scene.txn(scene.putting('a', '1', lease), scene.putting('b', '1', lease))
     const watch = await scene.watching({ previous: true })
     const { revision } = await scene.store.revokeLease(lease)
-    await watch.count(2)
-    check.deepEqual(watch.lines, [`delete a @${revision}`, `delete b @${revision}`])
+    await watch.delivers(`delete a @${revision}`, `delete b @${revision}`)
     check.deepEqual(
       watch.events.map((event) => event.previous?.lease),
       [lease, lease],
@@ -151,11 +148,10 @@ export const watchCases: Cases = {
       } as never)
       const revision = await scene.put('other', '1')
       await watch.until('progress up to the newest revision', () =>
-        watch.batches.some((batch) => batch.kind === 'progress' && batch.revision >= revision),
+        watch.batchesOf('progress').some((batch) => batch.revision >= revision),
       )
       const next = await scene.put('quiet', '1')
-      await watch.count(1)
-      check.deepEqual(watch.lines, [`put quiet=1 @${next}`])
+      await watch.delivers(`put quiet=1 @${next}`)
       for (const batch of watch.batches.slice(1)) {
         check.ok(batch.kind === 'progress' || batch.kind === 'events', `no ${batch.kind} is expected`)
       }
@@ -168,8 +164,7 @@ export const watchCases: Cases = {
     const start = (await scene.revision()) - 19
     const expected = Array.from({ length: 20 }, (_, n) => `put k${n % 5}=${n} @${start + n}`)
     for (const watch of watches) {
-      await watch.count(20)
-      check.deepEqual(watch.lines, expected)
+      await watch.delivers(...expected)
       checkOrder(watch)
     }
   },
@@ -204,8 +199,7 @@ export const watchCases: Cases = {
       const watch = await scene.watching()
       const other = await scene.open()
       const { revision } = await other.txn({ then: [scene.putting('a', '1')] })
-      await watch.count(1)
-      check.deepEqual(watch.lines, [`put a=1 @${revision}`])
+      await watch.delivers(`put a=1 @${revision}`)
     },
   },
 }
@@ -216,8 +210,7 @@ export const resumeCases: Cases = {
     const revision = await scene.put('a', '1')
     const watch = await scene.watching({ fromRevision: revision + 1 })
     await scene.put('a', '2')
-    await watch.count(1)
-    check.deepEqual(watch.lines, [`put a=2 @${revision + 1}`])
+    await watch.delivers(`put a=2 @${revision + 1}`)
   },
   ...proving('watch-resume', {
     async 'a watch from an older revision is told all that has happened since, and goes on'(scene) {
@@ -226,12 +219,11 @@ export const resumeCases: Cases = {
       const watch = scene.watch({ fromRevision, previous: true })
       await watch.count(2)
       revisions.push(await scene.delete('a'))
-      await watch.count(3)
-      check.deepEqual(watch.lines, [
+      await watch.delivers(
         `put a=2 @${revisions[1]}`,
         `put b=1 @${revisions[2]}`,
         `delete a @${revisions[3]}`,
-      ])
+      )
       check.equal(watch.events[0]?.previous?.version, 1, 'older events carry the key as it was, too')
       check.equal(watch.batches[0]?.kind, 'created')
       checkOrder(watch)
@@ -247,8 +239,7 @@ export const resumeCases: Cases = {
       const all = Array.from({ length: writes }, (_, i) => `put k${(i + 1) % 4}=${i + 1} @${start + i + 1}`)
       for (const [i, watch] of watches.entries()) {
         const from = ((i + 1) * 6) / 2
-        await watch.count(writes - from + 1)
-        check.deepEqual(watch.lines, all.slice(from - 1))
+        await watch.delivers(...all.slice(from - 1))
         checkOrder(watch)
       }
     },
@@ -256,8 +247,7 @@ export const resumeCases: Cases = {
       const revision = await scene.put('a', '0')
       const watch = await scene.watching({ fromRevision: revision + 3 })
       for (const value of ['1', '2', '3', '4']) await scene.put('a', value)
-      await watch.count(2)
-      check.deepEqual(watch.lines, [`put a=3 @${revision + 3}`, `put a=4 @${revision + 4}`])
+      await watch.delivers(`put a=3 @${revision + 3}`, `put a=4 @${revision + 4}`)
     },
     'a watch from a revision that was compacted is given the whole range once, and then what follows':
       resyncAfterCompaction,
@@ -267,9 +257,8 @@ export const resumeCases: Cases = {
       const next = await scene.put('a', '3')
       await scene.store.compact(compacted)
       const watch = scene.watch({ fromRevision: compacted + 1 })
-      await watch.count(1)
-      check.deepEqual(watch.lines, [`put a=3 @${next}`])
-      check.ok(watch.batches.every(({ kind }) => kind !== 'resync'))
+      await watch.delivers(`put a=3 @${next}`)
+      check.equal(watch.batchesOf('resync').length, 0)
     },
     async 'a compaction does not disturb a watch that is up to date'(scene) {
       const watch = await scene.watching()
@@ -279,8 +268,7 @@ export const resumeCases: Cases = {
       const second = await scene.put('a', '2')
       await scene.store.compact(second)
       const third = await scene.put('a', '3')
-      await watch.count(3)
-      check.deepEqual(watch.lines, [`put a=1 @${first}`, `put a=2 @${second}`, `put a=3 @${third}`])
+      await watch.delivers(`put a=1 @${first}`, `put a=2 @${second}`, `put a=3 @${third}`)
     },
   }),
 }
@@ -309,9 +297,8 @@ async function resyncAfterCompaction(scene: Scene): Promise<void> {
   )
   const next = await scene.put('a', '3')
   const after = await scene.delete('b')
-  await watch.count(2)
-  check.deepEqual(watch.lines, [`put a=3 @${next}`, `delete b @${after}`])
-  check.equal(watch.batches.filter(({ kind }) => kind === 'resync').length, 1, 'one resync')
+  await watch.delivers(`put a=3 @${next}`, `delete b @${after}`)
+  check.equal(watch.batchesOf('resync').length, 1, 'one resync')
 }
 
 /** Cases for how a watch ends. */

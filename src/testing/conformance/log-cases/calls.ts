@@ -4,7 +4,7 @@ import { type Log, logLimits, type Partition } from '../../../core/contracts/log
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { type LogCases, type LogScene, recordsOf, textOf } from '../log-scene.ts'
 import { bytesOf } from '../plain.ts'
-import { failureOf, invalidChange, refused, refusedChange } from '../refusals.ts'
+import { failureOf, invalidChange, invalidRead, refused, refusedChange } from '../refusals.ts'
 
 type Call = [name: string, refusal: typeof refused, call: (options: CallOptions) => Promise<unknown>]
 
@@ -76,14 +76,7 @@ export const callCases: LogCases = {
   },
   async 'a signal ends an append under way, whose outcome is told truly'(scene) {
     const appends = new CountedAppends(scene, await scene.topic())
-    for (let n = 0; n < 30; n++) {
-      const controller = new AbortController()
-      const append = appends.append(scene.log, { signal: controller.signal })
-      if (n % 3 === 1) await Promise.resolve()
-      if (n % 3 === 2) await scene.sleep((n % 10) / 4)
-      controller.abort()
-      await append
-    }
+    await scene.abortEach(30, (signal) => appends.append(scene.log, { signal }))
     await appends.check(['aborted'])
   },
   async 'an append ends when its time is over, and its outcome is told truly'(scene) {
@@ -162,19 +155,11 @@ export const argumentCases: LogCases = {
     const at = await scene.topic()
     for (const wrong of [-1, 0.5, Number.NaN]) {
       for (const field of ['offset', 'bytesMax', 'waitMs'])
-        await refused(log.read(at, { offset: 0, [field]: wrong }), 'invalid-argument', `${field} ${wrong}`)
-      await refused(log.offsetAt(at, wrong), 'invalid-argument', `offsetAt() with the invalid time ${wrong}`)
-      await refused(
-        log.state({ ...at, partition: wrong }),
-        'invalid-argument',
-        `state() with the invalid partition ${wrong}`,
-      )
+        await invalidRead(log.read(at, { offset: 0, [field]: wrong }), `${field} ${wrong}`)
+      await invalidRead(log.offsetAt(at, wrong), `offsetAt() with the invalid time ${wrong}`)
+      await invalidRead(log.state({ ...at, partition: wrong }), `state() with the invalid partition ${wrong}`)
       await invalidChange(log.trim(at, wrong), `trim() with the invalid offset ${wrong}`)
     }
-    await refused(
-      log.read(at, { offset: 0, bytesMax: logLimits.maxReadBytes + 1 }),
-      'invalid-argument',
-      'bytesMax',
-    )
+    await invalidRead(log.read(at, { offset: 0, bytesMax: logLimits.maxReadBytes + 1 }), 'bytesMax')
   },
 }

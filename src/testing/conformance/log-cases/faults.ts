@@ -47,13 +47,6 @@ export async function storedOnceThrough(scene: LogScene, fault: () => Promise<vo
   check.deepEqual(followed, stored.slice(0, followed.length))
 }
 
-async function cuts(scene: LogScene): Promise<void> {
-  for (let n = 0; n < 5; n++) {
-    scene.cut()
-    await scene.sleep(60)
-  }
-}
-
 /** Conformance cases for a log engine under faults. A stamp is a producer's id, epoch and sequence on an append. */
 export const faultCases: LogCases = {
   'topics, records, starts, stamps and transactions survive a restart': {
@@ -87,7 +80,7 @@ export const faultCases: LogCases = {
   'stamped appends are stored once while connections break': {
     proves: 'idempotence',
     needs: 'cut',
-    play: (scene) => storedOnceThrough(scene, () => cuts(scene)),
+    play: (scene) => storedOnceThrough(scene, () => scene.cutOften(5, 60)),
   },
   'stamped appends are stored once while the leader dies': {
     proves: 'idempotence',

@@ -2,13 +2,13 @@ import { strict as check } from 'node:assert'
 import type { Partition } from '../../../core/contracts/log.ts'
 import { type LogCases, type LogScene, textOf } from '../log-scene.ts'
 import { bytesOf } from '../plain.ts'
-import { conflictingChange, invalidChange, refused, refusedChange } from '../refusals.ts'
+import { compactedRead, conflictingChange, futureChange, invalidChange } from '../refusals.ts'
 
 /** How far the server's clock may differ from the test's. */
 const maxSkewMs = 600_000
 
 async function compactedAt(scene: LogScene, of: Partition, offset: number, start: number): Promise<void> {
-  const { details } = await refused(scene.log.read(of, { offset }), 'compacted', 'a read before the start')
+  const { details } = await compactedRead(scene.log.read(of, { offset }), 'a read before the start')
   check.equal(details?.['start'], start)
 }
 
@@ -53,7 +53,7 @@ export const offsetCases: LogCases = {
     await scene.log.trim(to, 0)
     await scene.append(to, 'abc')
     for (const offset of [2, 2, 1, 0]) await scene.log.trim(to, offset)
-    await refusedChange(scene.log.trim(to, 4), 'future-revision', 'a trim past the end')
+    await futureChange(scene.log.trim(to, 4), 'a trim past the end')
     check.deepEqual(await scene.span(to), [2, 3])
   },
   async 'offsets go on after all records are trimmed'(scene) {

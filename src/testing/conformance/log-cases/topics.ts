@@ -1,6 +1,6 @@
 import { strict as check } from 'node:assert'
 import type { LogCases } from '../log-scene.ts'
-import { conflictingChange, refused, refusedChange } from '../refusals.ts'
+import { conflictingChange, notFoundChange, notFoundRead } from '../refusals.ts'
 
 /** Conformance cases for a log's topics. `scene.append` writes a record for each letter; `span` is `[start, end]`. */
 export const topicCases: LogCases = {
@@ -74,13 +74,13 @@ export const topicCases: LogCases = {
       { topic: missing, partition: 0 },
       { topic, partition: 2 },
     ]) {
-      await refusedChange(scene.append(at, 'a'), 'not-found', 'append')
-      await refusedChange(log.trim(at, 0), 'not-found', 'trim')
-      await refused(log.read(at, { offset: 0, waitMs: 600_000 }), 'not-found', 'read')
-      await refused(log.state(at), 'not-found', 'state')
-      await refused(log.offsetAt(at, 0), 'not-found', 'offsetAt')
+      await notFoundChange(scene.append(at, 'a'), 'append')
+      await notFoundChange(log.trim(at, 0), 'trim')
+      await notFoundRead(log.read(at, { offset: 0, waitMs: 600_000 }), 'read')
+      await notFoundRead(log.state(at), 'state')
+      await notFoundRead(log.offsetAt(at, 0), 'offsetAt')
     }
-    await refusedChange(log.remove(missing), 'not-found', 'remove')
+    await notFoundChange(log.remove(missing), 'remove')
     check.deepEqual(await scene.topics(), [{ name: topic, partitions: 2 }])
   },
   async 'a removed topic is gone, and a new one of its name begins at 0'(scene) {
@@ -91,14 +91,13 @@ export const topicCases: LogCases = {
     await scene.log.trim(to, 1)
     await scene.log.remove(to.topic)
     check.deepEqual(await scene.topics(), [{ name: kept.topic, partitions: 1 }])
-    await refused(scene.log.state(to), 'not-found', 'state() on a removed topic')
+    await notFoundRead(scene.log.state(to), 'state() on a removed topic')
     await scene.topic()
     check.deepEqual(await scene.span(to), [0, 0])
     check.equal(await scene.append(to, 'd'), 0)
     check.deepEqual([await scene.values(to), await scene.values(kept)], ['d', 'k'])
-    await refused(
+    await notFoundRead(
       scene.log.state({ ...to, partition: 1 }),
-      'not-found',
       'state() on a partition that only the removed topic had',
     )
   },

@@ -1,7 +1,8 @@
 import { strict as check } from 'node:assert'
 import type { NativeWriter, Partition, TransactionMarker } from '../../../core/contracts/log.ts'
+import { proving } from '../conformance-case.ts'
 import { type LogCases, type LogScene, recordsOf, valuesOf } from '../log-scene.ts'
-import { conflictingChange, failureOf, invalidChange, refusedChange, staleChange } from '../refusals.ts'
+import { conflictingChange, failureOf, invalidChange, notFoundChange, staleChange } from '../refusals.ts'
 import { stamped } from './stamps.ts'
 
 /** A producer that appends to one partition in transactions. */
@@ -119,11 +120,7 @@ export const markerCases: LogCases = {
     await invalidChange(p.end(0, 'commit'), 'ending transaction number 0')
     await invalidChange(p.end(1, 'maybe' as 'commit'), 'ending a transaction with an invalid outcome')
     const elsewhere = new MarkingProducer(scene, { ...to, partition: 1 })
-    await refusedChange(
-      elsewhere.end(1, 'abort'),
-      'not-found',
-      'ending a transaction on a partition that does not exist',
-    )
+    await notFoundChange(elsewhere.end(1, 'abort'), 'ending a transaction on a partition that does not exist')
   }),
 }
 
@@ -134,85 +131,72 @@ async function writerOf(scene: LogScene, of: Partition, group = 'g'): Promise<Na
 }
 
 /** Cases for an engine's own transactions, which append records and move a consumer group's offset atomically. */
-export const nativeCases: LogCases = {
-  'a commit appends to all partitions and moves the offset of its group alone': {
-    proves: 'native-transactions',
-    async play(scene) {
-      const from = await scene.topic({ partitions: 2 })
-      const b = await scene.topic({ name: 'b' })
-      const c = await scene.topic({ name: 'c' })
-      const writer = await writerOf(scene, from)
-      check.equal(writer.committed, undefined)
-      const appends = [b, c, b].map((to, n) => ({ ...to, records: recordsOf(`${n}${n}`) }))
-      await writer.commit(appends, 5)
-      await writer.commit(appends.slice(1, 2), 6)
-      await writer.commit([], 7)
-      await writer.close()
-      const values = async (): Promise<string> => `${await scene.values(b)} ${await scene.values(c)}`
-      await scene.eventually('the records are read', async () => (await values()) === '0022 1111')
-      check.equal((await writerOf(scene, from)).committed, 7)
-      check.equal((await writerOf(scene, from, 'other')).committed, undefined)
-      check.equal((await writerOf(scene, { ...from, partition: 1 })).committed, undefined)
-    },
+export const nativeCases: LogCases = proving('native-transactions', {
+  async 'a commit appends to all partitions and moves the offset of its group alone'(scene) {
+    const from = await scene.topic({ partitions: 2 })
+    const b = await scene.topic({ name: 'b' })
+    const c = await scene.topic({ name: 'c' })
+    const writer = await writerOf(scene, from)
+    check.equal(writer.committed, undefined)
+    const appends = [b, c, b].map((to, n) => ({ ...to, records: recordsOf(`${n}${n}`) }))
+    await writer.commit(appends, 5)
+    await writer.commit(appends.slice(1, 2), 6)
+    await writer.commit([], 7)
+    await writer.close()
+    const values = async (): Promise<string> => `${await scene.values(b)} ${await scene.values(c)}`
+    await scene.eventually('the records are read', async () => (await values()) === '0022 1111')
+    check.equal((await writerOf(scene, from)).committed, 7)
+    check.equal((await writerOf(scene, from, 'other')).committed, undefined)
+    check.equal((await writerOf(scene, { ...from, partition: 1 })).committed, undefined)
   },
-  'a writer that another has replaced commits nothing': {
-    proves: 'native-transactions',
-    async play(scene) {
-      const to = await scene.topic()
-      const former = await writerOf(scene, to)
-      await former.commit([{ ...to, records: recordsOf('a') }], 1)
-      const writer = await writerOf(scene, to)
-      check.equal(writer.committed, 1)
-      await staleChange(
-        former.commit([{ ...to, records: recordsOf('x') }], 2),
-        'a commit by a writer that was replaced',
-      )
-      await writer.commit([{ ...to, records: recordsOf('b') }], 3)
-      await staleChange(former.commit([], 4), 'a second commit by a writer that was replaced')
-      await scene.eventually('the records are read', async () => (await scene.values(to)) === 'ab')
-      check.equal((await writerOf(scene, to)).committed, 3)
-    },
+  async 'a writer that another has replaced commits nothing'(scene) {
+    const to = await scene.topic()
+    const former = await writerOf(scene, to)
+    await former.commit([{ ...to, records: recordsOf('a') }], 1)
+    const writer = await writerOf(scene, to)
+    check.equal(writer.committed, 1)
+    await staleChange(
+      former.commit([{ ...to, records: recordsOf('x') }], 2),
+      'a commit by a writer that was replaced',
+    )
+    await writer.commit([{ ...to, records: recordsOf('b') }], 3)
+    await staleChange(former.commit([], 4), 'a second commit by a writer that was replaced')
+    await scene.eventually('the records are read', async () => (await scene.values(to)) === 'ab')
+    check.equal((await writerOf(scene, to)).committed, 3)
   },
-  'a commit that is given up at any moment is all or nothing, as its outcome and the next writer tell': {
-    proves: 'native-transactions',
-    async play(scene) {
-      const a = await scene.topic()
-      const b = await scene.topic({ name: 'b' })
-      let expected = ''
-      let writer = await writerOf(scene, a)
-      for (const [n, letter] of 'abcdefghijklmnop'.split('').entries()) {
-        const appends = [a, b].map((to) => ({ ...to, records: recordsOf(letter) }))
-        const error = await failureOf(writer.commit(appends, n + 1, n === 15 ? {} : { timeoutMs: 1.4 ** n }))
-        writer = await writerOf(scene, a)
-        const isDone = writer.committed === n + 1
-        check.ok(
-          error?.outcome === 'unknown' || isDone === (error === undefined),
-          `${error}, done: ${isDone}`,
-        )
-        if (isDone) expected += letter
-      }
-      for (const of of [a, b]) {
-        await scene.eventually('the last record is read', async () => (await scene.values(of)).endsWith('p'))
-        check.equal(await scene.values(of), expected)
-      }
-    },
+  async 'a commit that is given up at any moment is all or nothing, as its outcome and the next writer tell'(
+    scene,
+  ) {
+    const a = await scene.topic()
+    const b = await scene.topic({ name: 'b' })
+    let expected = ''
+    let writer = await writerOf(scene, a)
+    for (const [n, letter] of 'abcdefghijklmnop'.split('').entries()) {
+      const appends = [a, b].map((to) => ({ ...to, records: recordsOf(letter) }))
+      const error = await failureOf(writer.commit(appends, n + 1, n === 15 ? {} : { timeoutMs: 1.4 ** n }))
+      writer = await writerOf(scene, a)
+      const isDone = writer.committed === n + 1
+      check.ok(error?.outcome === 'unknown' || isDone === (error === undefined), `${error}, done: ${isDone}`)
+      if (isDone) expected += letter
+    }
+    for (const of of [a, b]) {
+      await scene.eventually('the last record is read', async () => (await scene.values(of)).endsWith('p'))
+      check.equal(await scene.values(of), expected)
+    }
   },
-  'a commit that fails in its middle leaves no record and no offset': {
-    proves: 'native-transactions',
-    async play(scene) {
-      const to = await scene.topic()
-      const keyed = await scene.topic({ name: 'keyed', compact: true })
-      const writer = await writerOf(scene, to)
-      const appends = [to, keyed].map((each) => ({ ...each, records: recordsOf('x') }))
-      await invalidChange(writer.commit(appends, 9), 'writing a record without a key to a compacted topic')
-      await scene.append(to, 'a')
-      await scene.eventually('only the later record is read', async () => (await scene.values(to)) === 'a')
-      await writer.commit([{ ...to, records: recordsOf('b') }], 2)
-      await scene.eventually(
-        'the writer can commit again after a failure',
-        async () => (await scene.values(to)) === 'ab',
-      )
-      check.equal((await writerOf(scene, to)).committed, 2)
-    },
+  async 'a commit that fails in its middle leaves no record and no offset'(scene) {
+    const to = await scene.topic()
+    const keyed = await scene.topic({ name: 'keyed', compact: true })
+    const writer = await writerOf(scene, to)
+    const appends = [to, keyed].map((each) => ({ ...each, records: recordsOf('x') }))
+    await invalidChange(writer.commit(appends, 9), 'writing a record without a key to a compacted topic')
+    await scene.append(to, 'a')
+    await scene.eventually('only the later record is read', async () => (await scene.values(to)) === 'a')
+    await writer.commit([{ ...to, records: recordsOf('b') }], 2)
+    await scene.eventually(
+      'the writer can commit again after a failure',
+      async () => (await scene.values(to)) === 'ab',
+    )
+    check.equal((await writerOf(scene, to)).committed, 2)
   },
-}
+})
