@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { withClosing } from '../../core/base/ending-with.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { LocalStore } from '../../engines/local/local-store.ts'
 import { checkToken, listenAlone } from '../console/standalone-console.ts'
@@ -46,7 +47,7 @@ async function serve(typed: Typed<typeof takes>): Promise<void> {
       if (listen !== undefined || !isAlthingError(error, 'unavailable')) throw error
       return listenAlone(opened, { ...options, listen: '127.0.0.1:0' })
     })
-    try {
+    await withClosing(server, async () => {
       if (url.startsWith('file:') && context.store instanceof LocalStore)
         process.stderr.write(
           'althing: no application has this folder open, so the console has locked it. To run both, start the application first\n',
@@ -54,8 +55,6 @@ async function serve(typed: Typed<typeof takes>): Promise<void> {
       const text = `Console: ${server.url}\nAPI:     ${server.url}docs\nMetrics: ${new URL('/metrics', server.url).href}\nPress Ctrl-C to stop.\n`
       await print(typed.json, { event: 'ready', url: server.url }, text)
       await stopped
-    } finally {
-      await server.close()
-    }
+    })
   })
 }

@@ -14,6 +14,11 @@ import { consensusProtocols } from '../../protocols/consensus.ts'
 import { checks, type Finding } from '../../server/diagnosis/finding.ts'
 import type { ProcessStatus } from '../node/supervisor.ts'
 
+const listOf = <Shape extends z.ZodRawShape>(shape: Shape) => z.array(z.object(shape))
+const described = <Shape extends z.ZodRawShape>(about: string, shape: Shape) =>
+  z.object(shape).describe(about)
+const location = { region: z.string().optional(), zone: z.string().optional() }
+
 export const errorAnswer = namedObject('Error', {
   error: z.object({
     code: z.enum(Object.keys(errorCodes) as [ErrorCode, ...ErrorCode[]]),
@@ -28,26 +33,20 @@ export const errorAnswer = namedObject('Error', {
 })
 
 const operationsStatus = z.object({
-  store: z
-    .object({
-      bytes: whole,
-      historyBytes: whole.describe('bytes of history that compaction can free'),
-      quotaBytes: whole,
-      state: z.enum(['ok', 'nearly-full', 'full']),
-    })
-    .describe('size and quota of the default store'),
-  crowded: z
-    .array(
-      z.object({
-        name: z.string(),
-        bytes: whole,
-        quotaBytes: whole,
-        state: z.enum(['nearly-full', 'full']),
-      }),
-    )
-    .describe(
-      'replication groups on this node, apart from the default store, that are at or near their quota',
-    ),
+  store: described('size and quota of the default store', {
+    bytes: whole,
+    historyBytes: whole.describe('bytes of history that compaction can free'),
+    quotaBytes: whole,
+    state: z.enum(['ok', 'nearly-full', 'full']),
+  }),
+  crowded: listOf({
+    name: z.string(),
+    bytes: whole,
+    quotaBytes: whole,
+    state: z.enum(['nearly-full', 'full']),
+  }).describe(
+    'replication groups on this node, apart from the default store, that are at or near their quota',
+  ),
   leaderless: z
     .array(z.string())
     .describe('replication groups on this node, apart from the default store, that have no known leader'),
@@ -55,34 +54,29 @@ const operationsStatus = z.object({
     .object({ blocks: z.number(), degraded: z.number(), unreadable: z.number() })
     .optional()
     .describe('health of the data blocks of files and blobs; reported only by the leader'),
-  troubled: z
-    .array(
-      z.object({
-        name: z.string(),
-        trouble: z.enum(['no-majority', 'few-copies', 'moving']),
-        forMs: z.number(),
-        members: z.array(whole).describe("members that should hold the group's replicas"),
-        voters: z.array(whole).describe("the group's voters, as last reported by its leader"),
-        silent: z.array(whole).describe('members of the group that do not respond'),
-        wanted: whole.describe('target number of replicas'),
-        inSync: z
-          .array(whole)
-          .optional()
-          .describe('in-sync replicas of a primary-backup or chain group; only these can become leader'),
-      }),
-    )
+  troubled: listOf({
+    name: z.string(),
+    trouble: z.enum(['no-majority', 'few-copies', 'moving']),
+    forMs: z.number(),
+    members: z.array(whole).describe("members that should hold the group's replicas"),
+    voters: z.array(whole).describe("the group's voters, as last reported by its leader"),
+    silent: z.array(whole).describe('members of the group that do not respond'),
+    wanted: whole.describe('target number of replicas'),
+    inSync: z
+      .array(whole)
+      .optional()
+      .describe('in-sync replicas of a primary-backup or chain group; only these can become leader'),
+  })
     .optional()
     .describe("groups that need an operator's attention; empty except on the cluster's leader"),
   activity: z
     .object({ reads: whole, writes: whole })
     .describe('reads and writes in all groups since the node started'),
-  leadership: z
-    .object({
-      changesTotal: whole,
-      changesLastHour: whole,
-      forMs: optional.number('milliseconds since the leader last changed or was lost'),
-    })
-    .describe('leader changes of the default store, as seen by this node'),
+  leadership: described('leader changes of the default store, as seen by this node', {
+    changesTotal: whole,
+    changesLastHour: whole,
+    forMs: optional.number('milliseconds since the leader last changed or was lost'),
+  }),
   disk: z.object({ freeBytes: z.number().optional(), isLow: z.boolean() }),
   watchers: z
     .object({ setAside: whole, setAsideTotal: whole, resyncsTotal: whole })
@@ -104,52 +98,44 @@ const operationsStatus = z.object({
     })
     .optional(),
   incompleteBackup: z.object({ atMs: z.number(), lacks: z.string() }).optional(),
-  replicaChecks: z
-    .array(
-      z.object({
-        group: whole,
-        name: z.string(),
-        atMs: z.number(),
-        isSound: z.boolean(),
-        faulty: z.array(whole),
-        problem: z.string().optional(),
-      }),
-    )
-    .describe("results of this node's replica consistency checks"),
+  replicaChecks: listOf({
+    group: whole,
+    name: z.string(),
+    atMs: z.number(),
+    isSound: z.boolean(),
+    faulty: z.array(whole),
+    problem: z.string().optional(),
+  }).describe("results of this node's replica consistency checks"),
 })
 
-const memberSight = z
-  .object({
-    state: z.enum(['alive', 'degraded', 'suspect', 'failed', 'recovered', 'left']),
-    forMs: z.number(),
-    incarnation: whole,
-    degraded: optional.string('why the member is considered slow or unhealthy, although it still responds'),
-    suspectedBy: z.array(whole).optional().describe('members whose probes this member did not answer'),
-    roundTripMs: z.number().optional(),
-    healthScore: optional.number(
-      "the member's estimate of its own slowness in answering and receiving pings: 0 is best, 8 is worst",
-    ),
-  })
-  .describe("the member's health, as seen by the reporting node") satisfies Describes<MemberSight>
+const memberSight = described("the member's health, as seen by the reporting node", {
+  state: z.enum(['alive', 'degraded', 'suspect', 'failed', 'recovered', 'left']),
+  forMs: z.number(),
+  incarnation: whole,
+  degraded: optional.string('why the member is considered slow or unhealthy, although it still responds'),
+  suspectedBy: z.array(whole).optional().describe('members whose probes this member did not answer'),
+  roundTripMs: z.number().optional(),
+  healthScore: optional.number(
+    "the member's estimate of its own slowness in answering and receiving pings: 0 is best, 8 is worst",
+  ),
+}) satisfies Describes<MemberSight>
 
-const consensusStatus = z
-  .object({
-    protocol: z.enum(consensusProtocols),
-    faultsTolerated: whole.describe(
-      'number of faulty voters that the cluster tolerates (Byzantine ones, with pbft)',
-    ),
-    capabilities: z.object({
-      reconfiguration: z.boolean().describe('whether members can be added and removed'),
-      learners: z.boolean(),
-      leaseReads: z.boolean(),
-      transfer: z.boolean().describe('whether leadership can be transferred, and nodes drained'),
-      toleratesLiars: z.boolean(),
-      independentSlots: z
-        .boolean()
-        .describe('whether the protocol can commit log entries out of order, as Multi-Paxos does'),
-    }),
-  })
-  .describe('consensus protocol of the default store') satisfies Describes<ConsensusStatus>
+const consensusStatus = described('consensus protocol of the default store', {
+  protocol: z.enum(consensusProtocols),
+  faultsTolerated: whole.describe(
+    'number of faulty voters that the cluster tolerates (Byzantine ones, with pbft)',
+  ),
+  capabilities: z.object({
+    reconfiguration: z.boolean().describe('whether members can be added and removed'),
+    learners: z.boolean(),
+    leaseReads: z.boolean(),
+    transfer: z.boolean().describe('whether leadership can be transferred, and nodes drained'),
+    toleratesLiars: z.boolean(),
+    independentSlots: z
+      .boolean()
+      .describe('whether the protocol can commit log entries out of order, as Multi-Paxos does'),
+  }),
+}) satisfies Describes<ConsensusStatus>
 
 const endpointAddress = z.object({
   name: z.enum(endpointNames),
@@ -161,8 +147,7 @@ export const nodeStatus = namedObject('NodeStatus', {
   id: whole,
   clusterId: z.string(),
   address: z.string(),
-  region: z.string().optional(),
-  zone: z.string().optional(),
+  ...location,
   httpAddress: z.string().optional(),
   doors: z
     .array(endpointAddress.extend({ clients: whole }))
@@ -202,12 +187,10 @@ export const nodeStatus = namedObject('NodeStatus', {
       ),
       heap: z.object({ usedBytes: z.number(), limitBytes: z.number() }).optional(),
       recovery: optional.string('progress of startup recovery; present only while it advances'),
-      certificates: z
-        .array(z.object({ file: z.string(), endsWallMs: z.number() }))
+      certificates: listOf({ file: z.string(), endsWallMs: z.number() })
         .optional()
         .describe('certificates that the node presents or trusts, with their expiry times'),
-      unreadableCertificates: z
-        .array(z.object({ file: z.string(), problem: z.string() }))
+      unreadableCertificates: listOf({ file: z.string(), problem: z.string() })
         .optional()
         .describe('certificate files that currently cannot be read or parsed'),
     })
@@ -215,31 +198,26 @@ export const nodeStatus = namedObject('NodeStatus', {
     .describe("recent health metrics of the node's process"),
   isReady: z.boolean(),
   problem: z.string().optional(),
-  members: z.array(
-    z.object({
-      id: whole,
-      address: z.string(),
-      region: z.string().optional(),
-      zone: z.string().optional(),
-      isVoter: z.boolean().describe('whether the member votes; false for a learner'),
-      isConnected: z.boolean(),
-      protocol: optional.whole('peer protocol version that the member supports'),
-      learnerForMs: optional.number(
-        'milliseconds that a learner awaiting promotion has been catching up; reported only by the leader',
-      ),
-      matchIndex: optional.whole('highest log index replicated to the member; reported only by the leader'),
-      state: z.enum(['probe', 'replicate', 'snapshot']).optional(),
-      sinceReplyMs: optional.number(
-        'milliseconds since the member last replied; reported only by the leader',
-      ),
-      hasLostData: optional.boolean('whether the member has lost log entries that it had acknowledged'),
-      seen: memberSight.optional(),
-      doors: z
-        .array(endpointAddress)
-        .optional()
-        .describe("the member's etcd and ZooKeeper endpoints, as last advertised"),
-    }),
-  ),
+  members: listOf({
+    id: whole,
+    address: z.string(),
+    ...location,
+    isVoter: z.boolean().describe('whether the member votes; false for a learner'),
+    isConnected: z.boolean(),
+    protocol: optional.whole('peer protocol version that the member supports'),
+    learnerForMs: optional.number(
+      'milliseconds that a learner awaiting promotion has been catching up; reported only by the leader',
+    ),
+    matchIndex: optional.whole('highest log index replicated to the member; reported only by the leader'),
+    state: z.enum(['probe', 'replicate', 'snapshot']).optional(),
+    sinceReplyMs: optional.number('milliseconds since the member last replied; reported only by the leader'),
+    hasLostData: optional.boolean('whether the member has lost log entries that it had acknowledged'),
+    seen: memberSight.optional(),
+    doors: z
+      .array(endpointAddress)
+      .optional()
+      .describe("the member's etcd and ZooKeeper endpoints, as last advertised"),
+  }),
   groups: z
     .object({ copies: whole, leading: whole })
     .describe('number of replicas on this node, and how many of them are leaders'),
@@ -250,18 +228,16 @@ export const nodeStatus = namedObject('NodeStatus', {
 export const cluster = namedObject('Cluster', {
   clusterId: z.string(),
   leader: whole.describe('member id of the leader, or 0 if there is none'),
-  members: z.array(
-    z.object({
-      id: whole,
-      address: z.string(),
-      httpAddress: z.string().optional(),
-      status: nodeStatus.nullable().describe("the member's status, or null if it does not respond"),
-      clockAheadMs: optional.number(
-        "offset of the member's clock from the reporting node's, accurate to half of roundTripMs",
-      ),
-      roundTripMs: z.number().optional(),
-    }),
-  ),
+  members: listOf({
+    id: whole,
+    address: z.string(),
+    httpAddress: z.string().optional(),
+    status: nodeStatus.nullable().describe("the member's status, or null if it does not respond"),
+    clockAheadMs: optional.number(
+      "offset of the member's clock from the reporting node's, accurate to half of roundTripMs",
+    ),
+    roundTripMs: z.number().optional(),
+  }),
   at: z.number().describe('when the status was collected, in milliseconds since the Unix epoch'),
 })
 
@@ -279,22 +255,19 @@ export const finding = namedObject('Finding', {
 
 export const memberList = namedObject('MemberList', {
   leader: whole,
-  members: z.array(
-    z.object({
-      id: whole,
-      address: z.string().optional(),
-      region: z.string().optional(),
-      zone: z.string().optional(),
-      role: z.enum(['voter', 'learner', 'none']),
-      state: z.enum(['invited', 'joined', 'leaving', 'removed']),
-      isAnswering: z.boolean(),
-      matchIndex: whole.optional(),
-      behind: optional.whole('replication lag, in log entries'),
-      replacedBy: whole.optional(),
-      expiresWallMs: optional.number('when the invitation expires'),
-      seen: memberSight.optional().describe("the member's health, as seen by the leader"),
-    }),
-  ),
+  members: listOf({
+    id: whole,
+    address: z.string().optional(),
+    ...location,
+    role: z.enum(['voter', 'learner', 'none']),
+    state: z.enum(['invited', 'joined', 'leaving', 'removed']),
+    isAnswering: z.boolean(),
+    matchIndex: whole.optional(),
+    behind: optional.whole('replication lag, in log entries'),
+    replacedBy: whole.optional(),
+    expiresWallMs: optional.number('when the invitation expires'),
+    seen: memberSight.optional().describe("the member's health, as seen by the leader"),
+  }),
 })
 
 export type MemberList = Sent<z.output<typeof memberList>>
@@ -331,7 +304,7 @@ export const group = namedObject('Group', {
   keys: whole,
   bytes: whole,
   quotaBytes: whole,
-  copies: z.array(z.object({ node: whole, isVoter: z.boolean(), behind: whole })),
+  copies: listOf({ node: whole, isVoter: z.boolean(), behind: whole }),
 })
 
 export const item = namedObject('Item', {

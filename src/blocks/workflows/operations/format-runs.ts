@@ -1,6 +1,6 @@
 import { exactJson } from '../../../core/base/exact-json.ts'
-import { formatDurationMs } from '../../../core/base/duration.ts'
-import { formatTable } from '../../../core/base/format-table.ts'
+import { formatAge } from '../../../core/base/duration.ts'
+import { formatColumns } from '../../../core/base/format-table.ts'
 import { formatTime } from '../../../core/base/format-time.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import type { WorkflowStatus } from '../model/workflow-status.ts'
@@ -66,14 +66,14 @@ export function formatSkipPlan({ applies, skips, repeats, isSafe }: SkipPlan): s
 
 export function formatStatus(shown: WorkflowStatus): string {
   if (shown.steps.length === 0) return `${headOf(shown)}no process has begun it\n`
-  const rows = shown.steps.map((step) => [
-    step.name,
-    step.state,
-    step.attempts,
-    step.dueMs === undefined ? '' : formatTime(step.dueMs),
-    step.error ?? '',
-  ])
-  return `${headOf(shown)}\n${formatTable([['STEP', 'STATE', 'ATTEMPTS', 'DUE', 'LAST ANSWER'], ...rows])}`
+  const table = formatColumns(shown.steps, {
+    STEP: 'name',
+    STATE: 'state',
+    ATTEMPTS: 'attempts',
+    DUE: ({ dueMs }) => (dueMs === undefined ? '' : formatTime(dueMs)),
+    'LAST ANSWER': ({ error }) => error ?? '',
+  })
+  return `${headOf(shown)}\n${table}`
 }
 
 export function formatHistory(shown: WorkflowHistory): string {
@@ -86,19 +86,16 @@ export function formatHistory(shown: WorkflowHistory): string {
     run: run === 1 ? undefined : String(run),
     patches: patches.join(', ') || undefined,
   })
-  const rows = steps.map((step) => [
-    formatTime(step.atMs),
-    step.name,
-    step.child === undefined ? step.kind : `child ${step.child.name} ${step.child.id}`,
-    step.state,
-    step.attempts,
-    step.endMs === undefined ? '' : formatDurationMs(Math.max(0, step.endMs - step.atMs)),
-    step.error ?? shortened(shownJson(step.result ?? step.progress) ?? ''),
-  ])
-  const table = formatTable([
-    ['STARTED', 'STEP', 'KIND', 'STATE', 'ATTEMPTS', 'TOOK', 'RESULT OR ERROR'],
-    ...rows,
-  ])
+  const table = formatColumns(steps, {
+    STARTED: ({ atMs }) => formatTime(atMs),
+    STEP: 'name',
+    KIND: ({ child, kind }) => (child === undefined ? kind : `child ${child.name} ${child.id}`),
+    STATE: 'state',
+    ATTEMPTS: 'attempts',
+    TOOK: ({ atMs, endMs }) => (endMs === undefined ? '' : formatAge(atMs, endMs)),
+    'RESULT OR ERROR': ({ error, result, progress }) =>
+      error ?? shortened(shownJson(result ?? progress) ?? ''),
+  })
   const stacks = [...steps, { name: 'its function', stack: shown.stack }].flatMap(({ name, stack }) =>
     stack === undefined ? [] : ['', `last error of ${name}:`, ...stack.split('\n')],
   )
@@ -110,16 +107,16 @@ function shortened(text: string): string {
 }
 
 function tableOf(runs: readonly WorkflowStatus[]): string {
-  const rows = runs.map((each) => [
-    each.name,
-    each.id,
-    each.kind,
-    each.runState,
-    formatTime(each.atMs),
-    each.dueMs === undefined ? each.openSteps.join(', ') : `delayed until ${formatTime(each.dueMs)}`,
-    actionsText(each),
-  ])
-  return formatTable([['NAME', 'ID', 'KIND', 'STATE', 'STARTED', 'AT', 'SAFE ACTIONS'], ...rows])
+  return formatColumns(runs, {
+    NAME: 'name',
+    ID: 'id',
+    KIND: 'kind',
+    STATE: 'runState',
+    STARTED: ({ atMs }) => formatTime(atMs),
+    AT: ({ dueMs, openSteps }) =>
+      dueMs === undefined ? openSteps.join(', ') : `delayed until ${formatTime(dueMs)}`,
+    'SAFE ACTIONS': actionsText,
+  })
 }
 
 function headOf(shown: WorkflowStatus, more: Readonly<Record<string, string | undefined>> = {}): string {

@@ -3,7 +3,7 @@ import type { AuditLine } from '../../../cluster/access/audit-log.ts'
 import { asAlthingError } from '../../../core/contracts/errors.ts'
 import { askMembers } from '../cluster/ask-members.ts'
 import { wholeNumber } from '../../../cli/arguments.ts'
-import { formatTable } from '../../../core/base/format-table.ts'
+import { formatColumns } from '../../../core/base/format-table.ts'
 import { formatTime } from '../../../core/base/format-time.ts'
 import { operate } from '../cluster/operate.ts'
 import { addCommand } from '../../../cli/command-form.ts'
@@ -41,15 +41,12 @@ async function audit(options: TargetOptions & { readonly lines: string }): Promi
 }
 
 function formatAudit(lines: readonly AuditLine[]): string {
-  return formatTable([
-    ['TIME', 'NODE', 'WHO', 'FROM', 'OUTCOME', 'WHAT'],
-    ...lines.map(({ atMs, node, who, from, outcome, what, details }) => [
-      formatTime(atMs),
-      node,
-      who || '-',
-      from || '-',
-      outcome,
-      details === undefined ? what : `${what} ${JSON.stringify(details)}`,
-    ]),
-  ])
+  return formatColumns(lines, {
+    TIME: ({ atMs }) => formatTime(atMs),
+    NODE: 'node',
+    WHO: ({ who }) => who || '-',
+    FROM: ({ from }) => from || '-',
+    OUTCOME: 'outcome',
+    WHAT: ({ what, details }) => (details === undefined ? what : `${what} ${JSON.stringify(details)}`),
+  })
 }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { formatTable } from '../../../core/base/format-table.ts'
+import { formatColumns } from '../../../core/base/format-table.ts'
 import { formatTime } from '../../../core/base/format-time.ts'
 import { durationMs } from '../../../cli/arguments.ts'
 import { addOperatorCommand } from '../cluster/operate.ts'
@@ -19,16 +19,13 @@ export function registerAccessTokenCommand(access: Command): void {
     about: 'show the tokens, without their secrets',
     call: 'access.token.list',
     show: (tokens: readonly ListedToken[]) =>
-      formatTable([
-        ['ID', 'USER', 'MADE', 'ENDS', 'LABEL'],
-        ...tokens.map(({ id, user, label, createdAtMs, expiresAtMs }) => [
-          id,
-          user,
-          formatTime(createdAtMs),
-          expiresAtMs === undefined ? 'never' : formatTime(expiresAtMs),
-          label,
-        ]),
-      ]),
+      formatColumns(tokens, {
+        ID: 'id',
+        USER: 'user',
+        MADE: ({ createdAtMs }) => formatTime(createdAtMs),
+        ENDS: ({ expiresAtMs }) => (expiresAtMs === undefined ? 'never' : formatTime(expiresAtMs)),
+        LABEL: 'label',
+      }),
   })
   addOperatorCommand(token, 'create', {
     about: 'create a token and print it once',

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { formatTable } from '../../../core/base/format-table.ts'
+import { formatColumns } from '../../../core/base/format-table.ts'
 import { once } from '../../../cli/arguments.ts'
 import { addOperatorCommand } from '../cluster/operate.ts'
 import { newPassword } from './secret-input.ts'
@@ -18,15 +18,12 @@ export function registerAccessUserCommand(access: Command): void {
     about: 'show the users and their roles',
     call: 'access.user.list',
     show: (users: readonly ListedUser[]) =>
-      formatTable([
-        ['USER', 'ROLES', 'PASSWORD', 'CERTIFICATE'],
-        ...users.map(({ name, roles, hasPassword, allowsCertificate }) => [
-          name,
-          roles.join(', ') || '-',
-          hasPassword ? 'yes' : 'no',
-          allowsCertificate ? 'yes' : 'no',
-        ]),
-      ]),
+      formatColumns(users, {
+        USER: 'name',
+        ROLES: ({ roles }) => roles.join(', ') || '-',
+        PASSWORD: ({ hasPassword }) => (hasPassword ? 'yes' : 'no'),
+        CERTIFICATE: ({ allowsCertificate }) => (allowsCertificate ? 'yes' : 'no'),
+      }),
   })
   addOperatorCommand(user, 'add', {
     about: 'add a user; without a password it signs in with tokens',

@@ -8,7 +8,7 @@ import {
   votersAmong,
 } from '../../../server/diagnosis/member-answer.ts'
 import { sightAmong, shownSight } from '../../diagnosis/member-sight.ts'
-import { formatTable } from '../../../core/base/format-table.ts'
+import { formatColumns, formatTable } from '../../../core/base/format-table.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { shownVersion } from '../../../core/base/version.ts'
 import type { ProcessVersion } from '../../diagnosis/process-versions.ts'
@@ -21,31 +21,37 @@ export interface Versions {
 
 const maxRoles = 4
 
-const head = ['ID', 'ADDRESS', 'ROLE', 'TERM', 'COMMIT', 'APPLIED', 'LAG', 'KEYS', 'UP', 'SEEN', 'STATE']
-
 /** Formats `althing status`: a table of the members, then their endpoints, versions, protocol and problems. */
 export function formatStatus(answers: readonly MemberAnswer[], versions?: Versions): string {
-  const commitIndexMax = Math.max(0, ...answers.map(({ status }) => status?.commitIndex ?? 0))
   const voters = votersAmong(answers)
-  const rows = answers.map((answer) =>
-    row(answer, commitIndexMax, voters.includes(answer), seenAs(answers, answer.id)),
-  )
-  // The other members know the location of one that does not answer.
-  const located = answers.flatMap(({ status }) => status?.members ?? []).filter(isLocated)
-  const places = [
-    'PLACE',
-    ...answers.map(({ id }) => shownLocation(located.find((each) => each.id === id) ?? {})),
-  ]
-  const placeColumn = head.indexOf('ROLE')
-  const table = [[...head], ...rows].map((cells: (string | number)[], i) =>
-    located.length === 0 ? cells : cells.toSpliced(placeColumn, 0, places[i] ?? ''),
-  )
   const hasAnswer = answers.some(({ status }) => status !== undefined)
   const protocol = hasAnswer ? [`protocol ${describeProtocol(protocolAmong(answers), voters.length)}`] : []
   const problems = statusProblems(answers).map(({ message }) => `! ${message}`)
   const tables = [formatEndpoints(answers), versions && formatVersions(versions)].filter(Boolean)
   const below = tables.length === 0 ? '' : `\n${tables.join('\n')}\n`
-  return formatTable(table) + below + textLines([...protocol, ...problems])
+  return formatMembers(answers, voters) + below + textLines([...protocol, ...problems])
+}
+
+function formatMembers(answers: readonly MemberAnswer[], voters: readonly MemberAnswer[]): string {
+  const maxCommitIndex = Math.max(0, ...answers.map(({ status }) => status?.commitIndex ?? 0))
+  // The other members know the location of one that does not answer.
+  const located = answers.flatMap(({ status }) => status?.members ?? []).filter(isLocated)
+  const placeOf = ({ id }: MemberAnswer) => shownLocation(located.find((each) => each.id === id) ?? {})
+  const isLearner = (answer: MemberAnswer) => answer.status !== undefined && !voters.includes(answer)
+  return formatColumns(answers, {
+    ID: 'id',
+    ADDRESS: 'address',
+    ...(located.length > 0 && { PLACE: placeOf }),
+    ROLE: (answer) => (isLearner(answer) ? 'learner' : (answer.status?.role ?? '-')),
+    TERM: ({ status }) => status?.term ?? '-',
+    COMMIT: ({ status }) => status?.commitIndex ?? '-',
+    APPLIED: ({ status }) => status?.appliedIndex ?? '-',
+    LAG: ({ status }) => (status === undefined ? '-' : Math.max(0, maxCommitIndex - status.appliedIndex)),
+    KEYS: ({ status }) => status?.keys ?? '-',
+    UP: ({ status }) => (status === undefined ? '-' : formatDurationMs(status.uptimeMs)),
+    SEEN: ({ id }) => seenAs(answers, id),
+    STATE: stateOf,
+  })
 }
 
 function formatVersions({ processes, workersError }: Versions): string {
@@ -81,26 +87,7 @@ function seenAs(answers: readonly MemberAnswer[], id: number): string {
   return shared === undefined ? '-' : shownSight(shared.sight)
 }
 
-function row(
-  { id, address, status }: MemberAnswer,
-  commitIndexMax: number,
-  isVoter: boolean,
-  seen: string,
-): (string | number)[] {
-  if (status === undefined) return [id, address, '-', '-', '-', '-', '-', '-', '-', seen, 'does not answer']
-  const { role, term, commitIndex, appliedIndex, keys, uptimeMs, isReady } = status
-  const lag = Math.max(0, commitIndexMax - appliedIndex)
-  return [
-    id,
-    address,
-    isVoter ? role : 'learner',
-    term,
-    commitIndex,
-    appliedIndex,
-    lag,
-    keys,
-    formatDurationMs(uptimeMs),
-    seen,
-    isReady ? 'ready' : 'not ready',
-  ]
+function stateOf({ status }: MemberAnswer): string {
+  if (status === undefined) return 'does not answer'
+  return status.isReady ? 'ready' : 'not ready'
 }

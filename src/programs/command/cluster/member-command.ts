@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { formatTable } from '../../../core/base/format-table.ts'
+import { formatColumns } from '../../../core/base/format-table.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { isLocated, shownLocation } from '../../../core/contracts/location.ts'
 import { tlsOf } from '../../../engines/open/client-security.ts'
@@ -119,20 +119,16 @@ function registerChanges(member: Command): void {
 }
 
 function formatMembers({ leader, members }: MemberList): string {
-  const hasPlaces = members.some(isLocated)
-  return formatTable([
-    ['ID', 'ADDRESS', ...(hasPlaces ? ['PLACE'] : []), 'ROLE', 'STATE', 'BEHIND', 'SEEN', 'NOTE'],
-    ...members.map((each) => [
-      each.id,
-      each.address ?? '-',
-      ...(hasPlaces ? [shownLocation(each)] : []),
-      each.id === leader ? 'leader' : each.role,
-      each.state,
-      each.behind ?? '-',
-      each.seen === undefined ? '-' : shownSight(each.seen),
-      noteOn(each),
-    ]),
-  ])
+  return formatColumns(members, {
+    ID: 'id',
+    ADDRESS: ({ address }) => address ?? '-',
+    ...(members.some(isLocated) && { PLACE: shownLocation }),
+    ROLE: ({ id, role }) => (id === leader ? 'leader' : role),
+    STATE: 'state',
+    BEHIND: ({ behind }) => behind ?? '-',
+    SEEN: ({ seen }) => (seen === undefined ? '-' : shownSight(seen)),
+    NOTE: noteOn,
+  })
 }
 
 function noteOn({ state, role, isAnswering, replacedBy }: ListedMember): string {

@@ -29,6 +29,7 @@ import type { Operation } from '../../../testing/history/operation.ts'
 import { type HistoryFile, readHistory } from '../../../testing/history/read-history.ts'
 import { NodeClock } from '../../../world/clock.ts'
 import { registerCheckReplicasCommand } from '../cluster/check-replicas-command.ts'
+import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { readTextFile } from '../../../cli/read-input.ts'
 import { cellOptionsOf, hintFor, type ModelFlags } from './check-model-flags.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
@@ -42,14 +43,6 @@ export interface CheckTerminal {
   /** Whether to show progress. */
   readonly isInteractive: boolean
   exit(code: number): void
-}
-
-interface CheckOptions extends ModelFlags {
-  readonly independent?: boolean
-  readonly html?: string
-  readonly json?: boolean
-  readonly timeout: string
-  readonly svg?: string
 }
 
 interface Judgement {
@@ -83,34 +76,37 @@ const knownOperations: Readonly<Record<string, readonly string[]>> = {
   bank: ['transfer', 'read'],
 }
 
+const takes = {
+  '<file>': "history in Althing's, Jepsen's or porcupine's format; - reads standard input",
+  '--model <name>': `model to check the history against: ${allModelNames.join(', ')}`,
+  '--initial <json>': `initial value of every key (for the models ${cellModelNames.join(', ')})`,
+  '--nil-read <meaning>':
+    "what a read that returned nil means: 'empty' (the default) if the key had no value, or 'unknown' if the result was not recorded, as in Knossos",
+  '--independent': "each value is a pair [key value], as Jepsen's independent tests write it",
+  '--timeout <duration>': [
+    'stop checking after this time, and report the result as unknown (exit code 3)',
+    '60s',
+  ],
+  '--html <file>': 'write the shortest failing part of the history as an HTML page',
+  '--svg <file>': 'write the shortest failing part of the history as an SVG image',
+  '--json': 'print one JSON object',
+} as const
+
+type CheckOptions = Omit<Typed<typeof takes>, 'file'> & ModelFlags
+
 export function registerCheckCommand(program: Command, terminal: CheckTerminal = processTerminal()): void {
-  const check: Command = program
-    .command('check')
-    .description(
+  const check: Command = addCommand(program, 'check', {
+    about:
       'check whether a recorded history of calls and results is consistent (`check replicas` compares the replicas of a running cluster)',
-    )
-    .argument('<file>', "history in Althing's, Jepsen's or porcupine's format; - reads standard input")
-    .option('--model <name>', `model to check the history against: ${allModelNames.join(', ')}`)
-    .option('--initial <json>', `initial value of every key (for the models ${cellModelNames.join(', ')})`)
-    .option(
-      '--nil-read <meaning>',
-      "what a read that returned nil means: 'empty' (the default) if the key had no value, or 'unknown' if the result was not recorded, as in Knossos",
-    )
-    .option('--independent', "each value is a pair [key value], as Jepsen's independent tests write it")
-    .option(
-      '--timeout <duration>',
-      'stop checking after this time, and report the result as unknown (exit code 3)',
-      '60s',
-    )
-    .option('--html <file>', 'write the shortest failing part of the history as an HTML page')
-    .option('--svg <file>', 'write the shortest failing part of the history as an SVG image')
-    .option('--json', 'print one JSON object')
-    .addHelpText('after', '\nExit code: 0 ok, 1 violation, 2 bad input, 3 unknown.')
-    .action(async (file: string, options: Partial<CheckOptions> & Omit<CheckOptions, 'model'>) => {
+    more: '\nExit code: 0 ok, 1 violation, 2 bad input, 3 unknown.',
+    isLocal: true,
+    takes,
+    async run({ file, model, ...options }) {
       // Checked here, because a mandatory option would also bind the subcommand `check replicas`.
-      if (options.model === undefined) check.error("error: required option '--model <name>' not specified")
-      terminal.exit(await runCheck(file, { ...options, model: options.model }, terminal))
-    })
+      if (model === undefined) return check.error("error: required option '--model <name>' not specified")
+      terminal.exit(await runCheck(file, { ...options, model }, terminal))
+    },
+  })
   registerCheckReplicasCommand(check)
 }
 

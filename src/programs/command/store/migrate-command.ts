@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command } from 'commander'
-import { endingWith } from '../../../core/base/ending-with.ts'
+import { withClosing } from '../../../core/base/ending-with.ts'
 import { ifError, invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { Migration } from '../../migration/migration.ts'
@@ -65,15 +65,11 @@ export function registerUnsealCommand(program: Command): void {
 async function migrate(options: MigrateOptions): Promise<void> {
   const world = commandWorld()
   if (isZooKeeperUrl(options.from)) return await fromZooKeeper(options, world)
-  const from = await openStore(options.from, world, { mustExist: options.dryRun })
-  try {
+  await withClosing(await openStore(options.from, world, { mustExist: options.dryRun }), async (from) => {
     if (holdsOnlyPart(options.to)) return await migratePart(from, options)
     const seal = sealsSource(from, options)
-    const to = await openTarget(options, world)
-    await endingWith(fromStore(from, to, { ...options, seal }), () => to.close())
-  } finally {
-    await from.close()
-  }
+    await withClosing(await openTarget(options, world), (to) => fromStore(from, to, { ...options, seal }))
+  })
 }
 
 // Decides whether to seal the old store against writes. A wrong guess loses writes or stops an application, so the
@@ -162,14 +158,11 @@ async function fromZooKeeper(options: MigrateOptions, world: World): Promise<voi
   const { sourceSettingsOf } = await import('../../../interop/zookeeper/source/source-settings.ts')
   const { ZooKeeperMigration } = await import('../../../interop/zookeeper/source/zookeeper-migration.ts')
   const from = sourceSettingsOf(options.from, options.prefix, process.env)
-  const to = await openStore(options.to, world)
-  try {
-    await run(options, zooKeeperWording, (progressed) =>
+  await withClosing(await openStore(options.to, world), (to) =>
+    run(options, zooKeeperWording, (progressed) =>
       ZooKeeperMigration.begin({ from, to: to.raw, world, replace: options.replace === true, progressed }),
-    )
-  } finally {
-    await to.close()
-  }
+    ),
+  )
 }
 
 async function run<Step extends string>(

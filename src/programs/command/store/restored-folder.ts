@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { withClosing } from '../../../core/base/ending-with.ts'
 import { type RestorePlan, restoreNode, restoreFiles } from '../../backup/restore-backup.ts'
 import { storeDirectory } from '../../../engines/open/data-folder.ts'
 import { quietWorld } from '../../../engines/open/open-engine.ts'
@@ -16,13 +17,10 @@ export async function makeFolder(
   const world = quietWorld(folder)
   const partial = `${storeDirectory}.partial`
   await rm(join(folder, partial), { recursive: true, force: true })
-  const storage = await openNodeStorage(world, partial, { identity })
-  try {
+  await withClosing(await openNodeStorage(world, partial, { identity }), async (storage) => {
     await restoreFiles(world, partial, identity.nodeId, plan, readAgain)
     await restoreNode(storage, identity.nodeId, plan, readAgain)
-  } finally {
-    await storage.close()
-  }
+  })
   await world.disk.rename(partial, storeDirectory)
   await world.disk.syncDirectory('')
 }

@@ -1,4 +1,4 @@
-import { endingWith } from '../../../core/base/ending-with.ts'
+import { withClosing } from '../../../core/base/ending-with.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { Connection, World } from '../../../core/contracts/world.ts'
@@ -42,18 +42,16 @@ export async function trialRestore(
     const without = declaredBackups().flatMap(
       (each) => each.unreadIn?.({ name, state }, defaultStore.state, backup) ?? [],
     )
-    const { holdings, problems } = await endingWith(readBack(store, world, { without }), () => store.close())
+    const { holdings, problems } = await withClosing(store, () => readBack(store, world, { without }))
     results.push({ store: name, holdings, problems })
   }
   const node = await openClusterNode({ ...cluster, world, id: 1, directory: storeDirectory })
-  try {
+  await withClosing(node, async () => {
     for (const { id, name, state } of plan.groups)
       await readStore(name, openClusterStore(world, { ...client, group: id === 1 ? undefined : name }), state)
     for (const name of declaredBackups().flatMap((each) => each.storesIn?.(backup) ?? []))
       await readStore(name, await openExistingShards(world, client, name, declaredAdapters()))
-  } finally {
-    await node.close()
-  }
+  })
   return results
 }
 
