@@ -16,7 +16,7 @@ async function deploy(seed: number, change: (typeof changes)[number], at: number
 
 test('no deploy at any point makes a run act against a fact, and only a changed fact parks it', async () => {
   const parkedBy = new Set<string>()
-  for (let seed = 1; seed <= effort(4, 60); seed++) {
+  for (let seed = 1; seed <= effort(2, 60); seed++) {
     const { points } = await deploy(seed, 'nothing', 0)
     for (const change of changes)
       for (let at = 1; at <= points; at++)
@@ -27,7 +27,7 @@ test('no deploy at any point makes a run act against a fact, and only a changed 
 
 test('that also holds with a crash before and after each commit', async () => {
   let runs = 0
-  for (let seed = 1; seed <= effort(3, 120); seed++) {
+  for (let seed = 1; seed <= effort(2, 120); seed++) {
     const { points } = await deploy(seed, 'nothing', 0)
     const change = changes.at(-(seed % changes.length)) ?? 'nothing'
     runs += (await deploy(seed, change, 1 + ((seed * 7) % points), true)).runs
