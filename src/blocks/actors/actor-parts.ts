@@ -7,6 +7,7 @@ import type { ActorKind } from './actor-kind.ts'
 import { type CallGraph } from './calling/call-cycles.ts'
 import { type SentTells } from './calling/sent-tells.ts'
 import { type Suspects } from './delivery/crash-guard.ts'
+import type { Store } from '../../core/contracts/store.ts'
 
 /** The dependencies of one actor type's callers and hosts. */
 export interface ActorParts extends LeaseParts {
@@ -25,6 +26,14 @@ export interface ClientState {
   suspects?: Suspects
   /** By actor type. */
   sentTells?: Map<string, SentTells>
+}
+
+/** Keyed by the store that the user passes in, because several services may be created on the same one. */
+const clientStates = new WeakMap<Store, ClientState>()
+
+export function clientStateOf(store: Store): ClientState {
+  if (!clientStates.has(store)) clientStates.set(store, {})
+  return clientStates.get(store) as ClientState
 }
 
 /** A call or a tell on its way through a host. It gets exactly one of `succeed`, `fail`, `refuse` and `again`. */

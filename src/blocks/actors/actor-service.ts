@@ -19,7 +19,7 @@ import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import type { NamedSchemas } from '../../core/schemas/standard-schema.ts'
 import type { TopicService } from '../topics/topic-service.ts'
 import { ActorKind, type AnyOptions } from './actor-kind.ts'
-import { type ActorParts, builtIn, traceInChain, type ClientState } from './actor-parts.ts'
+import { type ActorParts, builtIn, clientStateOf, traceInChain } from './actor-parts.ts'
 import type {
   ActorCallOptions,
   ActorDestroyOptions,
@@ -47,15 +47,6 @@ import { assertResident } from '../../core/contracts/shifts.ts'
 export const actorRequirements: Requirements = {
   recipe: 'actor',
   needs: ['linearizable', 'fencing', 'lease-survives-failover', 'watch-resume'],
-}
-
-/** Keyed by the store that the user passes in, because several services may be created on the same one. */
-const clientStates = new WeakMap<Store, ClientState>()
-
-/** @internal */
-export function clientStateOf(store: Store): ClientState {
-  if (!clientStates.has(store)) clientStates.set(store, {})
-  return clientStates.get(store) as ClientState
 }
 
 /** Options for creating the service without `open()`. */
