@@ -16,6 +16,8 @@ import { waitTimeoutMs } from '../levels/level.ts'
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 const put = (store: Store, key: string, options?: CallOptions) =>
   store.txn({ then: [{ op: 'put', key, value: new Uint8Array(1) }] }, options)
+const read = { text: 'select 1 as one' }
+const write = { text: 'select puts()', commitsMidway: true }
 
 describe.skipIf(postgresUnavailable() ?? bouncerUnavailable())('an abandoned PostgreSQL statement', () => {
   let server: PostgresServer
@@ -124,10 +126,12 @@ describe.skipIf(postgresUnavailable() ?? bouncerUnavailable())('an abandoned Pos
     })
   })
 
-  test('makes room for reads when stalled commits have filled the pool', async () => {
+  /** Runs single statements on a pool of four, without a store's background work, while the standby is away. */
+  async function withoutStandby() {
     await (await opened({ url: server.url })).close()
     await admin.query(
-      `create table notes (); create function puts() returns void language sql as 'insert into notes select'`,
+      `create table if not exists notes ();
+      create or replace function puts() returns void language sql as 'insert into notes select'`,
     )
     const connection = new PostgresConnection({
       world,
@@ -139,9 +143,27 @@ describe.skipIf(postgresUnavailable() ?? bouncerUnavailable())('an abandoned Pos
     const calls = new Calls(world, connection, waitTimeoutMs)
     const run = (statement: Statement, options: CallOptions = {}) =>
       calls.repeat(options, (attempt) => calls.run(() => statement, attempt))
-    const [read, write] = [{ text: 'select 1 as one' }, { text: 'select puts()', commitsMidway: true }]
     await run(read)
     await loseStandby()
+    return run
+  }
+
+  test('keeps the last connection from background work, while other commits have yet to time out', async () => {
+    const run = await withoutStandby()
+    for (let i = 0; i < 2; i++) run({ text: 'select puts() as earlier' }).catch(() => {})
+    await expect.poll(() => waitingFor('SyncRep')).toHaveLength(2)
+    await abandonAt('SyncRep', (call) => run(write, call))
+    const sweep = { text: 'select "althing".mark_and_compact(1, 1)' }
+    await expect
+      .poll(() => run({ ...read, commitsMidway: true }, { timeoutMs: 200 }).catch(String))
+      .toContain('standby')
+    await expect(run(sweep, { timeoutMs: 500 })).rejects.toThrow()
+    expect((await admin.query(`select from pg_stat_activity where wait_event = 'SyncRep'`)).rowCount).toBe(3)
+    expect(await run(read)).toEqual([{ one: 1 }])
+  })
+
+  test('makes room for reads when stalled commits have filled the pool', async () => {
+    const run = await withoutStandby()
     const leaving = new AbortController()
     const writes = Promise.allSettled([1, 2, 3, 4].map(() => run(write, { signal: leaving.signal })))
     await expect.poll(() => waitingFor('SyncRep')).toHaveLength(4)

@@ -72,10 +72,12 @@ export class AbandonedStatements {
    * Whether this statement would wait for a missing standby, as a held one does. Holding it back saves connections
    * for reads and the application. `reserved` counts the pool's connections that are used for something else.
    */
-  wouldStall({ text, commitsMidway }: Sent, reserved: number): boolean {
+  wouldStall({ text, commitsMidway }: Sent, reserved: number, hasLastConnection: boolean): boolean {
     if (this.#held.size === 0) return false
     // Once half of the pool is held, the other half is reserved for statements that are sure to end.
-    const isScarce = 2 * this.#held.size + reserved >= (this.#pool.options?.max ?? Infinity)
+    // So is the last connection, since commits that have yet to time out may be stalled too.
+    const isScarce =
+      hasLastConnection || 2 * this.#held.size + reserved >= (this.#pool.options?.max ?? Infinity)
     const mayCommit =
       Boolean(commitsMidway) || (isScarce && callsFunction.test(text) && !neverStalls.test(text))
     for (const { state, statement } of this.#held.values()) {

@@ -177,7 +177,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
   #unlessStalled(statement: Statement): Statement {
     // In the store's own small pool, a listener for broadcasts takes up one connection.
     const reserved = this.#options.hasBudget === true && this.#broadcasts?.isOver === false ? 1 : 0
-    if (!this.#abandoned.wouldStall(statement, reserved)) return statement
+    if (!this.#abandoned.wouldStall(statement, reserved, this.isFull)) return statement
     throw new AlthingError(
       'unavailable',
       'PostgreSQL has not finished an earlier write; if this lasts, check its synchronous standby',
