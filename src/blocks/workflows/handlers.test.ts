@@ -276,6 +276,75 @@ test('setTags replaces its own tags, and a replay shows no older ones', () =>
     }
   }))
 
+test('a key holds while its run is open, also past keepFor', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    const wallets = deploy(wallet(100), { keepFor: '1m' })
+    await wallets.start(null, { id })
+    const send = () =>
+      Promise.all(['gift', 'unread'].map((name) => runs.sendSignal(id, name, 1, { key: 'a' })))
+    expect(await send()).toEqual(['accepted', 'accepted'])
+    await runs.update(id, 'deposit', 10, { key: 'a' })
+    await settle(600_000)
+    expect(await send()).toEqual(['duplicate', 'duplicate'])
+    await expect(runs.update(id, 'deposit', 10, { key: 'a' })).rejects.toThrow('the reply has expired')
+    expect(await runs.update(id, 'deposit', 20, { key: 'b' })).toBe(31)
+  }))
+
+test('an update that a validator has refused can be sent again with its key, and counts once', () =>
+  simulate(async (app) => {
+    const { runs, deploy } = deployBed(app)
+    await deploy(wallet(100)).start(null, { id })
+    const deposit = (cents: number) => runs.update(id, 'deposit', cents, { key: 'a' })
+    for (const cents of [900, 800]) await expect(deposit(cents)).rejects.toThrow('validator')
+    expect(await Promise.all([deposit(90), deposit(90)])).toEqual([90, 90])
+    expect([await deposit(90), await runs.update(id, 'deposit', 1)]).toEqual([90, 91])
+  }))
+
+test('a wait that a resume repeats takes its key again, once', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle, stateOf } = deployBed(app)
+    let failures = 2
+    await deploy(async (workflow) => {
+      const cents = await workflow.waitFor('paid')
+      await workflow.step('ship', () => (failures-- > 0 ? Promise.reject(reject(new Error('no'))) : 0))
+      return cents
+    }).start(null, { id })
+    const pay = (cents: number) => runs.sendSignal(id, 'paid', cents, { key: 'a' })
+    for (const cents of [1, 2]) {
+      expect([await pay(cents), await pay(cents)]).toEqual(['accepted', 'duplicate'])
+      await settle()
+      expect(await stateOf()).toBe('failed')
+      await runs.resume(id, { repeat: ['paid'] })
+    }
+    expect([await pay(3), await pay(3), await runs.result(id)]).toEqual(['accepted', 'duplicate', 3])
+  }))
+
+test('the tags of a step outlast a replay, and those of a cleanup a cancellation', () =>
+  simulate(async (app) => {
+    const { runs, service, deploy, settle } = deployBed(app)
+    const orders = async (workflow: WorkflowContext) => {
+      workflow.defer('close', () => workflow.setTags(['closed']))
+      workflow.setTags(['new'])
+      await workflow.step('pack', () => workflow.setTags(['packed']))
+      await workflow.waitFor('next')
+      await workflow.waitFor('next')
+      workflow.setTags(['sent'])
+      await workflow.waitFor('never')
+    }
+    await deploy(orders).start(null, { id })
+    const next = () => runs.signal(id, 'next')
+    const changes = { packed: next, sent: next, closed: () => runs.cancel(id) }
+    for (const [tag, change] of Object.entries(changes)) {
+      await settle()
+      deploy(orders)
+      await change()
+      await settle()
+      const found = await service.search({ tags: [tag] })
+      expect([(await runs.status(id)).tags, found.runs.length]).toEqual([[tag], 1])
+    }
+  }))
+
 test('a wait does not overtake earlier messages for handlers, nor time out behind them', () =>
   simulate(async (app) => {
     const { runs, deploy, settle } = deployBed(app)

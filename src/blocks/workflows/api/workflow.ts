@@ -82,7 +82,7 @@ export interface RepeatedStartOptions
 
 /** Options for sending a signal or an update. */
 export interface SignalOptions extends CallOptions {
-  /** An idempotency key. Further signals with the same name and key are dropped for the workflow's `keepFor`, or until a new run takes the id. */
+  /** An idempotency key. Further signals with the same name and key are dropped while the run is open, and for at least its `keepFor`. */
   readonly key?: string
   /**
    * Your open SQL transaction. The signal is sent only if it commits. Requires the PostgreSQL engine, on the same

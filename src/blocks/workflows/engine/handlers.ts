@@ -73,8 +73,9 @@ export class Handlers {
       errors.handle(tooManySteps())
       return undefined
     }
-    const onSignal = ({ value = '' }: StoredSignal): void => {
+    const onSignal = ({ value = '', sentId }: StoredSignal): void => {
       const step = journal.lifecycle.schedule(replay.reach(stepNameFor(signal)), 'wait', { handles: signal })
+      journal.lifecycle.noteStep(step, { sentId })
       journal.lifecycle.complete(step, value)
       this.#queue(step, 'new')
     }

@@ -45,10 +45,16 @@ export class PublishedState {
 
   setTags(given: readonly string[]): void {
     const tags = checkedTags(given ?? null) ?? []
-    if (new Set([...startTagsOf(this.#deps.journal.record), ...tags]).size > maxTags)
+    const { journal, scheduler, outcomes, attempts } = this.#deps
+    const { lifecycle, record } = journal
+    if (new Set([...startTagsOf(record), ...tags]).size > maxTags)
       throw invalidArgument('tags', tags, `at most ${maxTags}, together with those of the run's start`)
-    this.#tags = tags
-    this.publish()
+    const isFromStep = attempts.size > 0 && !scheduler.isFunctionsTurn
+    // A replay does not repeat a step's code, so it must not bring back the tags that the step has replaced.
+    this.#tags = isFromStep || outcomes.position < (record.output.tagsAt ?? 0) ? undefined : tags
+    if (!isFromStep) return this.publish()
+    lifecycle.note({ output: { tagsAt: outcomes.position + 1 } })
+    lifecycle.setTags(tags)
   }
 
   /** Writes the latest values to the record, unless the replay has yet to catch up. */

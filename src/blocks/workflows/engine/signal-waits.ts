@@ -185,12 +185,17 @@ export class SignalWaits {
     if (waiter && checked && 'refusal' in checked) {
       const update = entry.signal?.startsWith(updatePrefix) === true ? updateIdIn(entry.value) : undefined
       if (update === undefined) return this.#park(id, waiter.step?.name, checked.refusal)
-      journal.inbox.reply(update, { error: storedError(checked.refusal) }, record.retention.keepMs)
+      journal.inbox.reply(
+        update,
+        { error: storedError(checked.refusal), isRefusal: true },
+        record.retention.keepMs,
+      )
       journal.lifecycle.hasUnsavedChanges = true
     } else if (waiter) {
       const isLoser =
         waiter.step && !entry.signal?.startsWith(updatePrefix) && waiter.interest?.() !== 'wanted'
       if (isLoser) journal.lifecycle.noteStep(waiter.step, { lateSignal: entry.signal })
+      if (waiter.step && entry.sentId) journal.lifecycle.noteStep(waiter.step, { sentId: entry.sentId })
       waiter.onSignal({ ...entry, ...checked })
     }
     if (id === record.signals.dropped) journal.lifecycle.note({ signals: { dropped: undefined } })

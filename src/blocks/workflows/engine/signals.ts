@@ -15,9 +15,16 @@ import { joined } from '../commits/ending.ts'
 import { firstWake } from '../commits/run-start.ts'
 import { startWithSignal } from './next-run.ts'
 import { withoutTurn } from './turns.ts'
-import { updatePrefix } from '../commits/run-inbox.ts'
+import { RunInbox, updatePrefix } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { awaitsRepair, hasEnded, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
+import {
+  awaitsRepair,
+  hasEnded,
+  periodStartOf,
+  placeOf,
+  type RunRecord,
+  unknownRun,
+} from '../model/run-record.ts'
 import { dayMs, takeStagedStart } from './staged-start.ts'
 import type { SenderMarks } from '../../../core/schemas/received-data.ts'
 import { toFlatRun } from '../model/flat-run.ts'
@@ -39,8 +46,8 @@ export interface Signal extends SenderMarks {
   readonly isRefused?: true | undefined
   /** The receipt for its `key` is kept for the run's `keepFor` after this time, if that is later than now. */
   readonly keptFromMs?: number
-  /** For an update: the id of its receipt, in place of the digest of `key`. */
-  readonly sentId?: string
+  /** The id of its receipt. An update brings its own, and a signal's is the digest of its `key`. */
+  readonly sentId?: string | undefined
   readonly untilMs?: number | undefined
 }
 
@@ -64,7 +71,8 @@ export async function sendSignal(
 ): Promise<SignalOutcome | 'started'> {
   const { runs, jobs } = parts
   const { name, key, start } = signal
-  let sentId = signal.sentId ?? (key === undefined ? undefined : sentIdOf(path, name, key))
+  const keyId = key === undefined ? undefined : sentIdOf(path, name, key)
+  let sentId = signal.sentId ?? keyId
   const isMeantFor = ({ timing }: RunRecord): boolean => timing.startMs === (signal.startMs ?? timing.startMs)
   for (let isFirst = true; ; isFirst = false) {
     const recipient = await runs.recipient(path, sentId, options)
@@ -80,6 +88,8 @@ export async function sendSignal(
       sentId = nextId
       continue
     }
+    if (keyId !== undefined && head && (await hasMessage(parts, head, keyId, options))) return 'duplicate'
+    const keyed = { ...signal, sentId: signal.sentId === undefined ? sentId : keyId }
     if (isFirst && head === undefined && (await takeStagedStart(parts, signal.queue, path, options))) continue
     if (record === undefined && head === undefined) throw unknownRun(path)
     // The sender of a staged signal has been told `accepted`, so that counts as having come just before the rollback.
@@ -89,15 +99,15 @@ export async function sendSignal(
     // A run that has failed notes a plain signal, so that a resume can deliver it.
     const isPlain = start === undefined && !name.startsWith(updatePrefix)
     if (head && !isAccepting && isPlain && awaitsRepair(head.record) && isMeantFor(head.record)) {
-      const late = { id: sentId ?? jobs.newId(), ...entryOf(signal) }
+      const late = { id: sentId ?? jobs.newId(), ...entryOf(keyed) }
       if (!(await noteLateSignal(runs, head, late, options))) continue
     }
     if (record === undefined || signal.isRefused || !isMeantFor(record)) return 'ended'
     if (!isAccepting) return start === undefined ? 'ended' : Promise.reject(rollingBack(path))
     const commit =
       head?.record === record
-        ? await toOpenRun(parts, head, recipient, signal, options)
-        : await toNewRun(parts, path, recipient, signal, options)
+        ? await toOpenRun(parts, head, recipient, keyed, options)
+        : await toNewRun(parts, path, recipient, keyed, options)
     const fromMs = Math.max(parts.world.clock.wallMs(), signal.keptFromMs ?? 0)
     const untilMs = fromMs + Math.max(record.retention.keepMs, signal.isStaged ? dayMs : 0)
     const receipt = sentId === undefined ? {} : onlyOnce(sentId, untilMs, { startMs: record.timing.startMs })
@@ -149,8 +159,21 @@ async function toNewRun(
   return joined(start, { expect, wake })
 }
 
-function entryOf({ name, value, isInput, checkedBy }: Signal): Omit<LateSignal, 'id'> {
-  return { signal: name, value, isInput, checkedBy }
+function entryOf({ name, value, isInput, checkedBy, sentId }: Signal): Omit<LateSignal, 'id'> {
+  return { signal: name, value, isInput, checkedBy, sentId }
+}
+
+/** A receipt expires after `keepFor`, so an open run that is older than that is searched for the key. */
+async function hasMessage(parts: RunParts, { path, record }: RunHead, keyId: string, options?: CallOptions) {
+  const ageMs = parts.world.clock.wallMs() - periodStartOf(record)
+  if (hasEnded(record) || ageMs < record.retention.keepMs) return false
+  const ids: unknown[] = [keyId, digestOf([keyId, record.timing.startMs])]
+  // A message moves from the inbox to a step, so the inbox is read first.
+  const inbox = new RunInbox(parts, path)
+  await inbox.read()
+  if (inbox.unread.some(([, { sentId }]) => ids.includes(sentId))) return true
+  const steps = (await parts.runs.read(path, options))?.record.steps ?? []
+  return steps.some(({ sentId }) => ids.includes(sentId))
 }
 
 function rollingBack(path: string): AlthingError {

@@ -2,6 +2,7 @@
 // once.
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
+import { digestOf } from '../../../core/block/digest.ts'
 import { withinTime } from '../../../core/block/within-time.ts'
 import { AlthingError, asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -53,7 +54,7 @@ export async function sendUpdate(
   const workflow = Object.values(placeOf(path)).join(' ')
   const what = `update "${update.name}"`
   const send = (id: string): Promise<string> =>
-    enqueue(parts, path, { ...update, name, key, untilMs }, id, options)
+    enqueue(parts, path, { ...update, name, untilMs }, id, options)
   const firstId = await send(sentIdOf(path, name, key))
   let id = firstId
   const timedOut = new AbortController()
@@ -104,7 +105,9 @@ async function enqueue(
   const value = `{"id":"${id}"${update.value === '' ? '' : `,"value":${update.value}`}}`
   const outcome = await sendSignal(parts, path, { ...update, value, sentId: id }, options)
   if (outcome === 'duplicate') {
-    const nextId = await idInLaterRun(parts, id, (await runs.head(path, options))?.record, options)
+    const [head, reply] = await Promise.all([runs.head(path, options), runs.reply(id)])
+    const isRefused = reply?.isRefusal === true && head?.record.status.state === 'running'
+    const nextId = isRefused ? digestOf([id]) : await idInLaterRun(parts, id, head?.record, options)
     return nextId === undefined ? id : await enqueue(parts, path, update, nextId, options)
   }
   if (outcome !== 'ended') return id
@@ -119,10 +122,8 @@ async function enqueue(
 }
 
 function valueOf(reply: UpdateReply | undefined, workflow: string, what: string): unknown {
-  if (reply === undefined)
-    throw new AlthingError('conflict', `${workflow} ended without replying to ${what}`, {
-      outcome: 'unknown',
-    })
+  const missing = `${workflow} ended without replying to ${what}, or the reply has expired`
+  if (reply === undefined) throw new AlthingError('conflict', missing, { outcome: 'unknown' })
   if (reply.error === undefined) return valueIn(reply.value)
   const cause = revivedError(reply.error)
   throw new AlthingError('failed', `${workflow} rejected ${what}: ${cause.message}`, { cause })

@@ -65,6 +65,7 @@ type StepNotes =
   | 'isBranch'
   | 'isUnused'
   | 'isDeclined'
+  | 'sentId'
   | 'sent'
   | 'lateSignal'
 
@@ -174,8 +175,7 @@ export class Lifecycle {
     const record = this.#record
     const atStart = startTagsOf(record)
     const tags = [...new Set([...atStart, ...own])]
-    if (record.status.state !== 'running' || JSON.stringify(tags) === JSON.stringify(record.tags ?? []))
-      return
+    if (!isOpen(record.status) || JSON.stringify(tags) === JSON.stringify(record.tags ?? [])) return
     record.tags = tags.length === 0 ? undefined : tags
     this.note({ output: { ownTags: tags.length - atStart.length } })
     this.hasUnsavedChanges = true

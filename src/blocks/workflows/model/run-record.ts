@@ -168,6 +168,8 @@ export interface StepRecord extends Attempts {
   readonly token?: string | undefined
   /** For a message that a handler has taken: the stored name of its signal or update. */
   readonly handles?: string | undefined
+  /** For a wait that has taken a message with a key: the id of that key's receipt. */
+  sentId?: string | undefined
   /** `condition` marks the wait of `workflow.until`, and `cleanup` the step of `workflow.defer`. */
   readonly role?: 'condition' | 'cleanup' | undefined
   /** The reply, child's input or declared arguments that have left the run with this step. See `facts.ts`. */
@@ -386,6 +388,8 @@ interface Output {
   readonly isStateFromStep?: boolean | undefined
   /** How many of the run's last `tags` are from `setTags`. */
   readonly ownTags?: number | undefined
+  /** Set once a step has called `setTags`: the function's own calls count again from this anchor on. */
+  readonly tagsAt?: number | undefined
   /** Set at the start, or by a worker, if the definition has an `output` stream. */
   readonly hasStream?: true | undefined
   /** The name of that stream. Set by each task. */

@@ -6,7 +6,8 @@
 import { updatePrefix } from '../commits/run-inbox.ts'
 import type { RunRecord, StepRecord } from '../model/run-record.ts'
 import { updateIdIn } from '../model/values.ts'
-import type { RunHead, RunStore } from '../storage/run-store.ts'
+import { ifUnchanged, type RunHead, type RunStore } from '../storage/run-store.ts'
+import type { RunParts } from '../commits/run-parts.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { inRounds } from '../../../core/base/in-rounds.ts'
 
@@ -38,12 +39,25 @@ export async function stageMessages(
 ): Promise<void> {
   await inRounds([...messages.entries()], ([position, step]) => {
     const redelivery = { batch, position, after: step.handles && outcomeBefore(step, record.steps) }
-    const signal = { signal: signalOf(step, record.steps), value: step.result ?? '', redelivery }
+    const { result = '', sentId } = step
+    const signal = { signal: signalOf(step, record.steps), value: result, sentId, redelivery }
     return runs.commit(
       { changes: [{ do: 'send', path, id: `again-${batch}-${step.index}`, signal }] },
       options,
     )
   })
+}
+
+/** A wait that a resume repeats needs its signal again. So its receipt becomes that of an earlier run. Idempotent. */
+export async function releaseKeys(
+  { runs, world }: RunParts,
+  run: RunHead,
+  resumed: RunRecord,
+): Promise<void> {
+  const untilMs = world.clock.wallMs() + run.record.retention.keepMs
+  for (const { sentId: id, index } of run.record.steps)
+    if (id !== undefined && resumed.steps[index]?.sentId === undefined)
+      await runs.commit(ifUnchanged(run, { do: 'receipt', id, untilMs, value: { startMs: 0 } }))
 }
 
 /** The name of the last step, sleep or child whose outcome the function had got before this message. */

@@ -6,6 +6,7 @@ import { hasEnded, isDelayed, queuedJob, type RunRecord, stepNonceOf, updated } 
 import { delayedUntil, firstWake, newTurn, successorOf, timeoutOf } from '../commits/run-start.ts'
 import type { RunCommit, StoredRun } from '../storage/run-store.ts'
 import { repeatRefusedSignals } from './late-requests.ts'
+import { releaseKeys } from './redelivery.ts'
 
 /** What a resume or restart does with the steps so far. A child's steps are named `step > its step`. */
 export interface RerunPlan {
@@ -52,6 +53,7 @@ export async function replaceRun(
   const { path, record } = run
   if (record.status.hasKeptSignals) await runs.restoreSignals(run)
   if (successor.repair.resumed) await repeatRefusedSignals(parts, run, successor.repair.choices)
+  if (successor.repair.resumed) await releaseKeys(parts, run, successor)
   const isNewWork = hasEnded(record)
   // A run that was never due keeps its time.
   if (record.timing.dueMs !== undefined)

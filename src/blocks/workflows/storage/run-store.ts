@@ -51,17 +51,19 @@ export interface StoredSignal extends SenderMarks {
     | undefined
   /** For an update that may be withdrawn: the wall time at which its caller gives up. */
   readonly untilMs?: number | undefined
+  /** For a message with a key: the id of its receipt. */
+  readonly sentId?: string | undefined
 }
 
 /** The fields of an entry that its sender gave. Only these are copied when a signal moves. */
-export function contentOf({ signal, value, isInput, checkedBy }: StoredSignal): StoredSignal {
-  return { signal, value, isInput, checkedBy }
+export function contentOf({ signal, value, isInput, checkedBy, sentId }: StoredSignal): StoredSignal {
+  return { signal, value, isInput, checkedBy, sentId }
 }
 
 export type InboxEntry = readonly [id: string, signal: StoredSignal]
 
 /** A signal that came after its run had failed. */
-export interface LateSignal extends SenderMarks {
+export interface LateSignal extends SenderMarks, Pick<StoredSignal, 'sentId'> {
   /** The digest of its key, if it has one. */
   readonly id: string
   readonly signal: string
@@ -72,6 +74,8 @@ export interface UpdateReply {
   /** JSON text. */
   readonly value?: string
   readonly error?: StoredError
+  /** True if a schema or validator has refused the update. It has had no effect, so its key can be sent again. */
+  readonly isRefusal?: true
   /** Set if the update was withdrawn: the id under which a repeat with its key is sent. */
   readonly next?: string
 }
