@@ -42,8 +42,9 @@ export function pathOf(name: string, id: string): string {
 }
 
 export function placeOf(path: string): { readonly name: string; readonly id: string } {
-  const [name = '', id = ''] = path.split('/').map(nameOfSegment)
-  return { name, id }
+  const slash = path.indexOf('/')
+  if (slash < 0) return { name: nameOfSegment(path), id: '' }
+  return { name: nameOfSegment(path.slice(0, slash)), id: nameOfSegment(path.slice(slash + 1)) }
 }
 
 /** The fields that name a run in a log line. */

@@ -31,8 +31,8 @@ export function heldFence(path: string, owner: number, token: number): Fence {
 
 export function holderOf({ key }: Fence): { readonly owner: number; readonly path: string } | undefined {
   if (!key.startsWith(heldPrefix)) return undefined
-  const [, owner, ...path] = key.split('/')
-  return { owner: Number(owner), path: path.join('/') }
+  const slash = key.indexOf('/', heldPrefix.length)
+  return { owner: Number(key.slice(heldPrefix.length, slash)), path: key.slice(slash + 1) }
 }
 
 /** Everything that the keys store of one run, and the transaction that deletes those keys. */
