@@ -62,9 +62,12 @@ test('a validator sees the earlier updates, also those that came at the same tim
     const { runs, deploy } = deployBed(app)
     await deploy(async (workflow) => {
       let seats = 2
-      workflow.onUpdate('book', () => workflow.step('pay', () => {}).then(() => --seats), {
-        validate: () => seats > 0,
-      })
+      const book = async () => {
+        await workflow.step('pay', () => {})
+        await workflow.sleep('settle', '1s')
+        return --seats
+      }
+      workflow.onUpdate('book', book, { validate: () => seats > 0 })
       await workflow.waitFor('end')
     }).start(null, { id })
     const replies = await Promise.all([1, 2, 3, 4].map(() => runs.update(id, 'book').catch(() => 'full')))
