@@ -52,6 +52,29 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
     ])
   })
 
+  test('the command sends an update, once for each key, and a cleanup changes the tags', async () => {
+    const url = emptyStore()
+    await using althing = await open(url, options)
+    const counters = althing.workflows.open('counter', async (workflow) => {
+      let total = 0
+      workflow.defer('close', () => workflow.setTags(['closed']))
+      workflow.onUpdate<number>('add', (more) => ({ total: (total += more) }), {
+        validate: (more) => more > 0,
+      })
+      await workflow.waitFor('end')
+    })
+    await counters.start(null, { id: '1' })
+    const add = (value: string) =>
+      althingCommand(url, ['workflows', 'update', 'counter', '1', 'add', '--value', value, '--key', 'a'])
+    expect((await add('0')).code).toBe(1)
+    expect([(await add('2')).out, (await add('2')).out]).toEqual(['{"total":2}', '{"total":2}'])
+    await counters.cancel('1')
+    await eventually('it has ended with the tag', async () => {
+      const { runs } = await althing.workflows.search({ tags: ['closed'] })
+      return runs[0]?.runState === 'cancelled'
+    })
+  })
+
   test('the check, doctor, upgrade and accept work from the command', async () => {
     const url = emptyStore()
     const command = async (...args: string[]) => await althingCommand(url, args)

@@ -191,6 +191,30 @@ test('an accepted change leaves later changes to be found', () =>
     expect(await parkedUnder('c', 1)).toContain('note in the published state from "b" to "c"')
   }))
 
+test('accept covers only the values that the replay has computed, in all steps', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle, stateOf } = deployBed(app)
+    const code = (prices: number[]) => async (workflow: WorkflowContext) => {
+      for (const cents of prices) await workflow.step('charge', () => {}, { args: { cents } })
+      for (;;) await workflow.waitFor('go')
+    }
+    const stateUnder = async (...prices: number[]) => {
+      deploy(code(prices))
+      await runs.signal(id, 'go').then(() => settle())
+      return await stateOf()
+    }
+    await deploy(code([30, 40])).start(null, { id })
+    await settle()
+    expect([await stateUnder(31, 41), await runs.accept(id)]).toEqual(['parked', true])
+    for (const [prices, state] of [
+      [[31, 41], 'running'],
+      [[31, 9_000], 'parked'],
+      [[9_000, 41], 'parked'],
+      [[30, 40], 'running'],
+    ] as const)
+      expect(await stateUnder(...prices)).toBe(state)
+  }))
+
 describe('the comparison', () => {
   const nowMs = Date.UTC(2030, 0, 1)
   const subjects = (before: unknown, after: unknown) =>

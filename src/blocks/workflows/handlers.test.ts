@@ -348,6 +348,75 @@ test('the tags of a step outlast a replay, and those of a cleanup a cancellation
     }
   }))
 
+test.each<[string, (workflow: WorkflowContext, isBack: () => boolean) => Promise<unknown>]>([
+  ['its timeout', (workflow, isBack) => workflow.until('back', isBack, { timeout: '1m' })],
+  [
+    'a sleep',
+    async (workflow, isBack) => {
+      const { name } = await workflow.race({
+        back: workflow.until('back', isBack),
+        late: workflow.sleep('late', '1m'),
+      })
+      if (name === 'late') throw reject(new Error('late'))
+    },
+  ],
+])('a message behind a working handler is in time for a condition with %s', async (_, wait) => {
+  for (const isRetried of [false, true])
+    await simulate(async (app) => {
+      const { runs, deploy, settle } = deployBed(app)
+      let [isDown, attempts] = [true, 0]
+      const record = async () => {
+        attempts += 1
+        if (!isRetried) await settle(90_000)
+        else if (isDown) throw new Error('down')
+      }
+      await deploy(async (workflow) => {
+        let isBack = false
+        workflow.onSignal('damage', () => workflow.step('record', record))
+        workflow.onSignal('return', () => (isBack = true))
+        return await wait(workflow, () => isBack).then(() => 'in time')
+      }).start(null, { id })
+      await runs.signal(id, 'damage').then(() => settle())
+      await runs.signal(id, 'return').then(() => settle(120_000))
+      isDown = false
+      expect([await runs.result(id), attempts > 1]).toEqual(['in time', isRetried])
+    })
+})
+
+test('a validator sees the present time, and any falsy result but undefined refuses', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    await deploy(async (workflow) => {
+      const dueMs = workflow.now() + 60_000
+      workflow.onUpdate('extend', () => 'ok', { validate: (days) => days && workflow.now() < dueMs })
+      await workflow.waitFor('end')
+    }).start(null, { id })
+    const extend = (days: number) => runs.update(id, 'extend', days).catch(() => 'refused')
+    expect([await extend(1), await extend(0)]).toEqual(['ok', 'refused'])
+    await settle(120_000)
+    expect(await extend(1)).toBe('refused')
+  }))
+
+test('continueAsNew beside a waiting handler needs a function, and then carries its change', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    const rental = (isLazy: boolean) => async (workflow: WorkflowContext, days: number) => {
+      if (days > 30) return days
+      workflow.onSignal<number>('extend', async (more) => {
+        await workflow.waitFor('paid')
+        days += more
+      })
+      await workflow.sleep('month', '10s')
+      return await workflow.continueAsNew(isLazy ? () => days : days)
+    }
+    await deploy(rental(false)).start(30, { id })
+    await runs.signal(id, 'extend', 5).then(() => settle(20_000))
+    expect((await runs.status(id)).parked).toContain('continueAsNew(() => input)')
+    deploy(rental(true))
+    await runs.signal(id, 'paid')
+    expect(await runs.result(id)).toBe(35)
+  }))
+
 test('a wait does not overtake earlier messages for handlers, nor time out behind them', () =>
   simulate(async (app) => {
     const { runs, deploy, settle } = deployBed(app)

@@ -32,6 +32,48 @@ test('a run ends on the version that began it', () =>
     expect(await runs.result('new')).toBe('second 2')
   }))
 
+test('a run that code without a version has started is of version 1, also if it has not begun', () =>
+  simulate(async (app) => {
+    const { runs, service, deploy } = deployBed(app)
+    const starters = {
+      code: deploy(first),
+      bare: runs,
+      typed: service.open('run', undefined, { schema: z.null() }),
+    }
+    for (const [name, starter] of Object.entries(starters))
+      await starter.start(null, { id: name, delay: '1m' })
+    deploy(second, { version: 2, earlier: { 1: first } })
+    const results = Object.keys(starters).map((each) => runs.signal(each, 'go').then(() => runs.result(each)))
+    expect(await Promise.all(results)).toEqual(['first 1', 'second 2', 'second 2'])
+  }))
+
+test('a parent can choose the version of its child', () =>
+  simulate(async (app) => {
+    const { service, deploy } = deployBed(app)
+    const bill = service.open('bill', async (_, { cents }: { cents: number }) => cents, {
+      schema: z.object({ cents: z.number() }),
+      version: 2,
+      earlier: { 1: async (_: unknown, { euros }: { euros: number }) => euros * 100 },
+    })
+    const parent = deploy(async (workflow) => [
+      await workflow.child('old', bill, { euros: 3 } as never, { version: 1 }),
+      await workflow.child('new', bill, { cents: 5 }),
+    ])
+    expect(await parent.run(null)).toEqual([300, 5])
+  }))
+
+test('a refused upgrade stays refused', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    await deploy(second, { version: 2 }).start(null, { id })
+    await settle()
+    deploy(first, { version: 1 })
+    await runs.signal(id, 'go').then(() => settle())
+    await expect(runs.upgrade(id, { version: 1 })).rejects.toMatchObject({ code: 'conflict' })
+    await runs.restart(id).then(() => settle(60_000))
+    expect((await runs.status(id)).version).toBe(2)
+  }))
+
 test.each([
   ['a rollback', {}, 'needs version 2, but the code has 1. Deploy that version again'],
   ['a removed version', { version: 3 }, 'needs version 2, but the code has 3. Add its function to earlier'],

@@ -78,7 +78,7 @@ export interface WorkflowHistory extends Omit<WorkflowStatus, 'steps'> {
     /** By index: what a step has sent, and its part in a handler, a condition or a cleanup. */
     readonly traits?: Readonly<Record<string, Pick<StepRecord, 'sent' | 'handles' | 'role' | 'isUncertain'>>>
     readonly state?: { readonly text: string; readonly at: number }
-    readonly accepted?: readonly (readonly [string, number])[]
+    readonly accepted?: readonly (readonly [string, string])[]
     /** The stored text of the input and step results that hold dates or collections, which a history saved as JSON would lose. */
     readonly dated?: Readonly<Record<string, string>>
   }

@@ -77,7 +77,7 @@ export function newRecord(
     retention: { keepMs, ...openRetention(form, options, parent) },
     tags: checkedTags(tags),
     dispatch: { queue: form.queue, job, turn, priority: checkedPriority(priority) || undefined },
-    code: { version: form.version },
+    code: { version: form.version, isUndecided: (form.isDefinition === false && !isRaw) || undefined },
     replay: {},
     repair: {},
     signals: {},

@@ -40,6 +40,8 @@ export interface Call {
   stop?: (() => void) | undefined
   /** Gives the function the outcome of the step, which is done or has failed. Later calls are ignored. */
   finish(this: void): void
+  /** Calls `onDue` at the step's due time, unless the returned function is called first. */
+  whenDue(onDue: () => void): () => void
   /** Whether the function still awaits the outcome. `undefined` means: ask again in the next turn of the event loop. */
   interest(this: void): Interest | undefined
 }
@@ -177,7 +179,8 @@ export class Calls {
       awaited.closeStep(outcome)
     }
     if (runsCode) awaited.openStep(outcome)
-    state.call = { step, finish, interest: () => awaited.interestIn(outcome) }
+    const whenDue: Call['whenDue'] = (onDue) => outcomes.whenDue(state, onDue)
+    state.call = { step, finish, whenDue, interest: () => awaited.interestIn(outcome) }
     state.step = step
     if (recorded === undefined) this.#applyPlan(plan, step)
     if (decision === 'record-and-halt') void scheduler.halt()

@@ -14,10 +14,12 @@ export class Conditions {
   }
 
   until(name: string, condition: () => unknown, forMs: number | undefined): Promise<void> {
-    const { journal, scheduler, calls } = this.#deps
+    const { journal, scheduler, calls, task } = this.#deps
     const begin = (call: Call): void => {
       journal.lifecycle.startTimer(call.step, forMs)
-      const endWait = scheduler.wait(call.step.dueMs, () => {
+      const endWait = call.whenDue(() => {
+        // A task that has yielded takes no messages, so the next one decides.
+        if (task.hasYielded) return void scheduler.halt()
         this.#open.delete(call)
         journal.lifecycle.fail(call.step, { error: 'its condition did not come true in time' })
         call.finish()

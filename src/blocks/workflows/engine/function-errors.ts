@@ -60,12 +60,10 @@ export class FunctionErrors {
   /** Suspends the run because the replay has changed facts. The values may be personal data, so they are not logged. */
   handleChangedFacts(problem: string): void {
     const { journal, facts } = this.#deps
-    const changedFacts = facts.changes.map(({ subject }) => subject)
+    const changedFacts = facts.changes.map(({ subject, digest }) => [subject, digest] as const)
+    const subjects = changedFacts.map(([subject]) => subject).join('; ')
     journal.lifecycle.suspend(problem, { changedFacts })
-    this.#logSuspension(
-      'facts',
-      `the replay changes ${changedFacts.join('; ')}. The run's status has the values`,
-    )
+    this.#logSuspension('facts', `the replay changes ${subjects}. The run's status has the values`)
   }
 
   /** Whether this error of an update's handler is its answer, as a `reject` or the failure of a step is. */

@@ -150,12 +150,13 @@ export class FunctionRunner {
   }
 }
 
-/** A run that no worker has begun gets the newest version, unless its starter has given it one. */
+/** A run that no worker has begun gets the newest version, unless its starter had the code of a certain one. */
 function adoptVersion(journal: Journal, { version, earlier }: WorkflowDefinition, isDry: boolean): void {
   const { record, isUntouched } = journal
   if (version === undefined || !isUntouched || record.code.version !== undefined) return
-  // A process with the code of version 1 may have started the run, run its first step and crashed.
-  const mayHaveBegun =
-    !isDry && journal.job.attempt > 1 && record.input.isRaw !== true && earlier?.has(1) === true
-  journal.lifecycle.adoptVersion(mayHaveBegun ? 1 : version)
+  // A starter that had the function, but no version, has passed the input of version 1.
+  const hadNoCode = record.input.isRaw ?? record.code.isUndecided ?? record.origin.isScheduled
+  // A process with the code of version 1 may have run the first step and crashed.
+  const mayHaveBegun = !isDry && journal.job.attempt > 1 && record.input.isRaw !== true
+  journal.lifecycle.adoptVersion((!hadNoCode || mayHaveBegun) && earlier?.has(1) === true ? 1 : version)
 }

@@ -5,7 +5,7 @@ import { updatePrefix } from '../commits/run-inbox.ts'
 import type { StepRecord } from '../model/run-record.ts'
 import type { StoredSignal } from '../storage/run-store.ts'
 import type { Components } from './components.ts'
-import { HandlerRun } from './outcomes.ts'
+import type { HandlerRun } from './outcomes.ts'
 import { maxSteps, tooManySteps } from './replay.ts'
 import type { Waiter } from './signal-waits.ts'
 
@@ -66,7 +66,7 @@ export class Handlers {
 
   /** The waiter that takes this entry of the inbox, if a handler can do so now. */
   waiterFor({ signal = '' }: StoredSignal): Waiter | undefined {
-    const { journal, replay, task, errors } = this.#deps
+    const { journal, replay, outcomes, task, errors } = this.#deps
     const handler = this.#bySignal.get(signal)
     if (handler === undefined || !this.isListening || task.yieldIfNeeded()) return undefined
     if (journal.record.steps.length >= maxSteps) {
@@ -79,7 +79,8 @@ export class Handlers {
       journal.lifecycle.complete(step, value)
       this.#queue(step, 'new')
     }
-    return { onSignal, validate: handler.validate }
+    const { validate } = handler
+    return { onSignal, validate: validate && ((update) => outcomes.atPresent(() => validate(update))) }
   }
 
   /** Takes no further messages. If a handler is still running, the result resolves when that has finished. */
@@ -104,8 +105,10 @@ export class Handlers {
   }
 
   async #run(step: StepRecord, source: 'new' | 'replayed'): Promise<void> {
-    const { scheduler, outcomes, errors } = this.#deps
-    const run = new HandlerRun()
+    const { journal, scheduler, outcomes, errors } = this.#deps
+    const hasQueue = (): boolean =>
+      [...journal.inbox].some(([, { signal = '' }]) => this.#bySignal.has(signal))
+    const run: HandlerRun = { openCalls: new Set(), hasFailed: false, hasQueue }
     outcomes.beginHandler(run, step, source)
     try {
       await this.#bySignal.get(step.handles ?? '')?.run(step)

@@ -18,10 +18,12 @@ type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'draws'>
 const adviceForLosers = ' and was cancelled; to await it later, use Promise.race instead of workflow.race'
 
 /** The work of a handler on one message. */
-export class HandlerRun {
+export interface HandlerRun {
   /** The steps and children that it has called, and whose outcomes it has not got. */
-  readonly openCalls = new Set<CallState>()
-  hasFailed = false
+  readonly openCalls: Set<CallState>
+  hasFailed: boolean
+  /** Whether further messages wait for their handlers. */
+  hasQueue(): boolean
 }
 
 interface Delivery {
@@ -52,6 +54,8 @@ export class Outcomes {
   readonly #anchor: number
   /** The outcomes that wait for the running handler. */
   readonly #held: Delivery[] = []
+  /** The timers that came due while it worked. Each function sets its timer again. */
+  readonly #postponed = new Set<() => void>()
   #handler: HandlerRun | undefined
   /** The handler that has made the call whose outcome the function got last. It also makes the calls of this turn. */
   #owner: HandlerRun | undefined
@@ -97,6 +101,17 @@ export class Outcomes {
     this.#handler = undefined
   }
 
+  /** Runs code that no replay repeats, and for which `workflow.now()` is therefore the present. */
+  atPresent(run: () => void): void {
+    const { nowMs } = this
+    this.nowMs = Math.max(nowMs, this.#deps.journal.world.clock.wallMs())
+    try {
+      run()
+    } finally {
+      this.nowMs = nowMs
+    }
+  }
+
   get isHandlersTurn(): boolean {
     return this.#handler !== undefined && this.#owner === this.#handler
   }
@@ -110,9 +125,37 @@ export class Outcomes {
     return this.#held.length > 0
   }
 
+  /** Sets a call's timer, and returns a function that ends it. */
+  whenDue(call: CallState, onDue: () => void): () => void {
+    const { scheduler, journal } = this.#deps
+    const onTimer = (): void => {
+      if (!this.#mustPostpone(call)) return onDue()
+      this.#postponed.add(setAgain)
+      endWait = scheduler.wait()
+    }
+    const setAgain = (): void => {
+      if (journal.record.status.state !== 'running') return
+      endWait()
+      endWait = scheduler.wait(call.step?.dueMs, onTimer)
+    }
+    let endWait = scheduler.wait(call.step?.dueMs, onTimer)
+    return () => {
+      this.#postponed.delete(setAgain)
+      endWait()
+    }
+  }
+
+  /** A timer must not beat a message that came in time: one that waits for its handler, or may yet fulfil a condition. */
+  #mustPostpone({ owner, step }: CallState): boolean {
+    if (owner === this.#handler || !this.isHandlerWorking) return false
+    return step?.role === 'condition' || this.#handler?.hasQueue() === true
+  }
+
   /** Queues the held outcomes, oldest first, if the handler no longer works. Returns whether it did. */
   releaseHeld(): boolean {
-    if (!this.isHolding || this.isHandlerWorking) return false
+    if (this.#held.length + this.#postponed.size === 0 || this.isHandlerWorking) return false
+    for (const setTimer of this.#postponed) setTimer()
+    this.#postponed.clear()
     const held = this.#held.splice(0).sort((a, b) => (a.step.endMs ?? 0) - (b.step.endMs ?? 0))
     for (const { call, step, source } of held) this.deliver(call, step, source)
     return true

@@ -87,7 +87,7 @@ export class Replay {
     this.#doubts.add(subject)
   }
 
-  resolve(subject: 'state'): void {
+  resolve(subject: 'state' | 'facts'): void {
     this.#doubts.delete(subject)
     this.#releaseHeld()
   }

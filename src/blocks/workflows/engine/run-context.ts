@@ -35,6 +35,7 @@ import type { ReceivedUpdate } from './updates.ts'
 import type * as api from './workflow-context.ts'
 import type { CallPlan } from './calls.ts'
 import { replyTo, updateHandler } from './update-replies.ts'
+import { checkedVersions } from './versions.ts'
 
 type WaitOptions = Parameters<api.WorkflowContext['waitFor']>[1]
 type TransactionArguments = [
@@ -51,6 +52,8 @@ const nominalLockWaitMs = 30_000
 /** After this many polls, which take about five minutes, a lock wait without a limit shows as parked. */
 const lockPollsUntilOverdue = 400
 const lockBackoff = { ...shortBackoff, maxMs: 1_000 }
+const inputTooEarly =
+  'a handler is still running, so the input of continueAsNew may lack its changes. Pass a function instead, as in continueAsNew(() => input)'
 const retryOptions = ['compensate', 'attempts', 'backoff', 'timeout', 'formerly']
 const stepOptions = [...retryOptions, 'heartbeatTimeout', 'stopTimeout', 'retryFor', 'args']
 
@@ -131,10 +134,13 @@ export class RunContext implements api.WorkflowContext {
     options: api.ChildOptions<Result> = {},
   ): Promise<Result> {
     const { calls, children, definition, replay } = this.#engine
-    const form = formOf(workflow)
-    if (form === undefined)
+    const newest = formOf(workflow)
+    if (newest === undefined)
       throw invalidArgument(`child ${name}`, typeof workflow, 'a handle from workflows.open')
-    assertKnownOptions(options, ['id', 'key', 'tags', 'timeout', 'compensate', 'formerly'])
+    assertKnownOptions(options, ['id', 'key', 'tags', 'timeout', 'compensate', 'formerly', 'version'])
+    const { version = newest.version } = checkedVersions(options)
+    // A definition's schema is that of its newest version.
+    const form = version === newest.version ? newest : { ...newest, version, schema: undefined }
     const { id, key, tags, timeout = definition.options.childTimeout } = options
     return calls.make(replay.recordedName(name, options.formerly), {
       kind: 'child',
@@ -145,14 +151,14 @@ export class RunContext implements api.WorkflowContext {
   }
 
   sleep(name: string, duration: Duration, options?: api.Renamed): Promise<void> {
-    const { journal, calls, scheduler, replay } = this.#engine
+    const { journal, calls, replay } = this.#engine
     name = replay.recordedName(name, options?.formerly)
     const forMs = this.#waitMs(name, 'duration', duration)
     return calls.make(name, {
       kind: 'sleep',
       begin: (call) => {
         journal.lifecycle.startTimer(call.step, forMs)
-        call.stop = scheduler.wait(call.step.dueMs, () => {
+        call.stop = call.whenDue(() => {
           journal.lifecycle.complete(call.step)
           call.finish()
         })
@@ -274,14 +280,19 @@ export class RunContext implements api.WorkflowContext {
 
   continueAsNew(input?: unknown): Promise<never> {
     const { scheduler, handlers, outcomes, cleanups } = this.#engine
-    const textOf = (): string => inputText('input', checkLoss('input', input), payloadBytesMax)
+    const isLazy = typeof input === 'function'
+    const textOf = (): string =>
+      inputText('input', checkLoss('input', isLazy ? (input as () => unknown)() : input), payloadBytesMax)
     const text = textOf()
     const running = handlers.close()
     // A handler that continues as new would wait for itself.
     const handling = outcomes.isHandlersTurn ? undefined : running
+    if (handling !== undefined && input !== undefined && !isLazy) {
+      this.#engine.errors.handle(new TypeError(inputTooEarly))
+      return scheduler.halt()
+    }
     const cleaning = handling === undefined ? cleanups.run() : handling.then(() => cleanups.run())
     if (cleaning === undefined) this.nextInput = text
-    // The handler may still change the objects in the input.
     else
       void cleaning
         .then(() => (this.nextInput = textOf()))

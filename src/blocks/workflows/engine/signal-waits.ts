@@ -119,7 +119,7 @@ export class SignalWaits {
   take(): 'taken' | 'none' | 'wait' | 'again' {
     const { inbox, run, record } = this.#deps.journal
     const { handlers, outcomes, attempts } = this.#deps
-    if (this.#waiters.size === 0 && !handlers.isListening) return 'none'
+    if (!this.#needsInbox) return 'none'
     if (this.#isDeciding) return 'wait'
     // No signal overtakes a message that waits for its handler, or a held outcome that may decide a race.
     let isBlocked = outcomes.isHolding
@@ -157,11 +157,20 @@ export class SignalWaits {
 
   /** A signal's job waits for this task to end. So while a step keeps the task open, it must watch the inbox itself. */
   watch(): void {
-    const { journal, scheduler, attempts, handlers } = this.#deps
-    const isWanted = this.#waiters.size > 0 || handlers.isListening
-    if (!isWanted || attempts.size === 0 || this.#watchingUntil === scheduler.taskOver.signal) return
+    const { journal, scheduler, attempts } = this.#deps
+    if (!this.#needsInbox || attempts.size === 0 || this.#watchingUntil === scheduler.taskOver.signal) return
     this.#watchingUntil = scheduler.taskOver.signal
     journal.parts.runs.listen(journal.path, 'signal', () => this.refresh(), this.#watchingUntil)
+  }
+
+  /** While a handler works, a timer that comes due must know whether further messages have come in time. */
+  get #needsInbox(): boolean {
+    const { handlers, outcomes, scheduler } = this.#deps
+    return (
+      this.#waiters.size > 0 ||
+      handlers.isListening ||
+      (outcomes.isHandlerWorking && scheduler.dueMs < Infinity)
+    )
   }
 
   #waitForDecision(work: Promise<unknown>): 'wait' {

@@ -73,7 +73,8 @@ export function updateHandler<Value>(
   }
   const check = (update: string | undefined): void => {
     const verdict = validate?.(valueOf(update))
-    if (verdict === false) throw refusal('invalid-argument', 'its validator has refused the value')
+    if (verdict !== undefined && !verdict)
+      throw refusal('invalid-argument', 'its validator has refused the value')
     if (!(verdict instanceof Promise)) return
     verdict.catch(() => {})
     throw invalidArgument('validate', 'an async function', 'one that decides at once')

@@ -14,6 +14,7 @@ import type { WorkflowDefinition } from './definition.ts'
 import { checkReplay } from './dry-replay.ts'
 import { firstIdOf } from './key-shares.ts'
 import type { UpdateParts } from './updates.ts'
+import { factAdvice } from './fact-check.ts'
 
 /** The versions between which `upgrade` moves a run. */
 export interface Upgrade {
@@ -60,7 +61,7 @@ export async function requestUpgrade(
   const verdict = (reply ?? (await runs.reply(replyId)))?.value
   if (verdict === undefined) throw refuse('it has ended')
   const { problem, ...upgrade } = JSON.parse(verdict) as Verdict
-  if (problem !== undefined) throw refuse(`with version ${upgrade.to}, ${problem}`)
+  if (problem !== undefined) throw refuse(`with version ${upgrade.to}, ${problem.replace(factAdvice, '')}`)
   return upgrade
 }
 
@@ -77,6 +78,8 @@ export async function answerUpgrade(
   const [, mode, wanted] = requestForm.exec(job.id) ?? []
   const newest = definition.version ?? 1
   const to = Number(wanted) || newest
+  // The job may come again, if the run's task that follows does not fit this worker.
+  if ((await runs.reply(digestOf(firstIdOf(job)))) !== undefined) return
   for (;;) {
     const run = await runs.read(job.data)
     if (run === undefined || hasEnded(run.record)) return

@@ -102,8 +102,9 @@ export interface Update<Value = unknown, Reply = unknown> {
 /** Options for `workflow.onUpdate`. */
 export interface UpdateHandlerOptions<Value = unknown> {
   /**
-   * Refuses a new update by throwing, or by returning false. It may read the function's variables, but must not change
-   * them, nor be async. A refusal adds no step, and a replay never calls it. Default: every update is taken.
+   * Refuses a new update by throwing, or by returning a falsy value other than `undefined`. It may read the function's
+   * variables and `workflow.now()`, but must not change them, nor be async. A refusal adds no step, and a replay never
+   * calls it. Default: every update is taken.
    */
   validate?(this: void, value: Value): unknown
 }
@@ -152,6 +153,8 @@ export interface ChildOptions<Result> extends Renamed {
   readonly key?: string
   /** Up to 10 labels by which `search` finds the child. It does not inherit its parent's. Default: none. */
   readonly tags?: readonly string[]
+  /** The version of the child's workflow that takes this input. Default: that of its handle. */
+  readonly version?: number
   /** Rolls the child back unless it has ended or passed its point of no return within this time. Default: no limit. */
   readonly timeout?: Duration
   /** Undoes a child that has completed. One that is still running is cancelled, and undoes its own steps. */
@@ -395,9 +398,10 @@ export interface WorkflowContext<NextInput = unknown> {
   lock(name: string, options?: { readonly waitTimeout?: Duration }): Promise<Fence>
   /**
    * Ends this run as if it had completed, and starts the function again with an empty history. It keeps the id, the
-   * published state and unread signals, and takes the newest version.
+   * published state and unread signals, and takes the newest version. If a handler may sleep or wait, pass a function
+   * that returns the input. It is called once the handler has finished.
    */
-  continueAsNew(input?: NextInput): Promise<never>
+  continueAsNew(input?: NextInput | (() => NextInput)): Promise<never>
   /**
    * Versions a change to the workflow's code. Returns false in workflows that passed this point before the
    * change, and true in all others. A later call returns true once the run is past its

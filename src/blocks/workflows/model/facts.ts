@@ -11,6 +11,8 @@ export interface FactChange {
   readonly subject: string
   /** Such as `from 200 to 300`. */
   readonly values: string
+  /** Identifies the new values. */
+  readonly digest: string
 }
 
 export const publishedState = 'the published state'
@@ -43,7 +45,7 @@ export function factText(value: unknown): string {
 
 /** Compares two JSON texts of the fact that `name` describes. `stored` may come from {@link factText}. */
 export function changesOf(name: string, stored: string, replayed: string, nowMs: number): FactChange[] {
-  const changes = new Map<string, string>()
+  const changes = new Map<string, FactChange>()
   const compare = (path: readonly string[], before: unknown, after: unknown): void => {
     if (isRecord(before) && isRecord(after)) {
       // A field that only the replay has was never told to anybody, so it contradicts nothing.
@@ -52,11 +54,19 @@ export function changesOf(name: string, stored: string, replayed: string, nowMs:
       for (const [i, item] of before.entries()) compare([...path, '*'], item, after[i])
     } else if (!isSame(before, after) && !isTimestamp(before, after, nowMs)) {
       const subject = path.length === 0 ? name : `${path.join('.')} in ${name}`
-      if (!changes.has(subject)) changes.set(subject, `from ${shown(before)} to ${shown(after)}`)
+      const change = { subject, values: `from ${shown(before)} to ${shown(after)}`, digest: exactJson(after) }
+      addChange(changes, change)
     }
   }
   compare([], valueIn(stored), valueIn(replayed))
-  return [...changes].map(([subject, values]) => ({ subject, values }))
+  return [...changes.values()]
+}
+
+/** Keeps one change for each subject. It shows the first values, and its digest covers all. */
+export function addChange(changes: Map<string, FactChange>, change: FactChange): void {
+  const first = changes.get(change.subject) ?? change
+  const digest = digestOf([first.digest, change.digest]).slice(0, digestChars)
+  changes.set(change.subject, { ...first, digest })
 }
 
 function isSame(before: unknown, after: unknown): boolean {

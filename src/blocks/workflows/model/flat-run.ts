@@ -48,6 +48,7 @@ function flatFields(record: RunRecord) {
     timerMs: dispatch.timerMs,
     turn: dispatch.turn,
     version: record.code.version,
+    isVersionUndecided: record.code.isUndecided,
     accepted: record.code.accepted,
     checkedFrom: replay.checkedFrom,
     expected: replay.expected,
@@ -147,7 +148,7 @@ function groupedFields(flat: FlatRun): RunRecord & { readonly extra: Record<stri
       timerMs: flat.timerMs,
       turn: flat.turn,
     },
-    code: { version: flat.version, accepted: flat.accepted },
+    code: { version: flat.version, isUndecided: flat.isVersionUndecided, accepted: flat.accepted },
     replay: {
       checkedFrom: flat.checkedFrom,
       expected: flat.expected,

@@ -510,16 +510,13 @@ export class Lifecycle {
   /** An operator lets the run go on with the changed facts that suspend it. Returns false if there are none. */
   accept(): boolean {
     const record = this.#record
-    const subjects = record.status.bug?.changedFacts
-    if (subjects === undefined) return false
-    const isOfState = (subject: string): boolean => subject.endsWith(publishedState)
+    const changed = record.status.bug?.changedFacts
+    if (changed === undefined) return false
+    const added = changed.filter(([subject]) => !subject.endsWith(publishedState))
     // The next replay publishes its own state, which is a fact from then on.
-    if (subjects.some(isOfState)) this.note({ output: { stateAt: unanchored } })
-    const added = subjects
-      .filter((subject) => !isOfState(subject))
-      .map((subject) => [subject, record.steps.length] as const)
-    const others = record.code.accepted?.filter(([subject]) => !subjects.includes(subject)) ?? []
-    record.code = { ...record.code, accepted: [...others, ...added].slice(-maxAccepted) }
+    if (added.length < changed.length) this.note({ output: { stateAt: unanchored } })
+    const accepted = [...new Map([...(record.code.accepted ?? []), ...added])]
+    record.code = { ...record.code, accepted: accepted.slice(-maxAccepted) }
     this.#setTrouble({ bug: undefined })
     this.note({ dispatch: { timerMs: undefined } })
     return true

@@ -5,7 +5,7 @@ import type { StepEffect } from '../../../core/block/step-origin.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { ValueDialect } from '../../../core/contracts/values.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
-import { type EndedStatus, isOpen, type RunStatus } from './run-status.ts'
+import { type ChangedFact, type EndedStatus, isOpen, type RunStatus } from './run-status.ts'
 
 export const unresolvedReasons = [
   'no-compensation',
@@ -343,8 +343,10 @@ interface Dispatch {
 interface Code {
   /** Set by a starter that knows the definition's `version`, or else by the first worker. Changed by an upgrade. */
   readonly version?: number | undefined
-  /** The changes of facts that an operator has accepted. Each holds for the steps that the run had by then. */
-  readonly accepted?: readonly (readonly [subject: string, steps: number])[] | undefined
+  /** True if the starter had a schema, but not the function. Without a `version`, the run then takes the newest. */
+  readonly isUndecided?: true | undefined
+  /** The changes of facts that an operator has accepted. */
+  readonly accepted?: readonly ChangedFact[] | undefined
 }
 
 /** What the workflow's code must match when it is replayed. */

@@ -25,6 +25,9 @@ export interface Parking {
   readonly isOverfull?: true | undefined
 }
 
+/** A field that a replay computes differently, and a digest of its new values in all steps. */
+export type ChangedFact = readonly [subject: string, digest: string]
+
 /** An error in the workflow's code. It suspends the run, which workers then replay with a backoff. */
 export interface Bug {
   readonly text: string
@@ -37,8 +40,8 @@ export interface Bug {
   readonly gap?: { readonly missing: readonly string[]; readonly added: readonly string[] } | undefined
   /** For a mismatch: true if a skip may repeat an effect. */
   readonly isSkipUnsafe?: true | undefined
-  /** The subjects of the facts that the replay has changed. This also suspends a rollback. */
-  readonly changedFacts?: readonly string[] | undefined
+  /** The facts that the replay has changed. This also suspends a rollback. */
+  readonly changedFacts?: readonly ChangedFact[] | undefined
   /** True if the schema refuses the stored input. */
   readonly isOfInput?: true | undefined
   /** The wait whose signal the function had just received. A skip drops that signal. */

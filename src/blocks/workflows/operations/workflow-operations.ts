@@ -400,6 +400,22 @@ export const operations = {
     show: ({ isNew }) =>
       isNew ? 'sent\n' : 'not sent: it has ended or is being undone, or the key is a repeat\n',
   }),
+  update: change({
+    http: 'POST /workflows/{name}/{id}/update',
+    summary: 'send a workflow an update, and wait for its reply',
+    input: {
+      ...which,
+      update: text(256).describe('the name, as passed to onUpdate or waitForUpdate'),
+      value: words.optional().describe('JSON'),
+      key: optional.text(256, 'an idempotency key; repeats with this key get the same reply'),
+    },
+    answer: z.object({ reply: z.unknown().optional() }),
+    run: async ({ workflows }, { name, id, update, value, key }, call) => {
+      const given = value === undefined ? undefined : jsonFrom('value', value)
+      return { reply: await workflows.open(name).update(id, update, given, { ...limitsOf(call), key }) }
+    },
+    show: ({ reply }) => `${JSON.stringify(reply) ?? 'done'}\n`,
+  }),
   cancel: action(
     'cancel',
     'roll back a workflow or transaction, unless it has already decided to commit',
