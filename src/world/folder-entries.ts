@@ -1,6 +1,7 @@
 // Renames and folder syncs, which Windows treats differently from POSIX.
 import { constants } from 'node:fs/promises'
 import * as fs from 'node:fs/promises'
+import { withClosing } from '../core/base/ending-with.ts'
 
 const isWindows = process.platform === 'win32'
 /** Windows cannot replace an open file, and virus scanners open every new file for a moment. */
@@ -25,11 +26,7 @@ export async function renameEntry(from: string, to: string): Promise<void> {
 export async function syncFolder(full: string): Promise<void> {
   try {
     const handle = await fs.open(full, isWindows ? constants.O_RDWR : constants.O_RDONLY)
-    try {
-      await handle.sync()
-    } finally {
-      await handle.close()
-    }
+    await withClosing(handle, () => handle.sync())
   } catch (error) {
     if (!isWindows || !hasCode(error, noFlushCodes)) throw error
   }

@@ -1,5 +1,6 @@
 // Reads the write-ahead log at startup: checks every segment, rebuilds the groups' logs, and cuts off a torn tail.
 import { asBuffer } from '../../core/base/bytes.ts'
+import { withClosing } from '../../core/base/ending-with.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { Disk, DiskFile, Logger } from '../../core/contracts/world.ts'
 import type { SnapshotMeta } from '../../protocols/raft/types.ts'
@@ -259,12 +260,7 @@ async function cutTail(
   const copyPath = `${path}.${offset}.broken`
   const dirtyEnd = endOfContent(bytes, offset)
   await keepCopy(disk, directory, copyPath, bytes.subarray(0, dirtyEnd))
-  const file = await disk.open(path)
-  try {
-    await overwriteWithZeros(file, offset, dirtyEnd)
-  } finally {
-    await file.close()
-  }
+  await withClosing(await disk.open(path), (file) => overwriteWithZeros(file, offset, dirtyEnd))
   logger.log(
     'warn',
     'discarded an incomplete record at the end of the write-ahead log; this is expected after a crash',

@@ -1,6 +1,7 @@
 // Keeps a backup of actors consistent across their stores ("homes"), by pausing moves and relayed tells. A tell is
 // deleted at its sender only after its receiver has recorded it. So while no home accepts tells, each one is in the
 // sender's snapshot or in the receiver's, whenever those are taken.
+import { withClosing } from '../../../core/base/ending-with.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import type { Pairing } from '../../../core/block/pairing.ts'
@@ -27,11 +28,9 @@ export async function whilePaused(access: HomeAccess, work: Work): Promise<void>
   const spread = [...(await readLayouts(access.store))].filter(([, { homes }]) => homes !== undefined)
   const keeper = new LeaseKeeper(access.store, access.world)
   const types = spread.map(([type]) => type)
-  try {
-    await withoutMoves({ ...access, keeper }, types, () => withoutTells(access, work))
-  } finally {
-    await keeper.close()
-  }
+  await withClosing(keeper, () =>
+    withoutMoves({ ...access, keeper }, types, () => withoutTells(access, work)),
+  )
 }
 
 /** Takes each type's lock of moves. Types are locked in key order, so two backups cannot deadlock. */

@@ -39,14 +39,3 @@ export function storageOf(
 export function storagesOf(parts: JobParts, place: StatePlace): StateStorage[] {
   return instancesOf(place.stages).map((id) => storageOf(parts, place, id))
 }
-
-export async function withStorage<T>(
-  storage: StateStorage,
-  work: (storage: StateStorage) => Promise<T>,
-): Promise<T> {
-  try {
-    return await work(storage)
-  } finally {
-    await storage.close()
-  }
-}

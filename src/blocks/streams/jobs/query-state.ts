@@ -1,3 +1,4 @@
+import { withClosing } from '../../../core/base/ending-with.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -15,7 +16,7 @@ import { RunStack } from '../state/run-stack.ts'
 import { untimed, timedKey } from '../state/state-keys.ts'
 import type { WindowResult } from '../stream-types.ts'
 import type { OperatorShape } from '../graph.ts'
-import { type JobParts, storageOf, withStorage } from './job-parts.ts'
+import { type JobParts, storageOf } from './job-parts.ts'
 import { type Checkpoint, JobView, type StageRecord } from './job-records.ts'
 
 /** At most this many of a key's newest open windows are returned, and as many of its oldest. */
@@ -44,7 +45,7 @@ export async function queryState(
     const id = { stage, partition: partitionOfKey(keyToBytes(key), stage.partitions) }
     const checkpoint = view.checkpointOf(id) ?? { runs: [], frontier: timedKey(0, ''), latestMs: 0 }
     try {
-      return await withStorage(storageOf(parts, view.job, id), async (storage) => {
+      return await withClosing(storageOf(parts, view.job, id), async (storage) => {
         const state = new KeyedState(await RunStack.open(storage, checkpoint.runs, 0), checkpoint.frontier, 0)
         const merging = slices ? undefined : mergingOf(parts, view, stage)
         return await valueOf(state, stage, checkpoint, key, merging)

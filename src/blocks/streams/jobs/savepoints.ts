@@ -1,6 +1,7 @@
 // Takes, lists and removes savepoints of stream jobs. A savepoint holds the checkpoints of all instances of a job, at
 // a moment when no event is in transit between them, and a copy of their state.
 import { prefixRange } from '../../../core/base/bytes.ts'
+import { withClosing } from '../../../core/base/ending-with.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions, Compare } from '../../../core/contracts/store.ts'
 import { abortedError, pause } from '../../../core/contracts/waiting.ts'
@@ -12,7 +13,7 @@ import type { RunInfo } from '../state/run-format.ts'
 import { copyRun } from '../state/run-stack.ts'
 import { timeOf } from '../state/state-keys.ts'
 import type { SavepointDescription } from '../stream-types.ts'
-import { type JobParts, type StatePlace, storageOf, storagesOf, withStorage } from './job-parts.ts'
+import { type JobParts, type StatePlace, storageOf, storagesOf } from './job-parts.ts'
 import {
   type Checkpoint,
   type InstanceId,
@@ -193,8 +194,8 @@ async function trySave(
     for (const id of view.instances) {
       const checkpoint = view.checkpointOf(id) as Checkpoint
       const runs: RunInfo[] = []
-      await withStorage(storageOf(parts, job, id), (from) =>
-        withStorage(storageOf(parts, place, id), async (to) => {
+      await withClosing(storageOf(parts, job, id), (from) =>
+        withClosing(storageOf(parts, place, id), async (to) => {
           for (const run of checkpoint.runs) runs.push(await copyRun(from, run, to, run.name))
         }),
       )

@@ -1,6 +1,7 @@
+import { withClosing } from '../../../core/base/ending-with.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import { offsetOf } from '../../topics/positions.ts'
-import { type JobParts, storageOf, withStorage } from '../jobs/job-parts.ts'
+import { type JobParts, storageOf } from '../jobs/job-parts.ts'
 import type { Checkpoint, InputCheckpoint, InstanceId, JobRecord } from '../jobs/job-records.ts'
 import type { Stage } from '../jobs/plan.ts'
 import { savedInstance } from '../jobs/savepoints.ts'
@@ -43,7 +44,7 @@ export async function firstCheckpoint(parts: Beginning): Promise<Checkpoint> {
   )
   const runs: RunInfo[] = []
   if (saved !== undefined)
-    await withStorage(storageOf(parts, saved.savepoint, id), async (from) => {
+    await withClosing(storageOf(parts, saved.savepoint, id), async (from) => {
       for (const run of saved.checkpoint.runs)
         runs.push(await copyRun(from, run, storage, `${token}-saved${runs.length}`))
     })

@@ -4,6 +4,7 @@
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { Backoff } from '../../../core/base/backoff.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
+import { withClosing } from '../../../core/base/ending-with.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
@@ -22,7 +23,7 @@ import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { followRange } from '../../../core/block/range-follower.ts'
 import { isOutage, outagePauses, throughOutages } from '../../topics/outages.ts'
-import { type JobParts, storageOf, withStorage } from '../jobs/job-parts.ts'
+import { type JobParts, storageOf } from '../jobs/job-parts.ts'
 import { statusOf } from '../jobs/job-overview.ts'
 import {
   type Checkpoint,
@@ -169,7 +170,7 @@ export class JobMember {
     const [kv] = kvsOf(reply, 1)
     const { job } = this.#view
     const stage = stages.find(({ record }) => record === id.stage) as Stage
-    await withStorage(storageOf(this.#parts, job, id), async (storage) => {
+    await withClosing(storageOf(this.#parts, job, id), async (storage) => {
       const awaitCalls = callsAwaiter(this.#parts, keys.name, this.#stopping.signal)
       const parts = { ...this.#parts, job, stage, id, storage, token, awaitCalls }
       const last = kv === undefined ? await firstCheckpoint(parts) : recordIn<Checkpoint>(kv)

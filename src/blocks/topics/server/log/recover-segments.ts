@@ -1,3 +1,4 @@
+import { withClosing } from '../../../../core/base/ending-with.ts'
 import type { Disk, DiskFile } from '../../../../core/contracts/world.ts'
 import type { GroupFiles } from '../../../../cluster/storage/group-files.ts'
 import { corruptFile } from '../../../../cluster/wal/failure-latch.ts'
@@ -54,10 +55,5 @@ async function withFile(
   { path }: Segment,
   work: (file: DiskFile) => Promise<void>,
 ): Promise<void> {
-  const file = await disk.open(path)
-  try {
-    await work(file)
-  } finally {
-    await file.close()
-  }
+  await withClosing(await disk.open(path), work)
 }
