@@ -1,4 +1,5 @@
 import type { ByteString } from '../../core/base/bytes.ts'
+import { firstWhere } from '../../core/base/first-where.ts'
 import type { KeyRange } from '../../core/contracts/store.ts'
 
 /**
@@ -61,14 +62,8 @@ export class RightSet {
     if (end !== null && end <= from) return true
     const intervals = this.#intervals[right]
     // Find the last interval that starts at or before the range. Intervals never touch, so only it can cover the range.
-    let low = 0
-    let high = intervals.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((intervals[middle] as Interval).from <= from) low = middle + 1
-      else high = middle
-    }
-    const candidate = intervals[low - 1]
+    const after = firstWhere(intervals.length, (i) => (intervals[i] as Interval).from > from)
+    const candidate = intervals[after - 1]
     if (candidate === undefined) return false
     return candidate.end === null || (end !== null && end <= candidate.end)
   }

@@ -15,7 +15,7 @@ import type { ByteString } from '../../core/base/bytes.ts'
 import { BinaryReader, BinaryWriter, type ValuesAre } from '../../core/contracts/binary.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
-import { writeKeyValue } from '../../core/model/reply-codec.ts'
+import { readVersion, writeKeyValue } from '../../core/model/reply-codec.ts'
 
 export const checksumBytes = 4
 /** The CRC-32 of any bytes that end with their own CRC-32 is this constant, so one pass verifies a record. */
@@ -64,14 +64,7 @@ export function decodeVersion(key: ByteString, record: Uint8Array, values?: Valu
   const reader = readerOf(record, values)
   if (reader.uint() !== key.length) return undefined
   for (let i = 0; i < key.length; i++) if (reader.byte() !== key.charCodeAt(i)) return undefined
-  const kv = {
-    key,
-    value: reader.value(),
-    createRevision: reader.uint(),
-    modRevision: reader.uint(),
-    version: reader.uint(),
-    lease: reader.uint(),
-  }
+  const kv = readVersion(reader, key)
   if (kv.version === 0)
     throw damaged(
       "a value is unreadable: it was already damaged when the store's key files were converted to the current format",

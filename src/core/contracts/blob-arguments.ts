@@ -10,7 +10,7 @@ import {
   type ListBlobsOptions,
   type PartName,
 } from './blobs.ts'
-import { type AlthingError, invalidArgument, refusal } from './errors.ts'
+import { type AlthingError, invalidArgument, refusal, tooLarge } from './errors.ts'
 import { wholeNumber } from './whole-number.ts'
 
 export function checkBlobKey(key: unknown, field = 'key', mayBeEmpty = false): string {
@@ -155,11 +155,4 @@ export function noSuchUpload(id: unknown): AlthingError {
     'not-found',
     `there is no upload ${String(id)} of this key: it may have been completed or aborted`,
   )
-}
-
-function tooLarge(field: string, bytes: number, limit: number): AlthingError {
-  return refusal('too-large', `${field} has ${bytes} bytes, but at most ${limit} are allowed`, {
-    field,
-    limit,
-  })
 }

@@ -258,6 +258,13 @@ export function refusal(
   return new AlthingError(code, message, { outcome: 'none', details })
 }
 
+export function tooLarge(field: string, bytes: number, limit: number): AlthingError {
+  return refusal('too-large', `${field} has ${bytes} bytes, but at most ${limit} are allowed`, {
+    field,
+    limit,
+  })
+}
+
 /** Creates a `conflict` that changed nothing and may pass on a retry, such as a lost race with other writers. */
 export function retryableConflict(message: string, details?: AlthingErrorOptions['details']): AlthingError {
   return new AlthingError('conflict', message, { outcome: 'none', retryable: true, details })

@@ -1,5 +1,6 @@
 // A bulk transaction exceeds the limits for clients. Only a leader builds one, from the effects of a block's model.
 import { BinaryReader, BinaryWriter, readList, type ValuesAre, writeList } from '../contracts/binary.ts'
+import { tooLarge } from '../contracts/errors.ts'
 import { type Compare, type Operation, storeLimits } from '../contracts/store.ts'
 import {
   bytesExpected,
@@ -11,7 +12,6 @@ import {
   writeOperation,
 } from './codec.ts'
 import type { StoreCommand } from './types.ts'
-import { tooLarge } from './validate.ts'
 import { refuseNewerFormat } from '../contracts/newer-format.ts'
 
 export const bulkLimits = { txnOperationsMax: 128 * 1024, txnBytesMax: 8 * 1024 * 1024 } as const

@@ -42,6 +42,11 @@ export function isInRange(key: ByteString, from: ByteString, end: ByteString | n
   return key >= from && (end === null || key < end)
 }
 
+/** Compares events for `sort`, in the order of {@link isEarlier}. */
+export function byRevisionAndKey(a: WatchEvent, b: WatchEvent): number {
+  return eventRevision(a) - eventRevision(b) || (eventKey(a) < eventKey(b) ? -1 : 1)
+}
+
 /** Orders events as the history does: by revision, then by key. */
 export function isEarlier(a: WatchEvent, b: WatchEvent): boolean {
   const later = eventRevision(b) - eventRevision(a)

@@ -1,5 +1,5 @@
 import type { ByteString } from '../base/bytes.ts'
-import { AlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
+import { invalidArgument, refusal, tooLarge } from '../contracts/errors.ts'
 import {
   type Compare,
   type KeyRange,
@@ -260,11 +260,4 @@ function validateBytes(field: string, bytes: ByteString): void {
 function validateValue(field: string, value: Uint8Array, { valueBytesMax }: TxnLimits): void {
   if (!(value instanceof Uint8Array)) throw invalidArgument(field, value, 'a Uint8Array')
   if (value.byteLength > valueBytesMax) throw tooLarge(field, value.byteLength, valueBytesMax)
-}
-
-export function tooLarge(field: string, bytes: number, limit: number): AlthingError {
-  return refusal('too-large', `${field} has ${bytes} bytes, but at most ${limit} are allowed`, {
-    field,
-    limit,
-  })
 }

@@ -2,8 +2,8 @@ import { backoffMs } from '../../core/base/backoff.ts'
 import { AlthingError, asAlthingError, type ErrorCode } from '../../core/contracts/errors.ts'
 import type { WatchEvent, WatchRequest } from '../../core/contracts/store.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
-import { eventKey, eventRevision } from '../../core/model/key-space.ts'
 import { WatchStream } from '../../cluster/store/watch-stream.ts'
+import { byRevisionAndKey, eventRevision } from '../../core/model/key-span.ts'
 import type { EtcdCalls } from './calls.ts'
 import type { Endpoint, OpenStream } from './endpoint.ts'
 import type { Endpoints } from './endpoints.ts'
@@ -303,8 +303,4 @@ function watchEventOf({ type, kv, prevKv }: EtcdEvent): WatchEvent {
   return type === eventType.delete
     ? { type: 'delete', key: kv.key, modRevision: kv.modRevision, ...previous }
     : { type: 'put', kv, ...previous }
-}
-
-function byRevisionAndKey(a: WatchEvent, b: WatchEvent): number {
-  return eventRevision(a) - eventRevision(b) || (eventKey(a) < eventKey(b) ? -1 : 1)
 }

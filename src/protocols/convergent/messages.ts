@@ -12,10 +12,7 @@ const bound = form.mapped(
   (key) => key ?? null,
   (key) => key ?? undefined,
 )
-const hashes = form.list<bigint>({
-  write: (writer, hash) => writer.bigUint(hash),
-  read: (reader) => reader.bigUint(64),
-})
+const hashes = form.list(form.bigUint(64))
 
 /** The messages between leaderless replicas. The order of types and fields is the wire format: add at the end. */
 const bodies = {

@@ -2,6 +2,7 @@ import { grouped } from '../../core/base/grouped.ts'
 import { type ByteString, equalBytes } from '../../core/base/bytes.ts'
 import { firstWhere } from '../../core/base/first-where.ts'
 import type { KeyRange, KeyValue, WatchEvent } from '../../core/contracts/store.ts'
+import { eventKey, eventRevision } from '../../core/model/key-span.ts'
 
 /** The events that the store recorded for one revision. */
 export interface RevisionEvents {
@@ -64,14 +65,6 @@ export function everPut(log: EventLog, range: KeyRange): KeyValue[] {
 export function applyEvent(state: Map<ByteString, KeyValue>, event: WatchEvent): void {
   if (event.type === 'put') state.set(event.kv.key, event.kv)
   else state.delete(event.key)
-}
-
-export function eventKey(event: WatchEvent): ByteString {
-  return event.type === 'put' ? event.kv.key : event.key
-}
-
-export function eventRevision(event: WatchEvent): number {
-  return event.type === 'put' ? event.kv.modRevision : event.modRevision
 }
 
 export function isInRange({ key, end }: KeyRange, candidate: ByteString): boolean {

@@ -1,5 +1,6 @@
 import type { WatchBatch, WatchEvent, WatchRequest } from '../../core/contracts/store.ts'
-import { type EventLog, eventKey, eventRevision, isInRange, sameEvent, sameKeyValue } from './event-log.ts'
+import { eventKey, eventRevision } from '../../core/model/key-span.ts'
+import { type EventLog, isInRange, sameEvent, sameKeyValue } from './event-log.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
 /** The revision of an empty store. */

@@ -1,11 +1,12 @@
 // The invariants that the simulation of the bus checks.
 import { prefixRange } from '../../../core/base/bytes.ts'
+import { eventKey } from '../../../core/model/key-span.ts'
 import { exchangesPrefix } from '../bus-keys.ts'
 import { exchangeIn } from '../exchange-record.ts'
 import type { Binding } from '../routes.ts'
 import { headerOf, type JobHeader } from '../../queues/job-record.ts'
 import { queuesPrefix } from '../../queues/queue-keys.ts'
-import { eventKey, isInRange } from '../../../testing/checkers/event-log.ts'
+import { isInRange } from '../../../testing/checkers/event-log.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 

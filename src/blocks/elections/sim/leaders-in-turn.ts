@@ -1,8 +1,9 @@
 import { type ByteString, textFromBytes } from '../../../core/base/bytes.ts'
 import { byCreation } from '../../../core/block/range-pages.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
+import { eventKey } from '../../../core/model/key-span.ts'
 import type { ElectionKeys } from '../election-view.ts'
-import { applyEvent, type EventLog, isInRange, eventKey } from '../../../testing/checkers/event-log.ts'
+import { applyEvent, type EventLog, isInRange } from '../../../testing/checkers/event-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 /**

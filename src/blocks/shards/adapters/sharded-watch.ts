@@ -11,10 +11,10 @@ import type {
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { lastingWatchFailures } from '../../../cluster/client/cluster-watch.ts'
+import { byRevisionAndKey, eventRevision } from '../../../core/model/key-span.ts'
 import { decodeChanges, type ShardChanges } from '../server/shard-changes.ts'
 import { WatchStream } from '../../../cluster/store/watch-stream.ts'
 import { type ShardFinder, shardIn } from '../model/shard-map.ts'
-import { eventKey, eventRevision } from '../../../core/model/key-space.ts'
 import type { ShardCommands } from './shard-commands.ts'
 import type { ShardRouter } from './shard-router.ts'
 
@@ -141,7 +141,7 @@ export class ShardedWatch {
     const events = feeds.flatMap((feed) =>
       feed.events.splice(0, feed.events.findLastIndex((event) => eventRevision(event) <= passed) + 1),
     )
-    const last = events.sort(inOrder).at(-1)
+    const last = events.sort(byRevisionAndKey).at(-1)
     if (last !== undefined) this.stream.push({ kind: 'events', revision: eventRevision(last), events })
   }
 
@@ -233,8 +233,4 @@ export class ShardedWatch {
 /** Ignores the errors that call for a resync: the changes are compacted, or their shard no longer exists. */
 function unlessForgotten(error: AlthingError): undefined {
   if (error.code !== 'compacted' && error.code !== 'not-found') throw error
-}
-
-function inOrder(a: WatchEvent, b: WatchEvent): number {
-  return eventRevision(a) - eventRevision(b) || (eventKey(a) < eventKey(b) ? -1 : 1)
 }

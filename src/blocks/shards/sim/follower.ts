@@ -1,6 +1,6 @@
 import type { JsonValue } from '../../../core/base/json-value.ts'
 import type { KeyValue, WatchBatch, WatchEvent } from '../../../core/contracts/store.ts'
-import { eventKey, eventRevision } from '../../../testing/checkers/event-log.ts'
+import { eventKey, eventRevision } from '../../../core/model/key-span.ts'
 import type { Operation } from '../../../testing/history/operation.ts'
 import { type ShardUser, textOf } from './shard-user.ts'
 import { attempt } from '../../../testing/store-simulation/client-calls.ts'

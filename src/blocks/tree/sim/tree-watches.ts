@@ -1,8 +1,9 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
 import type { WatchEvent } from '../../../core/contracts/store.ts'
+import { eventKey, eventRevision } from '../../../core/model/key-span.ts'
 import { childrenRange, nodeKey, nodesPrefix, pathOf } from '../tree-path.ts'
 import type { TreeChange, TreeEvent, WatchKind } from '../tree-types.ts'
-import { type EventLog, eventKey, eventRevision } from '../../../testing/checkers/event-log.ts'
+import type { EventLog } from '../../../testing/checkers/event-log.ts'
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 /** A one-shot watch that fired. */

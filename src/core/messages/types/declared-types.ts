@@ -1,7 +1,7 @@
 // The registry of message types. It stores each version's JSON Schema (its form), and refuses incompatible changes.
 import { prefixRange } from '../../base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../base/json-bytes.ts'
-import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { isAlthingError, refusal } from '../../contracts/errors.ts'
 import type { CallOptions, KeyValue, Store } from '../../contracts/store.ts'
 import type { JsonSchema } from '../../schemas/json-schema.ts'
 import { keySegment, nameOfSegment } from '../../block/names.ts'
@@ -115,7 +115,5 @@ function formsIn(found: Declaration | undefined): TypeRecord['forms'] {
   if (found === undefined) return {}
   const { forms } = objectFromBytes<TypeRecord>(found.value) ?? {}
   if (typeof forms === 'object') return forms
-  throw new AlthingError('corrupt', `${found.key} does not contain a valid message type declaration`, {
-    outcome: 'none',
-  })
+  throw refusal('corrupt', `${found.key} does not contain a valid message type declaration`)
 }

@@ -1,10 +1,6 @@
 import type { KeyRange } from '../../../core/contracts/store.ts'
-import {
-  type EventLog,
-  eventKey,
-  isInRange,
-  type RevisionEvents,
-} from '../../../testing/checkers/event-log.ts'
+import { eventKey } from '../../../core/model/key-span.ts'
+import { type EventLog, isInRange, type RevisionEvents } from '../../../testing/checkers/event-log.ts'
 import { ClientProcess, type ClientProgram } from './client-process.ts'
 import { maxLeaseTtlMs } from './lease-client.ts'
 import { observedStore, recordedCalls } from './observed-store.ts'

@@ -1,6 +1,6 @@
 import { strict as check } from 'node:assert'
 import type { WatchBatch } from '../../../core/contracts/store.ts'
-import { eventRevision } from '../../checkers/event-log.ts'
+import { eventRevision } from '../../../core/model/key-span.ts'
 import { type Cases, proving } from '../conformance-case.ts'
 import { type PlainKeyValue, withoutPrefix } from '../plain.ts'
 import type { Scene } from '../scene.ts'

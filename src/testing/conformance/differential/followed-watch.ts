@@ -1,6 +1,7 @@
 import type { Watch, WatchRequest } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { eventKey, isInRange, type RevisionEvents } from '../../checkers/event-log.ts'
+import { eventKey } from '../../../core/model/key-span.ts'
+import { isInRange, type RevisionEvents } from '../../checkers/event-log.ts'
 import type { WatchObservation } from '../../checkers/watch-guarantees.ts'
 import { WatchedBatches } from '../watched-batches.ts'
 import type { EngineTerms } from './terms.ts'
