@@ -5,12 +5,12 @@ import { textFromBytes } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import { deleteKey, isAbsent, kvsOf, writtenAt } from '../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
+import type { QueueWrite } from '../../core/block/shared-writes.ts'
 import type { QueueStatus } from '../../core/contracts/job-store.ts'
 import type {
   CallOptions,
   Compare,
   KeyValue,
-  Operation,
   RangeReply,
   RangeRequest,
   Store,
@@ -24,11 +24,6 @@ import { headerOf, type JobHeader } from './job-record.ts'
 import { lastSegment } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
 
-export interface Writes {
-  readonly compare: readonly Compare[]
-  readonly then: readonly Operation[]
-}
-
 interface Entry {
   readonly id: string
   readonly kv: KeyValue
@@ -40,7 +35,7 @@ const maxParallelReads = 64
 export const maxStepBytes = 256 * 1024
 
 /** Returns the writes that put a job into the inbox. With a custom id, they fail where `add` would add nothing. */
-export async function inboxWrites(link: QueueLink, { job }: Addition): Promise<Writes> {
+export async function inboxWrites(link: QueueLink, { job }: Addition): Promise<QueueWrite> {
   const key = link.keys.of('inbox', job.id)
   const hasCustomId = job.uniqueForMs !== undefined
   const compare = hasCustomId ? [isAbsent(key), await idIsFreeCondition(link, job.id)] : []

@@ -13,6 +13,7 @@ import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import { flattened } from '../../core/base/flattened.ts'
 import { deleteKey, isAbsent } from '../../core/block/key-operations.ts'
+import type { QueueWrite } from '../../core/block/shared-writes.ts'
 import { ifError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { JobStep } from '../../core/contracts/job-store.ts'
 import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
@@ -20,7 +21,7 @@ import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
 import { replacing } from './dead-letter-copy.ts'
-import { emptyInbox, inboxWrites, queueLength, maxStepBytes, type Writes } from './inbox.ts'
+import { emptyInbox, inboxWrites, queueLength, maxStepBytes } from './inbox.ts'
 import type { Addition } from './job-addition.ts'
 import { hasEnded } from './job-end.ts'
 import { headerIn } from './job-record.ts'
@@ -112,7 +113,7 @@ export class JobIntake {
   }
 
   /** Returns the writes for a user's store transaction. That cannot fall back on `jobs/`, so check the role first. */
-  async writes(addition: Addition): Promise<Writes> {
+  async writes(addition: Addition): Promise<QueueWrite> {
     if (this.#link.store.hasRole === true) await (this.#roleCheck ??= detached(() => this.#checkRole()))
     return await (this.#isRestricted ? restrictedWrites : inboxWrites)(this.#link, addition)
   }

@@ -1,10 +1,10 @@
 // Adds jobs for a role that may write only a queue's `jobs/` keys. It puts each job there, and a process with wider
 // permissions moves it into the job store. That move drops a job whose id is taken.
 import { isAbsent } from '../../core/block/key-operations.ts'
+import type { QueueWrite } from '../../core/block/shared-writes.ts'
 import { ifError } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
-import type { Writes } from './inbox.ts'
 import type { Addition } from './job-addition.ts'
 import { isReplaceable } from './job-end.ts'
 import type { QueueLink } from './queue-link.ts'
@@ -17,7 +17,7 @@ export async function restrictedWrites(
   link: QueueLink,
   { job }: Addition,
   call?: CallOptions,
-): Promise<Writes> {
+): Promise<QueueWrite> {
   const key = link.keys.of('jobs', job.id)
   const then = [{ op: 'put', key, value: Buffer.from(recordMark + job.body) } as const]
   if (job.uniqueForMs === undefined) return { compare: [], then }

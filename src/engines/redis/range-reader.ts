@@ -20,13 +20,9 @@ const maxPageKeys = 2_000
 const maxPageBytes = 1024 * 1024
 const maxVersions = 500
 
-interface Page {
+interface Page extends RangeReply {
   readonly run: string
-  readonly revision: number
   readonly compactRevision: number
-  readonly count: number
-  readonly more: boolean
-  readonly kvs: readonly KeyValue[]
 }
 
 /** A version of a key that belongs in the reply. */

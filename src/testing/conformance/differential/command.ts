@@ -1,5 +1,5 @@
 import type { ByteString } from '../../../core/base/bytes.ts'
-import type { CompareOp } from '../../../core/contracts/store.ts'
+import type { CompareOp, KeyRange } from '../../../core/contracts/store.ts'
 
 /**
  * A random command of a differential test. It refers to revisions and leases relatively, so it stays valid
@@ -34,19 +34,13 @@ export interface DrawnTxn {
 }
 
 export interface DrawnWatch {
-  readonly keys: DrawnKeys
+  readonly keys: KeyRange
   readonly from?: RevisionReference
   readonly previous: boolean
 }
 
-export interface DrawnKeys {
-  readonly key: ByteString
-  /** The end of the key range, or `null` for no upper limit. */
-  readonly end?: ByteString | null
-}
-
 export interface DrawnRange {
-  readonly keys: DrawnKeys
+  readonly keys: KeyRange
   readonly limit: number
   readonly order: 'ascending' | 'descending'
   readonly keysOnly: boolean
@@ -63,7 +57,7 @@ export type DrawnOperation =
       readonly lease: LeaseReference | 'none' | 'keep'
       readonly previous: boolean
     }
-  | { readonly op: 'delete'; readonly keys: DrawnKeys; readonly previous: boolean }
+  | { readonly op: 'delete'; readonly keys: KeyRange; readonly previous: boolean }
 
 export type DrawnCompare = { readonly key: ByteString } & (
   | { readonly target: 'value'; readonly op: CompareOp; readonly value: ByteString }

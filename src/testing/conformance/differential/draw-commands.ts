@@ -1,9 +1,8 @@
-import type { CompareOp } from '../../../core/contracts/store.ts'
+import type { CompareOp, KeyRange } from '../../../core/contracts/store.ts'
 import { SeededRandom } from '../../world/seeded-random.ts'
 import type {
   DrawnCommand,
   DrawnCompare,
-  DrawnKeys,
   DrawnOperation,
   DrawnRange,
   DrawnTxn,
@@ -105,7 +104,7 @@ function drawRange(random: SeededRandom): DrawnRange {
   }
 }
 
-function drawKeys(random: SeededRandom, singleKeyChance: number): DrawnKeys {
+function drawKeys(random: SeededRandom, singleKeyChance: number): KeyRange {
   if (random.chance(singleKeyChance)) return { key: random.pick(names) }
   return { key: random.pick(bounds), end: random.chance(0.4) ? null : random.pick(bounds) }
 }

@@ -15,7 +15,6 @@ import type {
 import { bytesOf } from '../plain.ts'
 import type {
   DrawnCompare,
-  DrawnKeys,
   DrawnOperation,
   DrawnRange,
   DrawnTxn,
@@ -146,7 +145,7 @@ export class EngineTerms implements Terms {
   }
 }
 
-export function resolveKeys(keys: DrawnKeys, terms: Terms): KeyRange {
+export function resolveKeys(keys: KeyRange, terms: Terms): KeyRange {
   const key = terms.key(keys.key)
   if (keys.end === undefined) return { key }
   return { key, end: keys.end === null ? terms.end : terms.key(keys.end) }
