@@ -14,16 +14,11 @@ export interface OutstandingStamp extends SessionStamp {
 export class CommandStamps {
   readonly session: number
   #next = 1
-  #outstanding = 0
   #first: OutstandingStamp | undefined
   #last: OutstandingStamp | undefined
 
   constructor(session: number) {
     this.session = session
-  }
-
-  get outstanding(): number {
-    return this.#outstanding
   }
 
   take(): OutstandingStamp {
@@ -35,7 +30,6 @@ export class CommandStamps {
     if (before === undefined) this.#first = stamp
     else before.after = stamp
     this.#last = stamp
-    this.#outstanding++
     return stamp
   }
 
@@ -50,6 +44,5 @@ export class CommandStamps {
     else after.before = before
     // Unlink it, since an old-generation object would keep its younger neighbours from being collected.
     stamp.before = stamp.after = undefined
-    this.#outstanding--
   }
 }

@@ -220,7 +220,6 @@ describe('command stamps', () => {
             stamps.settle(stamp)
             stamps.settle(stamp)
           }
-          expect(stamps.outstanding).toBe(open.length)
         }
       }),
     )

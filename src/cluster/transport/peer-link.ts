@@ -4,18 +4,19 @@ import { type Connection, maxFrameBytes, type Timer, type World } from '../../co
 import type { NodeId } from '../../protocols/raft/types.ts'
 import { encodeFrame, type GroupMessage, messageBytes } from './message-codec.ts'
 
+/** Messages are dropped while this many bytes are queued. The protocols resend what matters. */
+const maxQueuedBytes = 32 * 1024 * 1024
+/**
+ * A link reconnects if the peer stays silent this long after a message was sent to it. A connection to a machine that
+ * lost power would otherwise hang for minutes after the machine is back.
+ */
+const maxSilenceMs = 3_000
+
 export interface PeerLinkOptions {
   readonly world: World
   readonly self: NodeId
   /** The handshake: the first frame on the connection, which identifies this node. */
   readonly hello: Uint8Array
-  /** Messages are dropped while this many bytes are queued. The protocols resend what matters. Default: 32 MiB. */
-  readonly maxQueuedBytes?: number
-  /**
-   * Reconnects if the peer stays silent this long after a message was sent to it. A connection to a machine that lost
-   * power would otherwise hang for minutes after the machine is back. Default: 3000.
-   */
-  readonly maxSilenceMs?: number
 }
 
 /** The callbacks through which a link reports the state of its connection. */
@@ -141,7 +142,6 @@ export class PeerLink {
 
   /** Whether the connection has room and the peer still responds. Closes the connection to a silent peer. */
   #canSend(connection: Connection): boolean {
-    const { maxQueuedBytes = 32 * 1024 * 1024 } = this.#options
     if (connection.queuedBytes + this.#batchBytes > maxQueuedBytes) return false
     if (!this.#isSilent()) return true
     this.#onConnectionLost(connection, new Error('the peer has stopped responding'))
@@ -152,7 +152,7 @@ export class PeerLink {
   #isSilent(): boolean {
     const nowMs = this.#world.clock.monotonicMs()
     this.#unansweredSinceMs ??= nowMs
-    return nowMs - this.#unansweredSinceMs > (this.#options.maxSilenceMs ?? 3_000)
+    return nowMs - this.#unansweredSinceMs > maxSilenceMs
   }
 
   #scheduleFlush(canWait: boolean): void {

@@ -63,7 +63,6 @@ describe('Lessor', () => {
   test('a new leader gives every lease its full time anew', () => {
     const lessor = leading([1, 1_000])
     lessor.demote()
-    expect(lessor.isMeasuring).toBe(false)
     expect(lessor.due(9_000, atMost(10))).toEqual([])
     expect(lessor.renewed(1, 9_000)).toBeUndefined()
     lessor.promote([{ lease: 1, ttlMs: 1_000 }], 9_000)

@@ -31,11 +31,6 @@ export class Lessor {
   )
   #isMeasuring = false
 
-  /** True between `promote` and `demote`. Otherwise nothing is due, and nothing can be renewed. */
-  get isMeasuring(): boolean {
-    return this.#isMeasuring
-  }
-
   /** Starts timing. Every lease gets its full TTL from `nowMs`. */
   promote(leases: Iterable<{ readonly lease: LeaseId; readonly ttlMs: number }>, nowMs: number): void {
     this.demote()

@@ -25,7 +25,6 @@ export class ChordRing extends MachineGroup<ChordMessage, ChordEvent, ChordEffec
   readonly #options: Partial<ChordOptions>
   readonly #answers = new Map<number, ChordAnswer>()
   #request = 0
-  joinsFailed = 0
 
   constructor(
     random: SeededRandom,
@@ -98,10 +97,7 @@ export class ChordRing extends MachineGroup<ChordMessage, ChordEvent, ChordEffec
       const { message } = effect
       this.network.send({ from: id, to: message.to.id, message }, message.type)
     } else if ('request' in effect) this.#answers.set(effect.request, effect)
-    else if (effect.type === 'joinFailed') {
-      this.joinsFailed += 1
-      this.crash(id)
-    } else if (effect.type === 'left') this.crash(id)
+    else if (effect.type === 'joinFailed' || effect.type === 'left') this.crash(id)
   }
 }
 
