@@ -3,7 +3,7 @@ import { type WorkPort, workPortOf } from '../../core/block/owned-work.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import { mergeStated, type OptionConflict, type Statement } from '../../core/block/stated-options.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
+import { checkFunction, invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkedName, keySegment } from '../../core/block/names.ts'
 import { acceptedData, checkedSchemas } from '../../core/messages/types/checked-data.ts'
@@ -89,13 +89,13 @@ export class ActorKind {
     this.#hasDates = this.dates.own(this.defaults) !== this.defaults
     this.#schemas = checkedSchemas('schemas', options.schemas ?? {})
     this.methods = checkedMethods(methods, this.#schemas)
-    if (wake !== undefined) assertFunction('wake', wake)
-    if (sleep !== undefined) assertFunction('sleep', sleep)
+    if (wake !== undefined) checkFunction('wake', wake)
+    if (sleep !== undefined) checkFunction('sleep', sleep)
     this.wake = wake
     this.sleep = sleep
     this.readOnly = new Set(namesAmong('readOnly', options.readOnly, this.methods, 'methods'))
     this.version = wholeNumber('version', options.version ?? 1, 1, Number.MAX_SAFE_INTEGER)
-    if (migrate !== undefined || this.version > 1) assertFunction('migrate', migrate)
+    if (migrate !== undefined || this.version > 1) checkFunction('migrate', migrate)
     this.migrate = migrate
     if (typeof copyValues !== 'boolean') throw invalidArgument('copyValues', copyValues, 'true or false')
     this.copiesValues = copyValues
@@ -189,7 +189,7 @@ function checkedMethods(
   if (!isRecord(given)) throw invalidArgument('methods', given, 'an object of functions')
   const methods = new Map(Object.entries(given as AnyOptions['methods']))
   for (const [name, run] of methods) {
-    assertFunction(`methods.${checkedName('a method', name)}`, run)
+    checkFunction(`methods.${checkedName('a method', name)}`, run)
     const schema = schemas.get(name)
     if (schema) methods.set(name, (self, input) => withValidInput(schema, input, (valid) => run(self, valid)))
   }
@@ -268,8 +268,4 @@ function partNames(state: unknown): string[] {
     if (checkedName('a part', part).includes('/') || part === '__proto__')
       throw invalidArgument('a part', part, "a state field name without '/', other than __proto__")
   return parts
-}
-
-function assertFunction(field: string, value: unknown): void {
-  if (typeof value !== 'function') throw invalidArgument(field, value, 'a function')
 }

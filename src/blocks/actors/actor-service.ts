@@ -11,7 +11,7 @@ import { detached } from '../../core/base/async-context.ts'
 import { isPlainJson } from '../../core/base/exact-json.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import { snapshot } from '../../core/base/snapshot.ts'
-import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { checkFunction, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { currentOperation, isTraced, traceMethods } from '../../core/contracts/tracing.ts'
 import { assertGuarantees, type Requirements } from '../../core/block/guarantees.ts'
@@ -238,8 +238,7 @@ class OpenActors {
   async setHomes(homes: readonly string[], options: ActorHomesOptions = {}): Promise<void> {
     assertKnownOptions(options, ['onProgress', 'signal'])
     const { onProgress } = options
-    if (onProgress !== undefined && typeof onProgress !== 'function')
-      throw invalidArgument('onProgress', onProgress, 'a function')
+    if (onProgress !== undefined) checkFunction('onProgress', onProgress)
     const { ending } = await this.#load()
     const { settlePartitions } = await lateModule(() => import('./directory.ts'))
     const { setHomes } = await lateModule(() => import('./homes/set-homes.ts'))

@@ -12,7 +12,6 @@ import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
 import { asStored, valueDialects } from '../../core/contracts/values.ts'
 import { settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { isOutage } from '../../core/block/last-known.ts'
 import { segmentOf } from './cache-keys.ts'
 import { type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
 import type { KeepOptions, Load, LoadContext } from './cache-types.ts'
@@ -24,6 +23,7 @@ import type { StoreWait } from './store-wait.ts'
 import type { UnsavedWrites } from './unsaved-writes.ts'
 import type { UnsentInvalidations } from './unsent-invalidations.ts'
 import type { WrappedFunction } from './wrapped-function.ts'
+import { isUnanswered } from '../../core/contracts/store-health.ts'
 
 export interface Fetched<Value> {
   readonly value: Value | undefined
@@ -240,7 +240,7 @@ export class Flight<Value> {
       }
     } catch (error) {
       this.#stopped.signal.throwIfAborted()
-      const mayGoOnWithoutStore = this.#canLoad || (settings.isStoreOptional && isOutage(error))
+      const mayGoOnWithoutStore = this.#canLoad || (settings.isStoreOptional && isUnanswered(error))
       if (!mayGoOnWithoutStore || isAlthingError(error, 'invalid-argument')) throw error
       reportFailure(world, 'could not use the shared cache; calling the loader', error)
     }
@@ -429,7 +429,7 @@ export class Flight<Value> {
     } catch (error) {
       if (isAlthingError(error, 'invalid-argument')) throw error
       const message = 'could not store a loaded value in the cache; the caller still gets the value'
-      if (settings.isStoreOptional && isOutage(error)) {
+      if (settings.isStoreOptional && isUnanswered(error)) {
         reportFailure(world, message, error)
         keepInMemoryOnly()
       } else world.logger.log('warn', message, { key: maskedPath(key), error: String(error) })

@@ -17,7 +17,6 @@ import type { HealthView } from '../../core/contracts/store-health.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { cacheSettings, type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
-import { isOutage } from '../../core/block/last-known.ts'
 import { asStored, storedJson, valueDialects } from '../../core/contracts/values.ts'
 import type { CacheChange } from './cache-keys.ts'
 import type {
@@ -43,6 +42,7 @@ import type { UnsavedWrites } from './unsaved-writes.ts'
 import { type Invalidation, UnsentInvalidations } from './unsent-invalidations.ts'
 import { WrappedFunction } from './wrapped-function.ts'
 import type { WriteBehind } from './write-behind.ts'
+import { isUnanswered } from '../../core/contracts/store-health.ts'
 
 export interface TwoLevelCacheParts<Value> {
   readonly world: World
@@ -279,13 +279,13 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     } catch (error) {
       if (needsStore) throw error
       const isInDoubt = isAlthingError(error) && error.outcome === 'unknown'
-      const mustInvalidateLater = isInDoubt || isOutage(error) || isAlthingError(error, 'no-space')
+      const mustInvalidateLater = isInDoubt || isUnanswered(error) || isAlthingError(error, 'no-space')
       if (this.#isClosed || !mustInvalidateLater) throw error
       this.#unsent.add(invalidation)
       this.#distrust(key)
       // An outage is hidden from the caller, unless it has used up the caller's own timeout.
       const isOwnTimeout = options.timeout !== undefined && isAlthingError(error, 'timeout')
-      if (!isOutage(error) || isOwnTimeout) throw error
+      if (!isUnanswered(error) || isOwnTimeout) throw error
       return undefined
     } finally {
       turn?.end()

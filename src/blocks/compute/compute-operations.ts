@@ -37,12 +37,8 @@ function taskIn({ task, args, labels, ...rest }: Given<typeof taskFields>): [Run
   if (!Array.isArray(list)) throw invalidArgument('args', args, 'a JSON list, such as ["-9", "a.log"]')
   return [
     args === undefined ? task : { command: [task, ...list] },
-    { ...rest, labels: optionalJson('labels', labels) as TaskOptions['labels'] },
+    { ...rest, labels: jsonFrom('labels', labels) as TaskOptions['labels'] },
   ]
-}
-
-function optionalJson(field: string, given: string | undefined): unknown {
-  return given === undefined ? undefined : jsonFrom(field, given)
 }
 
 const quick = quickField("above 1,000 tasks, use the scheduler's counts and only the first waiting tasks")
@@ -78,7 +74,7 @@ export const operations = {
     answer: z.object({ id: z.string(), isNew: z.boolean() }),
     run: async (compute, { input: json, ...given }, { signal }) => {
       const [what, options] = taskIn(given)
-      const task = await compute.submit(what, optionalJson('input', json), { ...options, signal })
+      const task = await compute.submit(what, jsonFrom('input', json), { ...options, signal })
       return { id: task.id, isNew: task.isNew }
     },
     show: (task) => textLines([task.id]),
@@ -163,7 +159,7 @@ export const operations = {
     answer: z.object({ name: z.string() }),
     run: async (compute, { name, input: json, ...given }, { signal }) => {
       const [what, options] = taskIn(given)
-      await compute.deploy(name, what, { ...options, input: optionalJson('input', json), signal })
+      await compute.deploy(name, what, { ...options, input: jsonFrom('input', json), signal })
       return { name }
     },
     show: ({ name }) => textLines([`deployed ${name}`]),

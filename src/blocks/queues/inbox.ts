@@ -21,8 +21,8 @@ import { isLeftToWorker } from './left-to-worker.ts'
 import { type Addition, additionOf } from './job-addition.ts'
 import { hasEnded, isReplaceable } from './job-end.ts'
 import { headerOf, type JobHeader } from './job-record.ts'
-import { lastSegment } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
+import { lastSegment } from '../../core/block/names.ts'
 
 interface Entry {
   readonly id: string

@@ -10,14 +10,13 @@
 // LIST and WAIT are random, since ids can be used again. Jobs without dependents pay nothing.
 import { grouped } from '../../core/base/grouped.ts'
 import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../core/block/key-operations.ts'
-import { randomId } from '../../core/block/names.ts'
+import { lastSegment, randomId } from '../../core/block/names.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { StoredJob } from '../../core/contracts/job-store.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { startOf } from './job-addition.ts'
 import { death, endNotice, hasEnded } from './job-end.ts'
 import { headerIn, type JobNote, noteOf, noteText } from './job-record.ts'
-import { lastSegment } from './queue-keys.ts'
 import { type JobUpdate, type QueueLink, withWrites } from './queue-link.ts'
 
 type Wait = NonNullable<JobNote['wait']>

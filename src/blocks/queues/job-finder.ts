@@ -1,6 +1,6 @@
 // Lists and searches jobs for operators, and converts stored jobs to their public form.
 import { exactJson } from '../../core/base/exact-json.ts'
-import { nameOfSegment, keySegment } from '../../core/block/names.ts'
+import { lastSegment, nameOfSegment, keySegment } from '../../core/block/names.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { StoredJob, StoredState } from '../../core/contracts/job-store.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -8,7 +8,6 @@ import { hasEnded } from './job-end.ts'
 import { dataTextIn, headerIn, type JobFailure, noteOf, valueIn, attemptsOf } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
-import { lastSegment } from './queue-keys.ts'
 
 /** The stored states that can hold jobs of each public state. A due job stays `delayed` until the next claim. */
 const storedStatesOf = {

@@ -54,10 +54,6 @@ export class QueueKeys {
   }
 }
 
-export function lastSegment(key: ByteString): string {
-  return key.slice(key.lastIndexOf('/') + 1)
-}
-
 /** Whether a workflow owns the queue. Its jobs only drive runs, which have their own limits for time and crashes. */
 export function isOfWorkflow(queue: string): boolean {
   return queue.startsWith('transactions/') && !queue.includes('/endings/')

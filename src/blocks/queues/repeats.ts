@@ -23,7 +23,7 @@ import {
   stuckSchedules,
 } from '../cron/declared-schedules.ts'
 import { writtenAt, isAbsent, readKeys } from '../../core/block/key-operations.ts'
-import { checkedName, keySegment, nameOfSegment, shortText } from '../../core/block/names.ts'
+import { lastSegment, checkedName, keySegment, nameOfSegment, shortText } from '../../core/block/names.ts'
 import { compareAndWrite } from '../../core/block/compare-and-write.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { followRange, type RangeState } from '../../core/block/range-follower.ts'
@@ -32,7 +32,7 @@ import type { Membership } from './claims/membership.ts'
 import { additionOf } from './job-addition.ts'
 import { bodyOf, encodeRecord, headerOf, jobBody, type JobHeader, valueIn } from './job-record.ts'
 import { dueOccurrence, type MissedRule, missedRule } from './missed-repeats.ts'
-import { lastSegment, type QueueKeys } from './queue-keys.ts'
+import { type QueueKeys } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
 import { wasLost } from '../../core/block/lost-key.ts'
 

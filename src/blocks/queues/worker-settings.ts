@@ -12,10 +12,10 @@ import { emptyInbox, openJobsIn } from './inbox.ts'
 import { hasEnded } from './job-end.ts'
 import type { RetryPolicy } from '../../core/retries/retry-policy.ts'
 import { type JobHeader, headerIn } from './job-record.ts'
-import { lastSegment } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
 import { type QueueSettings, type StatedSettings, settingsFrom } from './queue-settings.ts'
 import { limitsChange, mergedSettings, readStatements, type StoredStatement } from './stored-statements.ts'
+import { lastSegment } from '../../core/block/names.ts'
 
 const orderOption = 'perKey.concurrency'
 /** The states in the order in which a job passes them, so that a search misses no job that moves on. */

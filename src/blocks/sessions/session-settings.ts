@@ -1,6 +1,6 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
+import { checkFunction, invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { leaseTtlMs } from '../../core/block/names.ts'
 import type { SessionsOptions } from './session-types.ts'
@@ -26,8 +26,7 @@ export function sessionSettings<State>(options: SessionsOptions<State>): Session
   const given = withDefaults(sessionDefaults, options)
   for (const [field, value] of Object.entries({ state, receive }))
     if (typeof value !== 'function') throw invalidArgument(field, value, 'a function')
-  if (arrive !== undefined && typeof arrive !== 'function')
-    throw invalidArgument('arrive', arrive, 'a function')
+  if (arrive !== undefined) checkFunction('arrive', arrive)
   if (typeof given.durable !== 'boolean') throw invalidArgument('durable', given.durable, 'true or false')
   return {
     isDurable: given.durable,

@@ -1,10 +1,9 @@
 import { exactJson } from '../../core/base/exact-json.ts'
 import { firstWhere } from '../../core/base/first-where.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
+import { checkFunction, invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { merges } from './operators/merges.ts'
-import { checkFunction } from './stream-options.ts'
 import type { Aggregate, TopOptions } from './stream-types.ts'
 
 type Measure<Data> = (data: Data) => number

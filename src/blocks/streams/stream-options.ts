@@ -2,7 +2,7 @@
 import type { Duration } from '../../core/base/duration.ts'
 import { byteCount } from '../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
+import { checkFunction, invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { checkOneOf } from '../../core/contracts/log-arguments.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -19,10 +19,6 @@ export const maxInstances = 100
 export function checkStreamName(field: string, name: string): string {
   if (typeof name === 'string' && /^[A-Za-z0-9][A-Za-z0-9_-]{0,59}$/.test(name)) return name
   throw invalidArgument(field, name, "1 to 60 of A-Z, a-z, 0-9, '_' and '-', the first a letter or digit")
-}
-
-export function checkFunction(field: string, given: unknown): void {
-  if (typeof given !== 'function') throw invalidArgument(field, given, 'a function')
 }
 
 /** A length of event time, in whole milliseconds. */

@@ -1,5 +1,5 @@
 import type { Duration } from '../../core/base/duration.ts'
-import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { checkFunction, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { Topic } from '../topics/topic.ts'
 import type { Graph, OperatorNode, Path, Step } from './graph.ts'
@@ -10,7 +10,7 @@ import { tableJoin } from './operators/table-join.ts'
 import { windowNode } from './operators/window-node.ts'
 import { copyOf } from './state/value-codec.ts'
 import { notAsync, checkedKey, withData } from './stream-event.ts'
-import { checkFunction, checkStreamName, sourceSettings, spanMs } from './stream-options.ts'
+import { checkStreamName, sourceSettings, spanMs } from './stream-options.ts'
 import type {
   Aggregate,
   AsyncMapOptions,

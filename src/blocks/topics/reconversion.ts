@@ -1,7 +1,7 @@
 // Keeps a schema's conversion, such as euros to cents, from being applied twice. A publisher stores its schema's
 // output, and a reader applies its own schema to that. The publisher marks the changes that a second pass would make.
 // A reader whose schema makes exactly those changes has the same conversion, and undoes them.
-import { isPlainObject } from '../../core/base/any-realm.ts'
+import { isPlainRecord } from '../../core/base/any-realm.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { digestOf } from '../../core/block/digest.ts'
 
@@ -17,7 +17,7 @@ export function reconversionOf(stored: unknown, result: unknown): Reconversion {
   const restore = (before: unknown, after: unknown, place: string): unknown => {
     if (Array.isArray(before) && Array.isArray(after) && before.length === after.length)
       return after.map((item, index) => restore(before[index], item, `${place}/${index}`))
-    if (isRecord(before) && isRecord(after)) {
+    if (isPlainRecord(before) && isPlainRecord(after)) {
       const fields = Object.entries(after).map(([name, value]) => [
         name,
         Object.hasOwn(before, name) ? restore(before[name], value, `${place}/${name}`) : value,
@@ -32,8 +32,4 @@ export function reconversionOf(stored: unknown, result: unknown): Reconversion {
   }
   const restored = restore(stored, result, '')
   return { mark: digestOf(changes.sort()).slice(0, 16), restored }
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && isPlainObject(value)
 }

@@ -1,7 +1,7 @@
 import { detached } from '../../core/base/async-context.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
-import { asAlthingError, isAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
+import { throwUnapplied, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Log, NativeTransactions, NativeWriter, Partition } from '../../core/contracts/log.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { abortedError, pause } from '../../core/contracts/waiting.ts'
@@ -160,9 +160,4 @@ function nativeTransactionsFor(
       ? 'this engine has no transactions, so a transaction cannot publish; it can change keys of the store'
       : "this engine's transactions do not cover the store: a transaction can publish or use keys, not both"
   throw refusal('missing-guarantee', message, { recipe: 'topic', missing: ['transactions'] })
-}
-
-/** Rethrows an error from before the commit, with outcome `none`. */
-function throwUnapplied(error: unknown): never {
-  throw withOutcome(asAlthingError(error), 'none')
 }

@@ -2,6 +2,7 @@ import { errorText } from '../../core/base/error-text.ts'
 import { maskedText } from '../../core/base/masking.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { DiskFile, World } from '../../core/contracts/world.ts'
+import { lastSegment } from '../../core/block/names.ts'
 
 /** An audit log entry: who did what, from where, and with which result. It never contains secrets. */
 export interface AuditEntry {
@@ -135,7 +136,7 @@ export class AuditLog {
     const fileNames = new Set(await this.#world.disk.list(folderOf(this.#path)))
     const lines: AuditLine[] = []
     for (const path of [this.#path, `${this.#path}.1`]) {
-      if (lines.length >= maxLines || !fileNames.has(nameOf(path))) continue
+      if (lines.length >= maxLines || !fileNames.has(lastSegment(path))) continue
       lines.unshift(...(await this.#linesAtEnd(path)))
     }
     return lines.slice(-maxLines)
@@ -215,7 +216,7 @@ export class AuditLog {
     await disk.remove(`${this.#path}.${this.#maxFiles}`)
     const fileNames = new Set(await disk.list(folderOf(this.#path)))
     for (let i = this.#maxFiles - 1; i >= 1; i--) {
-      if (fileNames.has(`${nameOf(this.#path)}.${i}`))
+      if (fileNames.has(`${lastSegment(this.#path)}.${i}`))
         await disk.rename(`${this.#path}.${i}`, `${this.#path}.${i + 1}`)
     }
     await disk.rename(this.#path, `${this.#path}.1`)
@@ -260,10 +261,6 @@ function parseLine(text: string): AuditLine[] {
 function folderOf(path: string): string {
   const slash = path.lastIndexOf('/')
   return slash < 0 ? '.' : path.slice(0, slash)
-}
-
-function nameOf(path: string): string {
-  return path.slice(path.lastIndexOf('/') + 1)
 }
 
 function unwritable(cause: unknown): AlthingError {

@@ -238,12 +238,10 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   watch(request: WatchRequest): Watch {
     const watch = new ClusterWatch(this.#world, this.#pool, request, () => this.#watches.delete(watch))
     const problem = this.#isClosed ? closedError() : problemOfWatch(request)
-    if (problem !== undefined) {
-      watch.stream.fail(problem)
-      return watch.stream
-    }
-    this.#watches.add(watch)
-    watch.start()
+    if (problem === undefined) {
+      this.#watches.add(watch)
+      watch.start()
+    } else watch.stream.fail(problem)
     return watch.stream
   }
 

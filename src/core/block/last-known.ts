@@ -1,5 +1,5 @@
-import { isAlthingError } from '../contracts/errors.ts'
 import type { CallOptions, ReadOptions } from '../contracts/store.ts'
+import { isUnanswered } from '../contracts/store-health.ts'
 
 export interface MaybeStale {
   /** Set if the store had no quorum. This is then the last state that one replica knew. */
@@ -22,20 +22,16 @@ export async function readOrLastKnown<T extends object>(
   const tryFor = (maxMs: number, consistency?: 'serializable'): Promise<T | undefined> =>
     read({ ...options, consistency, timeoutMs: Math.min(options.timeoutMs ?? maxMs, maxMs) }).catch(
       (error: unknown) => {
-        if (!isOutage(error)) throw error
+        if (!isUnanswered(error)) throw error
         return undefined
       },
     )
   try {
     return await read(options)
   } catch (error) {
-    const known = isOutage(error) ? await tryFor(replicaTimeoutMs, 'serializable') : undefined
+    const known = isUnanswered(error) ? await tryFor(replicaTimeoutMs, 'serializable') : undefined
     if (known === undefined || !isKnown(known)) throw error
     // The replica may have answered only because the whole store has just come back.
     return (await tryFor(recheckTimeoutMs)) ?? Object.assign(known, { stale: true } as const)
   }
-}
-
-export function isOutage(error: unknown): boolean {
-  return isAlthingError(error, 'unavailable') || isAlthingError(error, 'timeout')
 }

@@ -55,3 +55,7 @@ export function checkedName(field: string, name: string): string {
     keySegment(field, name)
   return name
 }
+
+export function lastSegment(path: string): string {
+  return path.slice(path.lastIndexOf('/') + 1)
+}

@@ -53,7 +53,8 @@ export const timeoutField = durationField
   .describe("the timeout of the call, such as '2s'; default '5s'")
 
 /** Parses a field as JSON. Throws `invalid-argument`. */
-export function jsonFrom(field: string, given: string): unknown {
+export function jsonFrom(field: string, given: string | undefined): unknown {
+  if (given === undefined) return undefined
   try {
     // Windows saves files with a byte-order mark.
     return parseExactJson(given.replace(/^\uFEFF/, ''), 'shared')

@@ -293,3 +293,12 @@ function show(value: unknown): string {
     return Object.prototype.toString.call(value)
   }
 }
+
+export function checkFunction(field: string, given: unknown): void {
+  if (typeof given !== 'function') throw invalidArgument(field, given, 'a function')
+}
+
+/** Rethrows an error from before the commit, with outcome `none`. */
+export function throwUnapplied(error: unknown): never {
+  throw withOutcome(asAlthingError(error), 'none')
+}

@@ -1,6 +1,6 @@
 import type { Duration } from '../base/duration.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
-import { invalidArgument } from '../contracts/errors.ts'
+import { checkFunction, invalidArgument } from '../contracts/errors.ts'
 import { assertKnownOptions, warnOnce } from '../contracts/known-options.ts'
 import type { Clock } from '../contracts/world.ts'
 
@@ -42,8 +42,7 @@ export function serverlessOf(given: boolean | ServerlessOptions | undefined): Se
   if (typeof given !== 'object' || given === null)
     throw invalidArgument('serverless', given, 'true, false or { wake }')
   assertKnownOptions(given, ['wake'])
-  if (given.wake !== undefined && typeof given.wake !== 'function')
-    throw invalidArgument('serverless.wake', given.wake, 'a function')
+  if (given.wake !== undefined) checkFunction('serverless.wake', given.wake)
   return given
 }
 

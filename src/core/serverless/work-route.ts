@@ -1,7 +1,7 @@
 import type { Duration } from '../base/duration.ts'
 import { digestOf } from '../block/digest.ts'
 import { reportFailure } from '../contracts/background-failure.ts'
-import { invalidArgument } from '../contracts/errors.ts'
+import { checkFunction, invalidArgument } from '../contracts/errors.ts'
 import { assertKnownOptions } from '../contracts/known-options.ts'
 import type { World } from '../contracts/world.ts'
 import { workLengthMs } from './serverless-options.ts'
@@ -33,8 +33,7 @@ export function workRoute(
   }
   if (timeout === undefined) throw invalidArgument('timeout', timeout, "a duration, such as '50s'")
   workLengthMs(world.clock, { timeout })
-  if (waitUntil !== undefined && typeof waitUntil !== 'function')
-    throw invalidArgument('waitUntil', waitUntil, 'a function')
+  if (waitUntil !== undefined) checkFunction('waitUntil', waitUntil)
   // Comparing digests takes a time that says nothing about the secret.
   const expected = digestOf(`Bearer ${secret}`)
   const headers = { 'cache-control': 'no-store' }

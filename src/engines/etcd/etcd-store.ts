@@ -155,12 +155,10 @@ export class EtcdStore extends CommandStore implements Store {
     const parts = { endpoints: this.#endpoints, calls: this.#calls, reader: this.#reader }
     const watch: EtcdWatch = new EtcdWatch(this.#world, parts, request, () => this.#watches.delete(watch))
     const problem = this.#isClosed ? closedError() : problemOfWatch(request)
-    if (problem !== undefined) {
-      watch.stream.fail(problem)
-      return watch.stream
-    }
-    this.#watches.add(watch)
-    watch.start()
+    if (problem === undefined) {
+      this.#watches.add(watch)
+      watch.start()
+    } else watch.stream.fail(problem)
     return watch.stream
   }
 

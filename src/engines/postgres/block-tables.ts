@@ -1,5 +1,5 @@
 import { Slots } from '../../core/admission/slots.ts'
-import { asAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
+import { throwUnapplied, asAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
 import { closedError } from '../../cluster/store/command-store.ts'
 import { Calls } from '../polling/calls.ts'
 import type { Row } from './library.ts'
@@ -137,7 +137,3 @@ export function replyOf(row: Row | undefined): unknown {
 /** A query for the microsecond at which the tables were created. */
 export const identityQuery = (migrations: string): string =>
   `select encode(timestamptz_send(applied_at), 'hex') as id from ${migrations} where version = 1`
-
-function throwUnapplied(error: unknown): never {
-  throw withOutcome(asAlthingError(error), 'none')
-}

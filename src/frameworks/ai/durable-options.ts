@@ -8,7 +8,7 @@ import type {
 } from '../../blocks/workflows/engine/workflow-context.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
+import { checkFunction, invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 /** The settings of the AI SDK that {@link durable} replaces. */
@@ -86,8 +86,7 @@ export function checkOptions(options: DurableOptions, tools: ToolSet = {}): void
   const { live, onApproval, approvalTimeout, modelStep = {}, toolSteps = {} } = options
   if (live !== undefined && typeof live?.produce !== 'function')
     throw invalidArgument('live', typeof live, 'a stream from althing.bus.live')
-  if (onApproval !== undefined && typeof onApproval !== 'function')
-    throw invalidArgument('onApproval', onApproval, 'a function')
+  if (onApproval !== undefined) checkFunction('onApproval', onApproval)
   checkBudget(options.budget)
   if (approvalTimeout !== undefined) durationArgument('approvalTimeout', approvalTimeout, 1)
   assertKnownOptions(modelStep, ['attempts', 'backoff', 'retryFor', 'timeout', 'silenceTimeout'])

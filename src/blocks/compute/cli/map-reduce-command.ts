@@ -76,7 +76,7 @@ async function runJob({ compute }: Althing, options: Options): Promise<void> {
     const results = await compute.mapReduce(job, {
       ...needs,
       input: { ...fileFormat, ...(stored === true ? { stored: files } : { files }) },
-      params: params === undefined ? undefined : jsonFrom('--params', params),
+      params: jsonFrom('--params', params),
       partitions: wholeNumber('--partitions', partitions),
       compress,
       onProgress: (stages) => progress.show(stages),

@@ -1,8 +1,8 @@
-import { isOutage } from '../../../core/block/last-known.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { instancesIn, type Lookup, type LookupOptions, readRegistry } from '../service-view.ts'
 import { nodeServicesOf } from './node-services.ts'
 import type { StoreContext } from '../../../server/http/store-context.ts'
+import { isUnanswered } from '../../../core/contracts/store-health.ts'
 
 // Reads a range of the service registry with the caller's permissions. If the cluster has no quorum or leader,
 // returns this node's last known state, marked as stale: an old address is better than none.
@@ -16,7 +16,7 @@ export async function lookUp(
     try {
       return await readRegistry(http.store, range, { timeoutMs, signal })
     } catch (error) {
-      if (!isOutage(error) || signal?.aborted === true) throw error
+      if (!isUnanswered(error) || signal?.aborted === true) throw error
     }
   }
   const { revision, kvs } = await readLocalReplica(http, range)

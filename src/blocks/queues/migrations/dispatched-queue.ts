@@ -17,7 +17,6 @@ import { untilAborted } from '../../../core/contracts/waiting.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
 import { unclaimed } from '../claims/claim.ts'
 import { moveInboxBefore, readRanges, maxStepBytes } from '../inbox.ts'
-import { lastSegment } from '../queue-keys.ts'
 import type { QueueLink } from '../queue-link.ts'
 import {
   deletionsOf,
@@ -28,6 +27,7 @@ import {
   readEntries,
 } from './dispatched-records.ts'
 import { moveOf } from './move-plan.ts'
+import { lastSegment } from '../../../core/block/names.ts'
 
 /** The worker name under which releases 0.2 to 0.7 claimed jobs for workers of 0.1. Its member key has no lease. */
 const lender = '~0.1.0'

@@ -21,8 +21,9 @@ import { SharedReads } from '../../../core/block/shared-reads.ts'
 import type { StoredJob } from '../../../core/contracts/job-store.ts'
 import type { Compare, KeyValue, Operation } from '../../../core/contracts/store.ts'
 import { bodyOf, headerIn, headerOf, type JobFailure, jsonIn, noteText } from '../job-record.ts'
-import { lastSegment, type QueueKeys } from '../queue-keys.ts'
+import { type QueueKeys } from '../queue-keys.ts'
 import type { QueueLink } from '../queue-link.ts'
+import { lastSegment } from '../../../core/block/names.ts'
 
 /** The records of one job id. */
 export interface OldEntry {

@@ -7,10 +7,11 @@ import { textFromBytes } from '../../../core/base/bytes.ts'
 import type { KeyValue, WatchEvent } from '../../../core/contracts/store.ts'
 import { dataTextIn, headerIn } from '../job-record.ts'
 import { decodeJob, type Job } from '../model/records.ts'
-import { lastSegment, type QueueKeys } from '../queue-keys.ts'
+import { type QueueKeys } from '../queue-keys.ts'
 import { epochMs } from '../../../testing/world/simulated-clock.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { lastSegment } from '../../../core/block/names.ts'
 
 interface SeenJob {
   readonly key: string

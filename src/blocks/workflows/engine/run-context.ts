@@ -7,7 +7,7 @@ import { checkedName } from '../../../core/block/names.ts'
 import { leafStep, stepEffect, type WithStepEffect } from '../../../core/block/step-origin.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
-import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { checkFunction, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { updatePrefix } from '../commits/run-inbox.ts'
 import { formOf } from '../commits/run-start.ts'
@@ -192,8 +192,7 @@ export class RunContext implements api.WorkflowContext {
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     assertKnownOptions(options, ['validate'])
     const { validate } = options
-    if (validate !== undefined && typeof validate !== 'function')
-      throw invalidArgument('validate', validate, 'a function')
+    if (validate !== undefined) checkFunction('validate', validate)
     const signal = updatePrefix + checkedName('update', name)
     this.#engine.handlers.register(signal, updateHandler(this.#engine, name, handler, validate))
   }

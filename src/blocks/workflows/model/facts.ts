@@ -1,6 +1,6 @@
 // A fact is a value that has left a run: a reply, the published state, a child's input or a step's declared arguments.
 // This module gives facts a short stored form, and compares a stored one with what a replay computes. No I/O.
-import { isDate, isPlainObject } from '../../../core/base/any-realm.ts'
+import { isPlainRecord, isDate } from '../../../core/base/any-realm.ts'
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import { valueIn } from './values.ts'
@@ -33,7 +33,7 @@ const clockReadingMs = 60_000
 export function factText(value: unknown): string {
   const text = exactJson(value)
   if (text.length <= maxFactChars) return text
-  const fields = isRecord(value) ? Object.entries(value) : []
+  const fields = isPlainRecord(value) ? Object.entries(value) : []
   if (fields.length === 0 || fields.length > maxFields) return JSON.stringify(digestFor(text))
   const fieldChars = Math.max(minFieldChars, maxFactChars / fields.length)
   const shortened = fields.map(([name, field]) => {
@@ -47,7 +47,7 @@ export function factText(value: unknown): string {
 export function changesOf(name: string, stored: string, replayed: string, nowMs: number): FactChange[] {
   const changes = new Map<string, FactChange>()
   const compare = (path: readonly string[], before: unknown, after: unknown): void => {
-    if (isRecord(before) && isRecord(after)) {
+    if (isPlainRecord(before) && isPlainRecord(after)) {
       // A field that only the replay has was never told to anybody, so it contradicts nothing.
       for (const field of Object.keys(before)) compare([...path, field], before[field], after[field])
     } else if (Array.isArray(before) && Array.isArray(after) && before.length === after.length) {
@@ -96,8 +96,4 @@ function shown(value: unknown): string {
   if (isPlaceholder) return value
   const text = exactJson(value).replaceAll('\t', '') || 'undefined'
   return text.length > shownChars ? `${text.slice(0, shownChars)}…` : text
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && isPlainObject(value)
 }

@@ -141,6 +141,6 @@ function headOf(shown: WorkflowStatus, more: Readonly<Record<string, string | un
   ])
 }
 
-function shownJson(value: unknown): string | undefined {
+export function shownJson(value: unknown): string | undefined {
   return exactJson(value, 'store') || undefined
 }

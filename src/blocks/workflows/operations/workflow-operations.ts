@@ -18,6 +18,7 @@ import {
   wholeFrom,
 } from '../../../core/block/operation-fields.ts'
 import {
+  shownJson,
   actionsText,
   formatDrops,
   formatHistory,
@@ -254,7 +255,12 @@ const { read, change } = operationsOn(({ store, world }) => {
 })
 
 /** Fields beyond the path need a body, which `cancel` and `skip` do not take. So their variants have routes of their own. */
-const action = <More extends Fields>(kind: Action, summary: string, more: More, variant?: Variant) =>
+const action = <More extends Fields = {}>(
+  kind: Action,
+  summary: string,
+  more = {} as More,
+  variant?: Variant,
+) =>
   change({
     http: `POST /workflows/{name}/{id}/${variant?.path ?? kind}`,
     summary,
@@ -370,7 +376,7 @@ export const operations = {
     run: ({ workflows }, { name, input, at, ...options }, { signal }) => {
       if (at !== undefined && options.delay !== undefined)
         throw invalidArgument('at', at, 'left out if delay is set')
-      return workflows.open(name).start(input === undefined ? undefined : jsonFrom('input', input), {
+      return workflows.open(name).start(jsonFrom('input', input), {
         ...options,
         at: at === undefined ? undefined : new Date(momentFrom('at', at)),
         signal,
@@ -390,12 +396,10 @@ export const operations = {
     },
     answer: z.object({ isNew: z.boolean() }),
     run: async ({ workflows }, { name, id, signal, value, key }, call) => ({
-      isNew: await workflows
-        .open(name)
-        .signal(id, signal, value === undefined ? undefined : jsonFrom('value', value), {
-          ...limitsOf(call),
-          key,
-        }),
+      isNew: await workflows.open(name).signal(id, signal, jsonFrom('value', value), {
+        ...limitsOf(call),
+        key,
+      }),
     }),
     show: ({ isNew }) =>
       isNew ? 'sent\n' : 'not sent: it has ended or is being undone, or the key is a repeat\n',
@@ -410,17 +414,14 @@ export const operations = {
       key: optional.text(256, 'an idempotency key; repeats with this key get the same reply'),
     },
     answer: z.object({ reply: z.unknown().optional() }),
-    run: async ({ workflows }, { name, id, update, value, key }, call) => {
-      const given = value === undefined ? undefined : jsonFrom('value', value)
-      return { reply: await workflows.open(name).update(id, update, given, { ...limitsOf(call), key }) }
-    },
-    show: ({ reply }) => `${JSON.stringify(reply) ?? 'done'}\n`,
+    run: async ({ workflows }, { name, id, update, value, key }, call) => ({
+      reply: await workflows
+        .open(name)
+        .update(id, update, jsonFrom('value', value), { ...limitsOf(call), key }),
+    }),
+    show: ({ reply }) => `${shownJson(reply) ?? 'done'}\n`,
   }),
-  cancel: action(
-    'cancel',
-    'roll back a workflow or transaction, unless it has already decided to commit',
-    {},
-  ),
+  cancel: action('cancel', 'roll back a workflow or transaction, unless it has already decided to commit'),
   forceCancel: action(
     'cancel',
     'cancel a workflow and compensate its steps, even after a step that was declared its point of no return',
@@ -430,12 +431,10 @@ export const operations = {
   retry: action(
     'retry',
     'retry a workflow or transaction now, if it is failing or parked (waiting for an operator)',
-    {},
   ),
   skip: action(
     'skip',
     'skip the step or compensation that a workflow has stopped at, after you have done its work by hand',
-    {},
   ),
   skipStep: action(
     'skip',
@@ -466,7 +465,6 @@ export const operations = {
   accept: action(
     'accept',
     'let a workflow go on although its code now computes other values than it has sent',
-    {},
   ),
   upgrade: change({
     http: 'POST /workflows/{name}/{id}/upgrade',
