@@ -215,6 +215,23 @@ test('accept covers only the values that the replay has computed, in all steps',
       expect(await stateUnder(...prices)).toBe(state)
   }))
 
+test('a change within a Map is found, and a refused upgrade parks the run for accept', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    const code = (cents: number) => async (workflow: WorkflowContext) => {
+      await workflow.step('pay', () => {}, { args: { payees: new Map([['ada', cents]]) } })
+      await workflow.waitFor('go')
+    }
+    await deploy(code(1)).start(null, { id })
+    await settle()
+    deploy(code(1))
+    await runs.upgrade(id)
+    deploy(code(2))
+    await expect(runs.upgrade(id)).rejects.toThrow('payees in the args')
+    await settle()
+    expect(await runs.accept(id)).toBe(true)
+  }))
+
 describe('the comparison', () => {
   const nowMs = Date.UTC(2030, 0, 1)
   const subjects = (before: unknown, after: unknown) =>

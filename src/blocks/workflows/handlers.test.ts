@@ -417,6 +417,64 @@ test('continueAsNew beside a waiting handler needs a function, and then carries 
     expect(await runs.result(id)).toBe(35)
   }))
 
+test('a handler that now rejects a signal which it has handled parks the run', async () => {
+  const bonuses = (limit: number) => async (workflow: WorkflowContext) => {
+    workflow.onSignal<number>(
+      'bonus',
+      (cents) => cents > limit && Promise.reject(reject(new Error('too high'))),
+    )
+    await workflow.waitFor('end')
+  }
+  const history = await simulate(async (app) => {
+    const { runs, deploy, settle, stateOf } = deployBed(app)
+    await deploy(bonuses(100)).start(null, { id })
+    await runs.signal(id, 'bonus', 50).then(() => settle())
+    const before = await runs.history(id)
+    deploy(bonuses(10))
+    await runs.signal(id, 'other').then(() => settle())
+    expect((await runs.status(id)).parked).toContain('on signal bonus had finished before: too high')
+    deploy(bonuses(100))
+    await runs.signal(id, 'bonus', 500).then(() => settle(60_000))
+    expect(await stateOf()).toBe('failed')
+    return before
+  })
+  await expect(replayWorkflow(bonuses(10), JSON.parse(JSON.stringify(history)))).rejects.toThrow('too high')
+})
+
+test('after a restart, other messages pass one that waits for a sleep, and a forgotten cleanup is listed', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    await deploy(async (workflow) => {
+      let salary = 0
+      workflow.defer('revoke', () => {})
+      workflow.onUpdate<number>('raise', (cents) => (salary += cents))
+      workflow.onUpdate('salary', () => salary)
+      await workflow.sleep('probation', '10m')
+      await workflow.waitFor('end')
+    }).start(null, { id })
+    await settle(660_000)
+    await runs.update(id, 'raise', 5)
+    await runs.restart(id)
+    const raised = runs.update(id, 'raise', 1, { timeout: '1h' })
+    await settle()
+    expect([await runs.update(id, 'salary'), await raised]).toEqual([0, 6])
+    await runs.signal(id, 'end').then(() => runs.result(id))
+    expect((await runs.status(id)).unresolved).toEqual([{ name: 'revoke', reason: 'skipped-cleanup' }])
+  }))
+
+test('an upgrade wakes a run, so that a new handler takes the signals that have waited', () =>
+  simulate(async (app) => {
+    const { runs, deploy, settle } = deployBed(app)
+    await deploy((workflow) => workflow.waitFor('end')).start(null, { id })
+    await runs.signal(id, 'note', 'hello').then(() => settle())
+    deploy((workflow) => {
+      workflow.onSignal('note', (text) => workflow.setState(text))
+      return workflow.waitFor('end')
+    })
+    await runs.upgrade(id).then(() => settle())
+    expect(await runs.state(id)).toBe('hello')
+  }))
+
 test('a wait does not overtake earlier messages for handlers, nor time out behind them', () =>
   simulate(async (app) => {
     const { runs, deploy, settle } = deployBed(app)

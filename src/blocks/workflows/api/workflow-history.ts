@@ -76,7 +76,7 @@ export interface WorkflowHistory extends Omit<WorkflowStatus, 'steps'> {
     readonly quirks?: Readonly<Record<string, unknown>>
     readonly draws?: Readonly<Record<string, Pick<StepRecord, 'draws' | 'drawn'>>>
     /** By index: what a step has sent, and its part in a handler, a condition or a cleanup. */
-    readonly traits?: Readonly<Record<string, Pick<StepRecord, 'sent' | 'handles' | 'role' | 'isUncertain'>>>
+    readonly traits?: Readonly<Record<string, Partial<StepRecord>>>
     readonly state?: { readonly text: string; readonly at: number }
     readonly accepted?: readonly (readonly [string, string])[]
     /** The stored text of the input and step results that hold dates or collections, which a history saved as JSON would lose. */
@@ -123,9 +123,9 @@ function factsIn(record: RunRecord): Pick<WorkflowHistory['replay'], 'traits' | 
   const { steps, output, code } = record
   const traits = steps
     .filter(({ sent, handles, role }) => (sent ?? handles ?? role) !== undefined)
-    .map(
-      ({ index, sent, handles, role, isUncertain }) => [index, { sent, handles, role, isUncertain }] as const,
-    )
+    .map(({ index, sent, handles, isHandled, role, isUncertain }) => {
+      return [index, { sent, handles, isHandled, role, isUncertain }] as const
+    })
   return {
     ...(traits.length > 0 && { traits: Object.fromEntries(traits) }),
     ...(output.state !== undefined && { state: { text: output.state, at: stateAnchorOf(record) } }),

@@ -1,7 +1,6 @@
 // Compares what a replay computes with what the run has already told others. After a difference the replay goes on, so
 // that it finds the others too, but no work begins. `model/facts.ts` says what counts as a difference.
-import { exactJson } from '../../../core/base/exact-json.ts'
-import { addChange, changesOf, type FactChange, factText } from '../model/facts.ts'
+import { addChange, changesOf, type FactChange, factText, wholeText } from '../model/facts.ts'
 import type { StepRecord } from '../model/run-record.ts'
 import { mayHaveEffect } from '../model/unresolved.ts'
 import type { Components } from './components.ts'
@@ -48,7 +47,7 @@ export class FactCheck {
     const hasLeft = recorded.kind === 'child' ? recorded.child !== undefined : mayHaveEffect(recorded)
     if (!hasLeft && recorded.state === 'open') lifecycle.noteStep(recorded, { sent })
     if (!hasLeft || recorded.sent === undefined) return sent
-    this.report(changesOf(name, recorded.sent, exactJson(value), world.clock.wallMs()))
+    this.report(changesOf(name, recorded.sent, wholeText(value), world.clock.wallMs()))
     return sent
   }
 

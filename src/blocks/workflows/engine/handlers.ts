@@ -8,6 +8,7 @@ import type { Components } from './components.ts'
 import type { HandlerRun } from './outcomes.ts'
 import { maxSteps, tooManySteps } from './replay.ts'
 import type { Waiter } from './signal-waits.ts'
+import { errorText } from '../../../core/base/error-text.ts'
 
 type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'outcomes' | 'task' | 'errors'>
 
@@ -52,16 +53,17 @@ export class Handlers {
     return this.#queued === 0 && replay.mayBeginWork && !task.hasYielded && task.mayContinue()
   }
 
-  /** Whether this entry has a handler that will take it later: after its current steps, or at its place in a restart. */
-  mustWait({ signal = '', redelivery }: StoredSignal): boolean {
-    if (this.#isClosed || !this.#bySignal.has(signal)) return false
+  /** What this entry's handler waits for: its current steps, or the entry's place in a restart, which may be far off. */
+  delayOf({ signal = '', redelivery }: StoredSignal): 'steps' | 'sleep-or-child' | undefined {
+    if (this.#isClosed || !this.#bySignal.has(signal)) return undefined
     const { journal, outcomes } = this.#deps
-    if (outcomes.isHandlerWorking) return true
-    if (redelivery?.after === undefined) return false
-    const earlier = journal.history.get(redelivery.after)
-    // Changed code may never reach that step. The message then waits only while the run can advance by itself.
-    const advances = ({ kind, state }: StepRecord): boolean => kind !== 'wait' && state === 'open'
-    return earlier === undefined ? journal.record.steps.some(advances) : earlier.state === 'open'
+    if (outcomes.isHandlerWorking) return 'steps'
+    if (redelivery?.after === undefined) return undefined
+    if ((journal.history.get(redelivery.after)?.state ?? 'open') !== 'open') return undefined
+    // Changed code may never reach that step. So the message waits only while the run can advance by itself.
+    const open = journal.record.steps.filter(({ kind, state }) => kind !== 'wait' && state === 'open')
+    if (open.length === 0) return undefined
+    return open.some(({ kind }) => kind === 'step') ? 'steps' : 'sleep-or-child'
   }
 
   /** The waiter that takes this entry of the inbox, if a handler can do so now. */
@@ -112,10 +114,15 @@ export class Handlers {
     outcomes.beginHandler(run, step, source)
     try {
       await this.#bySignal.get(step.handles ?? '')?.run(step)
+      if (step.isHandled !== true) journal.lifecycle.noteStep(step, { isHandled: true })
     } catch (error) {
       // The function's variables may be half changed, so this pass takes no other message.
       run.hasFailed = true
-      errors.handle(error)
+      // Changed code must not roll a run back for a message that it has already handled.
+      const hasPassed = step.isHandled === true && !outcomes.hasAdvanced
+      errors.handle(
+        hasPassed ? new TypeError(`${step.name} had finished before: ${errorText(error)}`) : error,
+      )
       await scheduler.halt()
     }
     outcomes.endHandler()

@@ -130,8 +130,11 @@ export class SignalWaits {
       const isWithdrawn = isClaimed === undefined ? this.#hasExpired(entry) : !isClaimed
       const isDropped = isSkipped || isWithdrawn
       const topic = entry.signal === undefined ? id : `signal ${entry.signal}`
-      isBlocked ||= !isDropped && handlers.mustWait(entry)
-      if (isBlocked && entry.signal !== undefined) {
+      const delay = isDropped ? undefined : handlers.delayOf(entry)
+      isBlocked ||= delay === 'steps'
+      // Behind a repeated sleep or child, only the restart's messages and later ones of their names wait.
+      const isInLine = entry.redelivery ? this.#blockedTopics.size > 0 : this.#blockedTopics.has(topic)
+      if ((isBlocked || isInLine || delay) && entry.signal !== undefined) {
         this.#blockedTopics.add(topic)
         // While a step runs, no timer may win a race against this signal.
         if (this.#waiters.has(topic) && attempts.size > 0) return 'wait'

@@ -126,7 +126,8 @@ function valueOf(reply: UpdateReply | undefined, workflow: string, what: string)
   if (reply === undefined) throw new AlthingError('conflict', missing, { outcome: 'unknown' })
   if (reply.error === undefined) return valueIn(reply.value)
   const cause = revivedError(reply.error)
-  throw new AlthingError('failed', `${workflow} rejected ${what}: ${cause.message}`, { cause })
+  const outcome = reply.isRefusal && 'none'
+  throw new AlthingError('failed', `${workflow} rejected ${what}: ${cause.message}`, { cause, outcome })
 }
 
 /** A withdrawn update is sent again under a new id. This points later repeats of its key straight to that id. */

@@ -2,6 +2,7 @@
 // This module gives facts a short stored form, and compares a stored one with what a replay computes. No I/O.
 import { isPlainRecord, isDate } from '../../../core/base/any-realm.ts'
 import { exactJson } from '../../../core/base/exact-json.ts'
+import { valueDialects } from '../../../core/contracts/values.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import { valueIn } from './values.ts'
 
@@ -29,18 +30,20 @@ const shownChars = 80
 /** A time that is this close to the present was read from the clock. */
 const clockReadingMs = 60_000
 
+export const wholeText = (value: unknown): string => exactJson(value, valueDialects.internal)
+
 /** The stored form of a fact. In a large one, digests take the place of the long fields. */
 export function factText(value: unknown): string {
-  const text = exactJson(value)
+  const text = wholeText(value)
   if (text.length <= maxFactChars) return text
   const fields = isPlainRecord(value) ? Object.entries(value) : []
   if (fields.length === 0 || fields.length > maxFields) return JSON.stringify(digestFor(text))
   const fieldChars = Math.max(minFieldChars, maxFactChars / fields.length)
   const shortened = fields.map(([name, field]) => {
-    const fieldText = exactJson(field)
+    const fieldText = wholeText(field)
     return [name, fieldText.length <= fieldChars ? field : digestFor(fieldText)]
   })
-  return exactJson(Object.fromEntries(shortened))
+  return wholeText(Object.fromEntries(shortened))
 }
 
 /** Compares two JSON texts of the fact that `name` describes. `stored` may come from {@link factText}. */
@@ -54,7 +57,7 @@ export function changesOf(name: string, stored: string, replayed: string, nowMs:
       for (const [i, item] of before.entries()) compare([...path, '*'], item, after[i])
     } else if (!isSame(before, after) && !isTimestamp(before, after, nowMs)) {
       const subject = path.length === 0 ? name : `${path.join('.')} in ${name}`
-      const change = { subject, values: `from ${shown(before)} to ${shown(after)}`, digest: exactJson(after) }
+      const change = { subject, values: `from ${shown(before)} to ${shown(after)}`, digest: wholeText(after) }
       addChange(changes, change)
     }
   }
@@ -70,9 +73,9 @@ export function addChange(changes: Map<string, FactChange>, change: FactChange):
 }
 
 function isSame(before: unknown, after: unknown): boolean {
-  const text = exactJson(after)
+  const text = wholeText(after)
   const isDigest = typeof before === 'string' && before.startsWith(digestStart)
-  return isDigest ? before === digestFor(text) : exactJson(before) === text
+  return isDigest ? before === digestFor(text) : wholeText(before) === text
 }
 
 /** A field such as `updatedAt: new Date()` differs in every replay, although the code is the same. */
@@ -94,6 +97,6 @@ function shown(value: unknown): string {
   const isPlaceholder =
     typeof value === 'string' && (value === refusedUpdate || value.startsWith(digestStart))
   if (isPlaceholder) return value
-  const text = exactJson(value).replaceAll('\t', '') || 'undefined'
+  const text = wholeText(value).replaceAll('\t', '') || 'undefined'
   return text.length > shownChars ? `${text.slice(0, shownChars)}…` : text
 }

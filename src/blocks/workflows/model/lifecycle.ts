@@ -65,6 +65,7 @@ type StepNotes =
   | 'isBranch'
   | 'isUnused'
   | 'isDeclined'
+  | 'isHandled'
   | 'sentId'
   | 'sent'
   | 'lateSignal'

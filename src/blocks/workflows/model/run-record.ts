@@ -31,7 +31,7 @@ export interface UnresolvedEffect {
    * - `unread-signal`: a signal with this name was accepted, but the workflow ended without reading it. Or only
    *   a loser of `Promise.race` got it, which changed nothing.
    * - `skipped-cleanup`: this step never ran. It is in a `finally` block of a run that was stopped, or it was
-   *   deferred in a run that was terminated.
+   *   deferred in a run that was terminated or restarted.
    */
   readonly reason: (typeof unresolvedReasons)[number]
 }
@@ -169,6 +169,8 @@ export interface StepRecord extends Attempts {
   readonly token?: string | undefined
   /** For a message that a handler has taken: the stored name of its signal or update. */
   readonly handles?: string | undefined
+  /** True once that handler has finished. */
+  isHandled?: true | undefined
   /** For a wait that has taken a message with a key: the id of that key's receipt. */
   sentId?: string | undefined
   /** `condition` marks the wait of `workflow.until`, and `cleanup` the step of `workflow.defer`. */

@@ -111,8 +111,13 @@ function restarted(parts: RunParts, record: RunRecord, count: number): RunRecord
   }
   if (hasEnded(record)) return next
   const { effects, signals, dispatch } = record
+  const skipped = record.steps
+    .slice(count)
+    .filter(({ role, undo }) => role === 'cleanup' && undo?.state === 'open')
+    .map(({ name }) => ({ name, reason: 'skipped-cleanup' }) as const)
+  const unresolved = [...(effects.unresolved ?? []), ...skipped]
   return updated(next, {
-    effects: { locks: effects.locks },
+    effects: { locks: effects.locks, unresolved: unresolved.length > 0 ? unresolved : undefined },
     signals: { taken: signals.taken },
     dispatch: { timer: dispatch.timer, timerMs: dispatch.timerMs },
   })
