@@ -35,8 +35,7 @@ export function openRedisStore(world: World, options: RedisStoreOptions): Promis
 }
 
 /**
- * Opens a store on NATS JetStream 2.9 or later. It creates any missing streams and loads them into this
- * process.
+ * Opens a store on NATS JetStream 2.9 or later. It creates any missing streams and loads them into this process.
  * @throws `not-found` if a package is not installed or a missing stream may not be created, and
  * `incompatible-peer` if the server or streams are unsuitable. Other codes are `invalid-argument`,
  * `unavailable`, `unauthenticated`, `permission-denied`, `no-space` and `corrupt`.

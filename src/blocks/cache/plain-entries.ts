@@ -26,10 +26,9 @@ const ticketMs = 86_400_000
 type StoredJob = { readonly id: string; readonly order: number; readonly ticketRevision: number }
 type Parts = Pick<SharedEntriesParts, 'store' | 'world' | 'claimTtlMs'>
 
-// The shared level of a cache on "plain keys": native Redis keys, outside the store's model. `SharedEntries`
-// documents the methods. A claim lets one process load or write a key. A write is a list of steps, which is applied
-// atomically unless an `expect` fails. Its reply is the revision, and then each step's result. One key's data is in
-// one partition:
+// The shared level of a cache on "plain keys": native Redis keys, outside the store's model. `SharedEntries` documents
+// the methods. A claim lets one process load or write a key. A write is a list of steps, which is applied atomically
+// unless an `expect` fails. Its reply is the revision, and then each step's result. One key's data is in one partition:
 //
 //     c/CACHE/KEY   the entry: `WRITTEN,TTL[.STAMP],[JOB:ORDER][,TAG...] JSON`, with times in base 36
 //     l/CACHE/KEY   the claim to load or write it

@@ -22,8 +22,7 @@ export const keys = {
   settings: `${live}settings`,
   scheduler: `${root}scheduler`,
   /**
-   * The summary of a large backlog, on the scheduler's lease. It is below `live`, so the scheduler sees its own
-   * write.
+   * The summary of a large backlog, on the scheduler's lease. It is below `live`, so the scheduler sees its own write.
    */
   backlog: `${live}backlog`,
   inputs: `${root}inputs/`,

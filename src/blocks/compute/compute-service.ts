@@ -293,8 +293,7 @@ export class ComputeService extends Service {
   }
 
   /**
-   * Runs a map-reduce job that the workers' module exports. The result stays on the workers until you close
-   * it.
+   * Runs a map-reduce job that the workers' module exports. The result stays on the workers until you close it.
    *
    * @example
    * ```ts

@@ -47,9 +47,8 @@ export interface CronServiceOptions extends ServiceOptions {
 }
 
 /**
- * Distributed cron. Every instance registers the same schedule, and only one claims each occurrence, even if
- * their clocks differ. Each run has a fencing token, and its `lost` signal fires before another instance can
- * take over.
+ * Distributed cron. Every instance registers the same schedule, and only one claims each occurrence, even if their
+ * clocks differ. Each run has a fencing token, and its `lost` signal fires before another instance can take over.
  */
 export class CronService extends Service {
   readonly #instance: string

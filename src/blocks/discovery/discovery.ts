@@ -186,8 +186,7 @@ export class Discovery extends Service implements ServiceDirectory {
   }
 
   /**
-   * Creates a client-side load balancer, and resolves once the instances have loaded. Close it when you are
-   * done.
+   * Creates a client-side load balancer, and resolves once the instances have loaded. Close it when you are done.
    * @throws `invalid-argument` for an invalid option, or `aborted` if the signal aborts.
    *
    * @example

@@ -9,8 +9,7 @@ export interface CampaignOptions {
    */
   readonly value?: string
   /**
-   * The TTL of the leader's lease. If the leader dies, the next candidate takes over within this time.
-   * Default `'10s'`.
+   * The TTL of the leader's lease. If the leader dies, the next candidate takes over within this time. Default `'10s'`.
    */
   readonly ttl?: Duration
   /**

@@ -53,9 +53,8 @@ export interface SegmentParts {
 }
 
 /**
- * A sequence of numbers that are unique across processes and increase within each. A process reserves a block
- * at a time, and prefetches the next after using a tenth. Numbers that it has not used when it exits are
- * skipped.
+ * A sequence of numbers that are unique across processes and increase within each. A process reserves a block at a
+ * time, and prefetches the next after using a tenth. Numbers that it has not used when it exits are skipped.
  */
 export class SegmentIds {
   /** The name of the sequence. */

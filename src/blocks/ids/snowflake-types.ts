@@ -90,9 +90,8 @@ export interface SnowflakeGenerator {
   /** Like {@link next}, but returns a number. Throws `invalid-argument` if the layout has more than 53 bits. */
   nextNumber(): number
   /**
-   * Discards the worker ID and reserved timestamps, and claims new ones. Call it in a virtual machine cloned
-   * from a memory snapshot, or to recover from a large backward clock step. Later IDs may be smaller than
-   * earlier ones.
+   * Discards the worker ID and reserved timestamps, and claims new ones. Call it in a virtual machine cloned from a
+   * memory snapshot, or to recover from a large backward clock step. Later IDs may be smaller than earlier ones.
    */
   renew(options?: CallOptions): Promise<void>
   /** Releases the worker ID. Safe to call more than once. */

@@ -42,9 +42,8 @@ function tables(): Tables {
 /**
  * Generates ULIDs, and UUIDs of versions 4 and 7 (RFC 9562).
  *
- * One instance's version 7 UUIDs increase (section 6.2, method 1). A 42-bit counter starts each millisecond
- * at a random value below 2^41, and is followed by 32 random bits. If it overflows, the timestamp advances by
- * a millisecond.
+ * One instance's version 7 UUIDs increase (section 6.2, method 1). A 42-bit counter starts each millisecond at a random
+ * value below 2^41, and is followed by 32 random bits. If it overflows, the timestamp advances by a millisecond.
  */
 export class Uuids {
   readonly #pool: RandomPool

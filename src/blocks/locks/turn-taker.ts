@@ -15,8 +15,7 @@ import { LockQueue, type Turn, type TurnRequest } from './lock-queue.ts'
 
 export interface TurnTakerOptions extends ServiceOptions {
   /**
-   * The maximum number of waiters per name, from 0 to 1,000,000. Further calls fail with `overloaded`.
-   * Default 1,000.
+   * The maximum number of waiters per name, from 0 to 1,000,000. Further calls fail with `overloaded`. Default 1,000.
    */
   readonly maxWaiters?: number
 }

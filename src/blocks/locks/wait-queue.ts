@@ -4,8 +4,7 @@ import type { Fence } from '../../core/block/fencing.ts'
 
 /**
  * The wait queue of a lock or semaphore, and the rules by which one caller gets its turn. Each holder or waiter (a
- * "party") has one key, and create revisions order them. A turn depends only on earlier parties, which can only
- * leave.
+ * "party") has one key, and create revisions order them. A turn depends only on earlier parties, which can only leave.
  */
 export interface WaitQueue {
   readonly name: string

@@ -1,6 +1,5 @@
-// Holds are temporary pauses of a queue, or of one job key. Each is an entry `hold/UNTIL/KEY` in the queue's
-// metadata. The end time is part of the name, so concurrent holds never overwrite each other, and the latest end
-// applies.
+// Holds are temporary pauses of a queue, or of one job key. Each is an entry `hold/UNTIL/KEY` in the queue's metadata.
+// The end time is part of the name, so concurrent holds never overwrite each other, and the latest end applies.
 //
 // The engine enforces a hold on the whole queue. Workers enforce a hold on a key, by postponing its jobs.
 import { detached } from '../../core/base/async-context.ts'

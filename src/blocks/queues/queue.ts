@@ -94,8 +94,7 @@ export interface QueueOptions<Payload> extends QueueSettingsOptions {
    */
   readonly schema?: StandardSchema<Payload>
   /**
-   * A versioned message type from `messageType`. Use it instead of `schema` if the payload changes between
-   * releases.
+   * A versioned message type from `messageType`. Use it instead of `schema` if the payload changes between releases.
    */
   readonly type?: MessageType<Payload>
   /**

@@ -111,9 +111,8 @@ export class SemaphoreService extends TurnTaker {
   }
 
   /**
-   * Overrides the limit for all processes; `null` removes the override. Holders keep their permits, and
-   * waiters that need more than the new limit fail with `invalid-argument`. An audit record is kept for 30
-   * days.
+   * Overrides the limit for all processes; `null` removes the override. Holders keep their permits, and waiters that
+   * need more than the new limit fail with `invalid-argument`. An audit record is kept for 30 days.
    * @throws `conflict` if the limit was changed concurrently.
    */
   async setLimit(name: string, limit: number | null, options: SetLimitOptions): Promise<LimitChange> {

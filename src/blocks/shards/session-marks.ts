@@ -34,9 +34,8 @@ export class SessionMarks {
   }
 }
 
-// Returns the revision that a reply has shown to the session. A get that finds its key shows only that key's
-// revision, so other replicas need not be as current as this one. An eventual read may show changes above its own
-// revision.
+// Returns the revision that a reply has shown to the session. A get that finds its key shows only that key's revision,
+// so other replicas need not be as current as this one. An eventual read may show changes above its own revision.
 function revisionSeen({ txn }: TxnPart, { revision, replies }: TxnReply): number {
   let newest = 0
   for (const reply of replies)

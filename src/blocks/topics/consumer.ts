@@ -42,9 +42,8 @@ const seekTimeoutMs = 60_000
 const rejoiningMessage = 'the consumer lost its group membership; rejoining'
 
 /**
- * A member of a consumer group. It joins immediately, and rejoins after an outage. Iterate over it once;
- * leaving the loop closes it. After `break` or an exception, the current message is redelivered unless it was
- * committed.
+ * A member of a consumer group. It joins immediately, and rejoins after an outage. Iterate over it once; leaving the
+ * loop closes it. After `break` or an exception, the current message is redelivered unless it was committed.
  */
 export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data>>, AsyncDisposable {
   /** Resolves when the consumer has left the group, with the error that stopped it, if any. It never rejects. */

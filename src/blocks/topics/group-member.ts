@@ -34,9 +34,8 @@ export interface MemberParts<Data> extends Omit<ConsumerParts<Data>, 'keeper' | 
 const lastCommitMs = 5_000
 const releaseMs = 1_000
 
-// One membership in a consumer group, for the life of one lease. There is no coordinator: on each change, every
-// member reads the group, updates the plan if it is stale, releases the partitions it has lost, and claims its free
-// ones.
+// One membership in a consumer group, for the life of one lease. There is no coordinator: on each change, every member
+// reads the group, updates the plan if it is stale, releases the partitions it has lost, and claims its free ones.
 export class GroupMember<Data> {
   readonly owned = new Map<number, OwnedPartition<Data>>()
   readonly #parts: MemberParts<Data>

@@ -1,7 +1,6 @@
-// The `lfu` eviction policy: W-TinyLFU (Einziger, Friedman and Manes, 2017). A new entry starts in the window. When
-// it leaves that, it stays in the cache only if its key was requested more often than that of the entry it would
-// evict. It is then on probation, where evictions happen, and becomes secured (the paper's "protected") if it is used
-// again.
+// The `lfu` eviction policy: W-TinyLFU (Einziger, Friedman and Manes, 2017). A new entry starts in the window. When it
+// leaves that, it stays in the cache only if its key was requested more often than that of the entry it would evict. It
+// is then on probation, where evictions happen, and becomes secured (the paper's "protected") if it is used again.
 import type { Random } from '../../../core/contracts/world.ts'
 import { textHash } from '../../../core/base/text-hash.ts'
 import type { EvictionOrder } from './eviction-order.ts'

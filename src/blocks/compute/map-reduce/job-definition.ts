@@ -34,9 +34,8 @@ export interface MapReduceJob<Item = string, K extends Key = string, Value = unk
     params: Params,
   ): Promise<void>
   /**
-   * For joins: the index of an input whose values for one key may be divided among several calls of `reduce`.
-   * Each call gets all values of the other inputs. This lets several workers share a key that is far larger
-   * than the others.
+   * For joins: the index of an input whose values for one key may be divided among several calls of `reduce`. Each call
+   * gets all values of the other inputs. This lets several workers share a key that is far larger than the others.
    */
   readonly splitInput?: number
 }

@@ -48,9 +48,8 @@ export function schedule(parts: SchedulerParts, signal: AbortSignal): Promise<vo
 }
 
 /**
- * One term of the elected scheduler. It watches the store, decides, writes under its fencing token, and waits until
- * it has seen its own writes, so it never allocates the same capacity twice. A write of unknown outcome ends the
- * term.
+ * One term of the elected scheduler. It watches the store, decides, writes under its fencing token, and waits until it
+ * has seen its own writes, so it never allocates the same capacity twice. A write of unknown outcome ends the term.
  */
 class SchedulerTerm {
   readonly #parts: SchedulerParts

@@ -46,9 +46,8 @@ export interface ComputeWorkerOptions extends MachineOptions {
   /** The programs that tasks may start here, with any arguments. Default: none. */
   readonly commands?: readonly string[]
   /**
-   * The `HOST:PORT` at which other workers fetch map-reduce data. The scheduler also uses the host to run
-   * tasks near their input files. Default: a free port on the address through which this worker reaches the
-   * store.
+   * The `HOST:PORT` at which other workers fetch map-reduce data. The scheduler also uses the host to run tasks near
+   * their input files. Default: a free port on the address through which this worker reaches the store.
    */
   readonly address?: string
   /**

@@ -14,9 +14,8 @@ export interface ObservedRun {
 }
 
 /**
- * Cron's invariants. No attempt starts twice, and tokens increase. The schedule `at-most-once` makes no second
- * attempt. In the schedule `at-least-once`, every occurrence but the last ones finishes or is recorded as missed or
- * skipped.
+ * Cron's invariants. No attempt starts twice, and tokens increase. The schedule `at-most-once` makes no second attempt.
+ * In the schedule `at-least-once`, every occurrence but the last ones finishes or is recorded as missed or skipped.
  */
 export function checkOccurrencesOnce(
   runs: readonly ObservedRun[],

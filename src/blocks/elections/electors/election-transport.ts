@@ -28,9 +28,8 @@ const maxWaiting = 32
 const maxConnectionMs = 5_000
 
 /**
- * Carries messages between the nodes of one election, at most once and in any order. The protocols tolerate loss, so
- * a message that cannot be sent is dropped. It accepts only peers with a peer key, or else nodes of a secured
- * network.
+ * Carries messages between the nodes of one election, at most once and in any order. The protocols tolerate loss, so a
+ * message that cannot be sent is dropped. It accepts only peers with a peer key, or else nodes of a secured network.
  */
 export class ElectionTransport<Message extends Addressed> {
   readonly #world: World

@@ -27,9 +27,8 @@ interface Found<Kind extends Entry = Entry> {
   readonly entry: Kind
 }
 
-// Lists one page, by merging the bucket's tree with its objects that are set aside. An "implied" directory exists
-// only for the keys below it, and is no object. The page is no snapshot, but never misses a key that exists
-// throughout.
+// Lists one page, by merging the bucket's tree with its objects that are set aside. An "implied" directory exists only
+// for the keys below it, and is no object. The page is no snapshot, but never misses a key that exists throughout.
 export async function listKeys(
   store: Store,
   places: { readonly tree: DirectoryEntry; readonly aside: DirectoryEntry | undefined },

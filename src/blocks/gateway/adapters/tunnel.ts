@@ -13,9 +13,8 @@ import { ReplyError, type ReplyHead } from './http-reply-parser.ts'
 const lingerMs = 10_000
 const keepAliveMs = 30_000
 
-// Proxies one WebSocket. The `exchange` is the routing logic, which names the instance for each attempt. The
-// handshake is forwarded with the client's own key, and after status 101 bytes are piped both ways without being
-// inspected.
+// Proxies one WebSocket. The `exchange` is the routing logic, which names the instance for each attempt. The handshake
+// is forwarded with the client's own key, and after status 101 bytes are piped both ways without being inspected.
 export class Tunnel implements AttemptEvents {
   readonly #context: ProxyContext
   readonly #request: IncomingRequest

@@ -1,7 +1,6 @@
-// One queue in the model: its stored state at one moment, plus uncommitted changes (the draft). It keeps the counts
-// in the `head` record and the indexes (lines) in step with the jobs. A claim writes only the key `held/ID`, which is
-// the job's fence, and leaves the job's record as it was. A lane tracks one job key's limits. `layout.ts` lists the
-// keys.
+// One queue in the model: its stored state at one moment, plus uncommitted changes (the draft). It keeps the counts in
+// the `head` record and the indexes (lines) in step with the jobs. A claim writes only the key `held/ID`, which is the
+// job's fence, and leaves the job's record as it was. A lane tracks one job key's limits. `layout.ts` lists the keys.
 import type { QueueNotice, StoredJob } from '../../../core/contracts/job-store.ts'
 import { afterWrites, Draft, type OrderedMap } from './draft.ts'
 import { IdleWorkers, maxLooks } from './idle-workers.ts'

@@ -96,8 +96,7 @@ export class SharedCosts {
   }
 
   /**
-   * Writes the record if the bucket is unchanged. Without one it only checks that, since tokens may have been
-   * returned.
+   * Writes the record if the bucket is unchanged. Without one it only checks that, since tokens may have been returned.
    */
   #write(record: TokenRecord | undefined): Promise<TxnReply> {
     const { store, leases } = this.#parts

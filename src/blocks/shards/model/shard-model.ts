@@ -25,8 +25,7 @@ import { holds } from './spans.ts'
 const maxOpenTxns = 4_096
 
 /**
- * Treats all leases but `ended` as alive. Leases live in the default store, which the leader checked before
- * proposing.
+ * Treats all leases but `ended` as alive. Leases live in the default store, which the leader checked before proposing.
  */
 const leasesExcept = (ended: readonly number[]): TxnLeases => ({
   has: (id) => !ended.includes(id),
@@ -70,8 +69,7 @@ export class ShardModel {
   }
 
   /**
-   * Whether this shard owns the keys. For a range, the caller's map must have this shard's `epoch` (its last
-   * transfer).
+   * Whether this shard owns the keys. For a range, the caller's map must have this shard's `epoch` (its last transfer).
    */
   serves({ reads, writes }: Footprint, epoch: number): boolean {
     const { ownership } = this.keys

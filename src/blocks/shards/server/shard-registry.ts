@@ -233,8 +233,7 @@ export class ShardRegistry {
   }
 
   /**
-   * Creates `count` replication groups and saves `mapWith(ids)` in one transaction. Returns `undefined` on a
-   * conflict.
+   * Creates `count` replication groups and saves `mapWith(ids)` in one transaction. Returns `undefined` on a conflict.
    */
   async #addGroups(
     { name, replicas, minInSync = Math.min(2, replicas), leaderRegion }: ShardSettings,

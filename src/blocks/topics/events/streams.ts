@@ -1,14 +1,12 @@
-// Stores event streams. The store decides a stream's order, and the topic keeps its history. An append has three
-// steps:
+// Stores event streams. The store decides a stream's order, and the topic keeps its history. An append has three steps:
 //
 // 1. One store transaction raises the version in `heads/STREAM` and puts the events in `pending/STREAM`. This
 // commits.
 // 2. The events are published as one message.
 // 3. The head records the message's offset, and the pending key is deleted.
 //
-// Any process may finish steps 2 and 3 for a crashed writer, and the next append waits for them, so no log
-// transactions are needed. The topic may hold a message twice, but the first copies of a stream's messages are in
-// order.
+// Any process may finish steps 2 and 3 for a crashed writer, and the next append waits for them, so no log transactions
+// are needed. The topic may hold a message twice, but the first copies of a stream's messages are in order.
 //
 // PostgreSQL keeps both the store and the topic, so there an append is usually a single commit: see `SqlLog`.
 import { type ByteString, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'

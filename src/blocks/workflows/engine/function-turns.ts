@@ -1,6 +1,5 @@
 // Gives a workflow's function turns of the event loop to itself, and collects the errors of async helpers that it has
-// not awaited. Node.js reports unhandled rejections between two immediates, so those of such a turn are the
-// function's.
+// not awaited. Node.js reports unhandled rejections between two immediates, so those of such a turn are the function's.
 import { housekeepingTimers } from '../../../core/block/skipped-time.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { isUsed, trackInterest } from './promise-interest.ts'

@@ -1,6 +1,5 @@
-// A user's SQL transaction can add a job, but cannot write the store. So a start within one is staged: the job
-// carries the run's record, and a worker stores that after the commit. A caller that needs the run sooner stores it
-// itself.
+// A user's SQL transaction can add a job, but cannot write the store. So a start within one is staged: the job carries
+// the run's record, and a worker stores that after the commit. A caller that needs the run sooner stores it itself.
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { digestOf } from '../../../core/block/digest.ts'

@@ -134,8 +134,7 @@ export class TokenWaits {
   }
 
   /**
-   * Writes the receipt, so that no answer can follow. An answer that wrote it first is in the inbox, for the new
-   * wait.
+   * Writes the receipt, so that no answer can follow. An answer that wrote it first is in the inbox, for the new wait.
    */
   async #expire(call: Call): Promise<void> {
     const { journal, scheduler } = this.#deps

@@ -211,8 +211,7 @@ export interface WorkflowContext<NextInput = unknown> {
     options?: WorkflowStepOptions<Result>,
   ): Promise<Result>
   /**
-   * Runs a step that takes effect exactly once: its writes to `althing.store` commit together with its
-   * result.
+   * Runs a step that takes effect exactly once: its writes to `althing.store` commit together with its result.
    *
    * @example
    * ```ts

@@ -1,8 +1,7 @@
 // Wakes topic reads that wait for messages in PostgreSQL. `NOTIFY` holds a server-wide lock while its transaction
-// commits, so an append never sends one. Its client sends one afterwards, for all recent appends, in a transaction
-// that has nothing to sync. Each partition has a channel; appends of events notify a common one from SQL. One poll
-// for all waiting reads finds the rest: users' transactions, dead producers, and everything behind a connection
-// pooler.
+// commits, so an append never sends one. Its client sends one afterwards, for all recent appends, in a transaction that
+// has nothing to sync. Each partition has a channel; appends of events notify a common one from SQL. One poll for all
+// waiting reads finds the rest: users' transactions, dead producers, and everything behind a connection pooler.
 import { createHash } from 'node:crypto'
 import { detached } from '../../../../core/base/async-context.ts'
 import { textFromBytes } from '../../../../core/base/bytes.ts'

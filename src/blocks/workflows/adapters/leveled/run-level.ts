@@ -81,8 +81,7 @@ export class RunLevel {
   }
 
   /**
-   * Moves the run to the tables if the keys have it. It retries, since a repair or commit may change the key
-   * meanwhile.
+   * Moves the run to the tables if the keys have it. It retries, since a repair or commit may change the key meanwhile.
    */
   async move(path: string): Promise<void> {
     for (let left = moveAttempts; left > 0 && this.hasKeys; left--) {

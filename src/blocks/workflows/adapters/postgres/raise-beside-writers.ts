@@ -1,6 +1,5 @@
 // Raises a PostgreSQL store's format level while the store is in use. That adds triggers to the table `keys`, and all
-// writes queue behind the request for its lock. So this waits for the lock holders first, and keeps each attempt
-// short.
+// writes queue behind the request for its lock. So this waits for the lock holders first, and keeps each attempt short.
 import { formatLevelKey } from '../../../../core/contracts/format-level.ts'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import { pause } from '../../../../core/contracts/waiting.ts'

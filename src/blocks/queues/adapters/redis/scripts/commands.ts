@@ -2,8 +2,7 @@ import { eventFormat, isChosenId } from './layout.ts'
 
 // The Lua for the commands `add` and `change`. Each takes a loaded queue `q` and its own decoded JSON, and returns a
 // reply that `replies.ts` reads. `write` buffers a write to one of the queue's keys (`layout.ts`), and `touch` loads
-// the state of a job key for a change (`turns.ts`). Flags on `q`, such as `mayHaveWork`, tell `run.ts` whom to
-// notify.
+// the state of a job key for a change (`turns.ts`). Flags on `q`, such as `mayHaveWork`, tell `run.ts` whom to notify.
 export const commands = String.raw`
 local commands = {}
 
