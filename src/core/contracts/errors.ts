@@ -2,11 +2,20 @@ import { errorText } from '../base/error-text.ts'
 import { maskedText } from '../base/masking.ts'
 /** Every error code, and whether a retry may succeed. The error reference is generated from these comments. */
 export const errorCodes = {
-  /** `details.field` names the argument or option that is not allowed. Remedy: Correct the call as the message says. */
+  /**
+   * `details.field` names the argument or option that is not allowed.
+   * Remedy: Correct the call as the message says.
+   */
   'invalid-argument': { retryable: false },
-  /** Your `AbortSignal` has fired. Remedy: Check `outcome` before you write again. */
+  /**
+   * Your `AbortSignal` has fired.
+   * Remedy: Check `outcome` before you write again.
+   */
   aborted: { retryable: false },
-  /** No answer came within `timeout` (by default 5 seconds, for blobs 30). Remedy: Check `outcome`, then try again. */
+  /**
+   * No answer came within `timeout` (by default 5 seconds, for blobs 30).
+   * Remedy: Check `outcome`, then try again.
+   */
   timeout: { retryable: true },
   /**
    * There is no leader or quorum, or no node can be reached.
@@ -34,7 +43,10 @@ export const errorCodes = {
    * Remedy: Read at the newest revision. Watches do this by themselves.
    */
   compacted: { retryable: false },
-  /** The store has not reached the requested revision. Remedy: Use a revision that this store has returned. */
+  /**
+   * The store has not reached the requested revision.
+   * Remedy: Use a revision that this store has returned.
+   */
   'future-revision': { retryable: false },
   /**
    * The lease has ended or never existed. Its keys are gone.
@@ -67,7 +79,10 @@ export const errorCodes = {
    * Remedy: Read what is there. For a folder, end the process that the message names.
    */
   conflict: { retryable: false },
-  /** Nothing has this name. Remedy: Check the name, or create it first. */
+  /**
+   * Nothing has this name.
+   * Remedy: Check the name, or create it first.
+   */
   'not-found': { retryable: false },
   /**
    * The engine lacks a guarantee that the block needs. Or the cluster's protocol lacks a capability:
@@ -87,7 +102,10 @@ export const errorCodes = {
    * Remedy: Keep the folder and replace the node. For a backup, use another one.
    */
   corrupt: { retryable: false },
-  /** A disk write failed, so the node has stopped. Remedy: Make room or repair the disk, then start the node again. */
+  /**
+   * A disk write failed, so the node has stopped.
+   * Remedy: Make room or repair the disk, then start the node again.
+   */
   'disk-failed': { retryable: false },
   /**
    * This node has failed and serves nothing more. Other nodes are not affected.
@@ -117,7 +135,10 @@ export const errorCodes = {
    * `althing member replace`.
    */
   'not-member': { retryable: false },
-  /** An answer breaks the protocol: a defect of Althing. Remedy: Report it, with the cause and both versions. */
+  /**
+   * An answer breaks the protocol: a defect of Althing.
+   * Remedy: Report it, with the cause and both versions.
+   */
   internal: { retryable: false },
 } as const satisfies Readonly<Record<string, { readonly retryable: boolean }>>
 
